@@ -104,14 +104,16 @@ def test_a_transaction_that_doctrine_forgets_with_its_connection_fails_the_messa
     assert (labels(pool), len(pool.dead_reasons())) == (["kept"], 1)
 
 
-def test_a_rollback_only_transaction_does_not_prevent_later_commits(pool):
+@pytest.mark.parametrize("close", ["", "$this->db->close()"], ids=["open", "closed"])
+def test_a_rollback_only_transaction_does_not_prevent_later_commits(pool, close):
+    """The middleware doctrine_close_connection closes the connection."""
     pool.run(CREATE)
     pool.send(
-        "$this->db->beginTransaction(); $this->db->setRollbackOnly()",
+        f"$this->db->beginTransaction(); $this->db->setRollbackOnly(); {close}",
         f"$this->db->transactional(fn () => {insert('kept')})",
     )
     pool.work_until_empty("async")
-    assert labels(pool) == ["kept"]
+    assert (labels(pool), pool.events("Failed")) == (["kept"], [])
 
 
 @both_workers
@@ -192,3 +194,52 @@ def test_the_rule_applies_to_a_message_that_the_retry_command_handles(pool):
     pool.console("messenger:failed:retry", "--force", *pool.failed_ids()).output()
     assert "transaction" in pool.events("Failed")[1][-1]
     assert (labels(pool), pool.count("failed")) == ([], 1)
+
+
+@both_workers
+@pytest.mark.parametrize("configured", ["true", "false"])
+def test_a_handler_that_switches_auto_commit_does_not_affect_the_next(make_app, worker, configured):
+    commit = "; $this->db->commit()" * (configured == "false")
+    with make_app(worker) as app:
+        app.run(CREATE)
+        app.send(f"$this->db->setAutoCommit(!{configured})", insert("a") + commit)
+        app.work_until_empty("async", on_boot=f"$this->db->setAutoCommit({configured})")
+        assert (labels(app), app.events("Failed")) == (["a"], [])
+
+
+@both_workers
+def test_a_handler_that_turns_autocommit_off_with_sql_does_not_affect_the_next(make_app, worker):
+    with make_app(worker) as app:
+        app.use_database("mariadb")
+        app.run(CREATE)
+        app.send("$this->db->executeStatement('SET SESSION autocommit = 0')", insert("a"))
+        app.work_until_empty("async")
+        assert (labels(app), app.events("Failed")) == (["a"], [])
+
+
+def test_a_transaction_that_mysql_has_committed_implicitly_does_not_fail_the_message(pool):
+    """Doctrine Migrations does not call commit() after a statement that has ended the transaction."""
+    migrate = "$this->db->beginTransaction(); $this->db->executeStatement('CREATE {} (n INT)')"
+    pool.use_database("mariadb")
+    pool.run(CREATE)
+    pool.send(
+        f"{migrate.format('TABLE a')}; {insert('kept')}",
+        f"{migrate.format('TEMPORARY TABLE b')}; {insert('lost')}; $this->db->close()",
+    )
+    pool.work_until_empty("async")
+    assert (labels(pool), len(pool.dead_reasons())) == (["kept"], 1)
+
+
+@pytest.mark.parametrize("database", misbehaving_jobs.SERVERS)
+def test_a_lost_connection_that_doctrine_has_not_noticed_is_reopened(make_app, database):
+    kill = "SELECT pg_terminate_backend(pg_backend_pid())"
+    kill = kill if database == "postgres" else "KILL CONNECTION_ID()"
+    ignoring_errors = (
+        "try {{ $this->db->getNativeConnection()->exec('{}'); }} catch (PDOException) {{}}"
+    )
+    with make_app(TRANSPORT) as app:
+        app.use_database(database)
+        app.run(CREATE)
+        app.send(ignoring_errors.format(kill) + ignoring_errors.format("SELECT 1"), insert("a"))
+        app.work_until_empty("async")
+        assert (labels(app), app.events("Failed")) == (["a"], [])

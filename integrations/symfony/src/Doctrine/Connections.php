@@ -23,6 +23,9 @@ final class Connections
     /** @var \WeakMap<object, true> native connections whose transaction is older than the worker, or cannot be rolled back */
     private \WeakMap $ignored;
 
+    /** @var array<string, bool> each connection's auto-commit mode before the first message */
+    private array $autoCommit = [];
+
     /**
      * @param ManagerRegistry|null $registry null if the application does not use Doctrine
      * @param array<string, WriteTracker> $trackers by connection name
@@ -52,8 +55,12 @@ final class Connections
     public function ignoreOpenTransactions(): void
     {
         $this->ignored = new \WeakMap();
+        $this->autoCommit = [];
         foreach (Transactions::open() as $native) {
             $this->ignored[$native] = true;
+        }
+        foreach ($this->trackers as $tracker) {
+            $tracker->autocommitSet = false;
         }
         foreach ($this->all() as $db) {
             if (self::inImplicitTransaction($db)) {
@@ -63,7 +70,7 @@ final class Connections
     }
 
     /**
-     * Rolls back every open transaction of the process.
+     * Rolls back every open transaction of the process, and restores the auto-commit mode of Doctrine's connections.
      *
      * @return list<string> the names of the connections whose transaction counts as written
      */
@@ -76,20 +83,23 @@ final class Connections
             if ($native && isset($this->ignored[$native])) {
                 continue;
             }
-            $result = $native && in_array($native, $open, true) ? $this->rollBackNative($native) : false;
+            $wasOpen = in_array($native, $open, true);
+            $result = $native ? $this->rollBackNative($native) : false; // This also finds a connection that was lost while idle.
             $open = array_filter($open, static fn (object $other) => $other !== $native);
-            // MySQL reports every transaction as written, but Doctrine has seen all statements of its implicit one.
-            $trackerDecides = self::inImplicitTransaction($db) && ($native instanceof \mysqli
-                || $native instanceof \PDO && $native->getAttribute(\PDO::ATTR_DRIVER_NAME) === 'mysql');
             $tracker = $this->trackers[$name];
-            if ($tracker->uncommitted || $result !== false && ! $trackerDecides) {
+            // MySQL reports every transaction as written, but Doctrine has seen all statements of its implicit one.
+            $trackerDecides = $tracker->mysql && $tracker->inTransaction && self::inImplicitTransaction($db);
+            if ($tracker->uncommitted || $wasOpen && $result !== false && ! $trackerDecides) {
                 $written[] = $name;
             }
             $tracker->uncommitted = false;
-            if ($result === null || $db->isTransactionActive()) {
-                $db->close(); // This resets Doctrine's count of nested transactions, but not the flag.
-                \Closure::bind(fn () => $db->isRollbackOnly = false, null, Connection::class)();
+            $autoCommit = $this->autoCommit[$name] ??= $db->isAutoCommit();
+            if ($result === null || $db->isTransactionActive() || $tracker->autocommitSet || $db->isAutoCommit() !== $autoCommit) {
+                $db->close(); // This resets Doctrine's count of nested transactions.
+                $db->setAutoCommit($autoCommit); // Before close(), this would commit.
             }
+            // The flag survives close(), which the application may have called, too.
+            \Closure::bind(fn () => $db->isRollbackOnly = false, null, Connection::class)();
         }
         foreach ($open as $native) {
             $result = $this->rollBackNative($native);
@@ -119,6 +129,8 @@ final class Connections
     {
         try {
             return Transactions::rollBack($native);
+        } catch (\TypeError) {
+            return false; // The extension does not know this client.
         } catch (QueueException) {
             $this->ignored[$native] = true;
 

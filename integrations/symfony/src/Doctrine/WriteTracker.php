@@ -7,8 +7,8 @@ namespace JobQueue\Symfony\Doctrine;
 use Psr\Log\AbstractLogger;
 
 /**
- * Follows the statements of one Doctrine connection, as the logger of Doctrine's logging middleware. It knows two things that the
- * database client cannot tell: that a transaction on MySQL has only read, and that a transaction was lost with its connection.
+ * Follows the statements of one Doctrine connection, as the logger of Doctrine's logging middleware. It knows what the database
+ * client cannot tell: that a transaction on MySQL has only read, and that a transaction was lost with its connection.
  *
  * @internal
  */
@@ -17,22 +17,35 @@ final class WriteTracker extends AbstractLogger
     private const READ = '~^(?:[\s(]|--.*\n|/\*[^!].*?\*/)*+(?:(?:SELECT|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK|DESCRIBE|EXPLAIN(?!\s+ANALY))\b
         |WITH\b(?![\s\S]*\b(?:INSERT|UPDATE|DELETE|MERGE)\b))~ix';
 
+    private const COMMITS_ON_MYSQL = '/^\s*(CREATE|ALTER|DROP|RENAME|TRUNCATE)\b(?!(\s+OR\s+REPLACE)?\s+TEMPORARY)/i';
+
+    /** Whether the connection is to MySQL or MariaDB. */
+    public bool $mysql = false;
+
+    /** Whether a transaction that Doctrine began is open. */
+    public bool $inTransaction = false;
+
     /** Whether a transaction that Doctrine began has written, and no commit or rollback has followed. */
     public bool $uncommitted = false;
 
-    private bool $inTransaction = false;
+    /** Whether a statement has set the session's variable `autocommit`. */
+    public bool $autocommitSet = false;
 
     /** @param array<mixed> $context */
     public function log(mixed $level, mixed $message, array $context = []): void
     {
-        $sql = is_string($context['sql'] ?? null) ? $context['sql'] : null;
+        $sql = is_string($context['sql'] ?? null) ? $context['sql'] : '';
         if ($message === 'Beginning transaction') {
             $this->inTransaction = true;
         } elseif ($message === 'Connecting with parameters {params}') {
-            $this->inTransaction = false;
-        } elseif ($message === 'Committing transaction' || $message === 'Rolling back transaction') {
+            $this->mysql = in_array(((array) $context['params'])['driver'] ?? null, ['pdo_mysql', 'mysqli'], true);
+            $this->inTransaction = $this->autocommitSet = false;
+        } elseif ($this->mysql && preg_match('/^\s*SET\b.*\bautocommit\b/is', $sql)) {
+            $this->autocommitSet = true;
+        } elseif ($message === 'Committing transaction' || $message === 'Rolling back transaction'
+            || $this->inTransaction && $this->mysql && preg_match(self::COMMITS_ON_MYSQL, $sql)) {
             $this->inTransaction = $this->uncommitted = false;
-        } elseif ($this->inTransaction && $sql !== null) {
+        } elseif ($this->inTransaction && $sql !== '') {
             $this->uncommitted = ! preg_match('/^\s*(COMMIT|ROLLBACK)[\s;]*$/i', $sql) && ($this->uncommitted || ! preg_match(self::READ, $sql));
         }
     }
