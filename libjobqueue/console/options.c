@@ -345,7 +345,13 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
             view_option(&options[k], out);
             return true;
         }
-    return command && command->scope && jobq__option_in_scope(command->scope, i, out);
+    if (!command || !command->scope || !jobq__option_in_scope(command->scope, i, out))
+        return false;
+    if (binding->limits_per_child && strcmp(out->name, "max-jobs") == 0)
+        out->description = "replace a child after this many jobs; with --processes=0, stop";
+    if (binding->limits_per_child && strcmp(out->name, "max-time") == 0)
+        out->description = "replace a child after this time; with --processes=0, stop";
+    return true;
 }
 
 bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const char *name,

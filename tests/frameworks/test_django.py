@@ -606,12 +606,32 @@ def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
 
 @on_sqlite
 def test_weights_follow_the_order_of_the_queues_setting(project):
+    project.options["WORKER"] = {"max_jobs": 16}
     project.run(
         """
         for name in ["default", "mail"] * 20:
             note.using(queue_name=name).enqueue(name)
-        work("--weights=3,1", "--max-processes=2", "--prefetch=0", "--max-jobs=16")
+        work("--weights=3,1", "--max-processes=2", "--prefetch=0")
         assert (notes().count("default"), notes().count("mail")) == (12, 4), notes()
+        """
+    )
+
+
+@on_sqlite
+def test_max_jobs_and_max_time_replace_single_children(project):
+    project.run(
+        """
+        command = [sys.executable, sys.argv[0], "jobqueue", "work"]
+        def output(*options):
+            return subprocess.check_output([*command, *options], stderr=subprocess.STDOUT, text=True)
+        for _ in range(5):
+            note.enqueue("a")
+        output("--max-jobs=2", "--processes=0")
+        assert len(notes()) == 2
+        assert "recycle_jobs" in output("--max-jobs=1", "--stop-when-empty")
+        assert len(notes()) == 5
+        assert "recycle_time" in output("--max-time=0.3", "--stop-when-empty-for=1.5")
+        assert "stop after this many jobs" not in output("--help")
         """
     )
 

@@ -70,6 +70,23 @@ static int check_source(const jobq__cli *cli)
                                  "for Python handlers \"python -m jobqueue work --app\"");
 }
 
+/* Turns --max-jobs and --max-time into --recycle-jobs and --recycle-time, if there are children. */
+static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
+{
+    const jobq_conf *processes = jobq__conf_is_set(conf, processes) ? conf : worker->conf;
+    const int64_t jobs = conf->s.max_jobs, ms = conf->s.max_time_ms;
+
+    if (processes->s.processes == 0 || strcmp(jobq_queue_driver(worker->queue), "memory") == 0)
+        return 0;
+    if (jobs && (jobq_conf_set_int(conf, "recycle-jobs", jobs) < 0 ||
+                 jobq_conf_set_int(conf, "max-jobs", 0) < 0))
+        return -1;
+    if (ms && (jobq_conf_set_double(conf, "recycle-time", (double)ms / 1000) < 0 ||
+               jobq_conf_set_int(conf, "max-time", 0) < 0))
+        return -1;
+    return 0;
+}
+
 int jobq__cmd_work(jobq__cli *cli)
 {
     const jobq_console *binding = &cli->binding;
@@ -92,6 +109,9 @@ int jobq__cmd_work(jobq__cli *cli)
         return jobq__reload_run(cli);
     /* The watcher restarts the worker, and stops it with SIGHUP too. */
     if (parsed->reload && jobq_conf_set_bool(cli->conf, "rolling-restart", false) < 0)
+        return jobq__cli_fail(cli);
+    if (binding->limits_per_child && binding->ready_worker &&
+        apply_limits_per_child(cli->conf, binding->ready_worker) < 0)
         return jobq__cli_fail(cli);
     cli->conf->check_queue_names = parsed->queues.count > 0;
     fflush(stdout);

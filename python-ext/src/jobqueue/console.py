@@ -127,7 +127,9 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
         return _run_worker(worker, queues, overrides)
 
     runtime = f"python {platform.python_version()}"
-    return _core.console(argv, worker._core if worker is not None else None, work, runtime)
+    if worker is None:
+        return _core.console(argv, None, work, runtime, False)
+    return _core.console(argv, worker._core, work, runtime, worker._limits_per_child)
 
 
 def _restore_python_signals() -> None:

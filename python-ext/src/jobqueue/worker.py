@@ -56,6 +56,8 @@ class Worker:
     ready() and statistics() are thread-safe. doc/guides/forking.md says what children inherit.
     """
 
+    _limits_per_child = False  # whether `work --max-jobs` and `--max-time` replace single children
+
     def __init__(
         self, queue: Queue, *, tasks: Iterable[Task[..., Any]] = (), **options: Any
     ) -> None:

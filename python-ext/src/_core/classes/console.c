@@ -85,19 +85,21 @@ static bool set_worker(core_state *state, PyObject *worker, jobq_console *consol
     return true;
 }
 
-/* console(argv, native Worker or None, work callback, runtime description) -> exit code */
+/* console(argv, native Worker or None, work callback, runtime description, limits_per_child)
+ * -> exit code */
 PyObject *core_console(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
     PyObject *list, *worker;
     console_call call = {.state = state};
     jobq_console console = {.size = sizeof(console), .user_data = &call, .work = work};
-    int argc = 0, code;
-    if (!PyArg_ParseTuple(args, "O!OOs:console", &PyList_Type, &list, &worker, &call.work,
-                          &console.runtime) ||
+    int argc = 0, limits_per_child, code;
+    if (!PyArg_ParseTuple(args, "O!OOsp:console", &PyList_Type, &list, &worker, &call.work,
+                          &console.runtime, &limits_per_child) ||
         !set_worker(state, worker, &console)) {
         return NULL;
     }
+    console.limits_per_child = limits_per_child;
     call.queue = worker == Py_None ? NULL : ((core_worker *)worker)->app_queue;
     char **argv = read_argv(list, &argc);
     if (!argv) {

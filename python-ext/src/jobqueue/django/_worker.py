@@ -45,6 +45,8 @@ _ENABLE_CONNECTION_CHECK = """
 class DjangoWorker(Worker):
     """A Worker with all of the project's tasks. By default, it serves the backend's QUEUES."""
 
+    _limits_per_child = True
+
     def __init__(self, backend: Backend) -> None:
         super().__init__(backend.queue, **backend.options.get("WORKER", {}))
         native = discover(backend.options.get("IMPORTS", ()))
