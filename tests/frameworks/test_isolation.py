@@ -77,8 +77,8 @@ def test_misbehaving_jobs_harm_no_other_job(tmp_path, kind, library, mode):
         misbehaving_jobs.check(jobs, runs, query(url, "SELECT label FROM note"), errors)
 
 
-def run_script(directory, source):
-    subprocess.run([sys.executable, "-c", textwrap.dedent(source)], cwd=directory, check=True)
+def run_script(directory, source, python=sys.executable):
+    subprocess.run([python, "-c", textwrap.dedent(source)], cwd=directory, check=True)
 
 
 def test_open_psycopg_pool_keeps_the_worker_from_forking(tmp_path):
@@ -143,6 +143,23 @@ def test_text_in_a_mysql_query_is_not_taken_for_a_write(tmp_path):
         assert [job.payload for job in queue.dead()] == [write]
         """
     run_script(tmp_path, source)
+
+
+def test_mysql_transaction_is_rolled_back_after_a_failed_commit(tmp_path):
+    source = """
+        import os, jobqueue, MySQLdb, MySQLdb.cursors
+        from urllib.parse import urlsplit
+        url = urlsplit(os.environ["JOBQUEUE_TEST_MARIADB"])
+        db = MySQLdb.connect(host=url.hostname, port=url.port, user=url.username, db=url.path[1:])
+        db.cursor().execute("CREATE TEMPORARY TABLE t (n int)"), db.commit()
+        def commit_while_reading(*_):
+            with db.cursor(MySQLdb.cursors.SSCursor) as cursor:
+                cursor.execute("INSERT INTO t VALUES (1)"), cursor.execute("SELECT 1"), db.commit()
+        queue = jobqueue.Queue("memory:")
+        queue.push("a"), jobqueue.Worker(queue).handle("a", commit_while_reading).run_next()
+        assert db.cursor().execute("SELECT * FROM t") == 0
+        """
+    run_script(tmp_path, source, SYSTEM_PYTHON)
 
 
 def test_each_job_has_its_own_scope_in_the_current_sentry(tmp_path):

@@ -313,9 +313,13 @@ class _Mysql(_Driver):
             cls.use(db)._note(db, "BEGIN")
             return method(db)
 
-        def end(method: Any, db: Any, /, *args: Any, **kwargs: Any) -> Any:
+        def start_over(method: Any, db: Any, /, *args: Any, **kwargs: Any) -> Any:
             cls.of(db)._may_be_open = cls.of(db)._wrote = False
             return method(db, *args, **kwargs)
+
+        def end(method: Any, db: Any) -> None:
+            method(db)  # if this fails, the transaction may still be open
+            cls.of(db)._may_be_open = cls.of(db)._wrote = False
 
         if module.Connection in _drivers:  # after pymysql.install_as_MySQLdb()
             return
@@ -323,8 +327,10 @@ class _Mysql(_Driver):
         cls._query = staticmethod(module.Connection.query)
         _wrap(module.Connection, "query", query)
         _wrap(module.Connection, "begin", begin)
-        for name in ("__init__", "commit", "rollback", "close"):
-            _wrap(module.Connection, name, end)
+        _wrap(module.Connection, "commit", end)
+        _wrap(module.Connection, "rollback", end)
+        _wrap(module.Connection, "__init__", start_over)
+        _wrap(module.Connection, "close", start_over)
 
     def _note(self, db: Any, sql: Any) -> None:
         word, writes = _classify(sql)
