@@ -243,3 +243,24 @@ def test_a_lost_connection_that_doctrine_has_not_noticed_is_reopened(make_app, d
         app.send(ignoring_errors.format(kill) + ignoring_errors.format("SELECT 1"), insert("a"))
         app.work_until_empty("async")
         assert (labels(app), app.events("Failed")) == (["a"], [])
+
+
+@pytest.mark.parametrize("database", misbehaving_jobs.SERVERS)
+def test_a_raw_transaction_that_is_lost_with_its_connection_fails_the_message(pool, database):
+    kill = "SELECT pg_terminate_backend(pg_backend_pid())"
+    kill = kill if database == "postgres" else "KILL CONNECTION_ID()"
+    begin = "$this->db->executeStatement('BEGIN')"
+    lose = "; ".join(
+        f"try {{ $this->db->executeStatement('{sql}'); }} catch (Throwable) {{}}"
+        for sql in [kill, "SELECT 1", "SELECT 1"]
+    )
+    pool.use_database(database)
+    pool.run(CREATE)
+    pool.send(
+        f"{begin}; {insert('lost')}; {lose}",
+        f"{begin}; {insert('a')}; $this->db->executeStatement('COMMIT'); {lose}",
+        f"{begin}; {insert('b')}; $this->db->getNativeConnection()->exec('COMMIT')",
+        "$this->db->close()",
+    )
+    pool.work_until_empty("async")
+    assert (labels(pool), len(pool.dead_reasons())) == (["a", "b"], 1)

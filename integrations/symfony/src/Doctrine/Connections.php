@@ -89,10 +89,11 @@ final class Connections
             $tracker = $this->trackers[$name];
             // MySQL reports every transaction as written, but Doctrine has seen all statements of its implicit one.
             $trackerDecides = $tracker->mysql && $tracker->inTransaction && self::inImplicitTransaction($db);
-            if ($tracker->uncommitted || $wasOpen && $result !== false && ! $trackerDecides) {
+            $lost = $tracker->rawTransaction && (! $native || $result === null);
+            if ($lost || $tracker->uncommitted || $wasOpen && $result !== false && ! $trackerDecides) {
                 $written[] = $name;
             }
-            $tracker->uncommitted = false;
+            $tracker->uncommitted = $tracker->rawTransaction = false;
             $autoCommit = $this->autoCommit[$name] ??= $db->isAutoCommit();
             if ($result === null || $db->isTransactionActive() || $tracker->autocommitSet || $db->isAutoCommit() !== $autoCommit) {
                 $db->close(); // This resets Doctrine's count of nested transactions.

@@ -28,6 +28,9 @@ final class WriteTracker extends AbstractLogger
     /** Whether a transaction that Doctrine began has written, and no commit or rollback has followed. */
     public bool $uncommitted = false;
 
+    /** Whether a statement has begun a transaction, and none has ended it. */
+    public bool $rawTransaction = false;
+
     /** Whether a statement has set the session's variable `autocommit`. */
     public bool $autocommitSet = false;
 
@@ -35,10 +38,16 @@ final class WriteTracker extends AbstractLogger
     public function log(mixed $level, mixed $message, array $context = []): void
     {
         $sql = is_string($context['sql'] ?? null) ? $context['sql'] : '';
+        if (preg_match('/(?:^|;)\s*(?:COMMIT|END|ROLLBACK(?!\s+TO))\b/i', $sql)) {
+            $this->rawTransaction = false;
+        } elseif (preg_match('/^\s*(?:BEGIN|START\s+TRANSACTION)\b/i', $sql)) {
+            $this->rawTransaction = true;
+        }
         if ($message === 'Beginning transaction') {
             $this->inTransaction = true;
         } elseif ($message === 'Connecting with parameters {params}') {
             $this->mysql = in_array(((array) $context['params'])['driver'] ?? null, ['pdo_mysql', 'mysqli'], true);
+            $this->uncommitted = $this->uncommitted || $this->rawTransaction;
             $this->inTransaction = $this->autocommitSet = false;
         } elseif ($this->mysql && preg_match('/^\s*SET\b.*\bautocommit\b/is', $sql)) {
             $this->autocommitSet = true;
