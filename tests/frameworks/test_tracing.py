@@ -193,7 +193,7 @@ def test_symfony(php, peers, tmp_path, worker):
     with application(project, tmp_path / "app", worker) as app:
         app.env["TEST_DSN"] = app.env["TEST_DSN"].replace("?", "?tracing=true&")
         app.console("app:run", IN_REQUEST % dispatch, on_boot=start_sdk(php, peers)).output()
-        app.work("async", "--limit=2", on_boot=start_sdk(php, peers)).output()
+        app.work("async", on_boot=start_sdk(php, peers), stop_after=2).output()
         assert_two_attempts_continue_the_trace(peers, "send async", "process async")
 
 
