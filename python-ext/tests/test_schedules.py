@@ -150,3 +150,39 @@ def test_idle_worker_notices_new_schedule(store: str, directory: Path) -> None:
     finally:
         worker.terminate()
         program.wait(worker)
+
+
+def test_declared_schedule_follows_live_workers(store: str, directory: Path) -> None:
+    """Rule T7."""
+    program = Program(directory, store)
+    queue = program.queue
+    queue.migrate()
+    workers = []
+
+    def stored(name: str) -> list[tuple[float, str, bool]]:
+        return [
+            (s["every"], s["queue"], s["paused"]) for s in queue.schedules() if s["name"] == name
+        ]
+
+    def start(witness: str, every: int, job_queue: str) -> None:
+        source = f"""
+            worker.register(task("report", every={every}, queue="{job_queue}")(lambda: None))
+            worker.register(task("{witness}", every=3600)(lambda: None))
+            """
+        workers.append(program.start(source, stop_when_empty=False, lease=3))
+        wait_for(lambda: stored(witness), "the declarations")
+
+    try:
+        start("main", HOUR, "default")
+        queue.pause_schedule("report")
+        start("canary", 2 * HOUR, "other")
+        for witness in ("main", "canary"):  # its return shows that the worker has checked "report"
+            queue.remove_schedule(witness)
+            wait_for(lambda: stored(witness), "the missing schedule", timeout=15)
+            assert stored("report") == [(2 * HOUR, "other", True)]
+        workers[1].terminate()
+        wait_for(lambda: stored("report") == [(HOUR, "default", True)], "the old definition")
+    finally:
+        for worker in workers:
+            worker.terminate()
+            program.wait(worker)

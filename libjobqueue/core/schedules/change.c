@@ -429,3 +429,36 @@ int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
 {
     return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
 }
+
+/* Returns 1 if a live worker declares the definition in c->found, 0 or an error code. */
+static int has_declaring_worker(change *c)
+{
+    jobq__buf line = {0};
+    jobq_batch workers = {0};
+    jobq_slice declaration;
+    int rc;
+
+    jobq__schedule_add_declaration(&line, &c->found);
+    rc = keep_encoded(c, &line, &declaration);
+    rc = rc ? rc : jobq__store_workers(c->store, &workers);
+    rc = rc ? rc : jobq__declaration_is_listed(declaration, workers.first_worker);
+    jobq__batch_free(&workers);
+    return rc;
+}
+
+/* The workers are read after the schedule, because a worker registers before it stores one. */
+static int try_restore(change *c)
+{
+    int rc = read_schedule(c, c->location.queue, &c->found);
+
+    if (rc > 0 && (!has_same_definition(c->wanted, &c->found) ||
+                   !jobq__slice_equal(c->wanted->job.queue, c->found.job.queue)))
+        rc = has_declaring_worker(c);
+    return rc == 0 ? try_store(c) : rc < 0 ? rc : JOBQ_SCHEDULE_UNCHANGED;
+}
+
+int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted)
+{
+    return run_change((change){.store = store, .name = wanted->name, .wanted = wanted},
+                      try_restore);
+}

@@ -13,6 +13,9 @@
 /* Creates or updates a schedule from the definition in `wanted`, whose state is ignored. Returns a
  * jobq_schedule_change or an error code. */
 int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted);
+/* Likewise, but leaves a different definition alone while a live worker declares it. Workers of two
+ * releases can therefore call this repeatedly without undoing each other's changes. */
+int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted);
 
 /* These functions return 0, JOBQ_ENOTFOUND or another error code. */
 

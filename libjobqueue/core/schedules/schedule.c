@@ -4,12 +4,27 @@
  */
 #include "core/schedules/schedule.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "core/job/id.h"
 #include "driver/queue_tag.h"
 #include "payload/envelope.h"
 #include "payload/json_text.h"
+#include "util/sha256.h"
+
+static int64_t hash_bytes(const void *p, size_t n)
+{
+    unsigned char digest[JOBQ__SHA256_SIZE];
+    jobq__decoder in = jobq__decoder_of(jobq__slice(digest, sizeof(digest)));
+    jobq__sha256 hash;
+
+    jobq__sha256_begin(&hash);
+    jobq__sha256_add(&hash, p, n);
+    jobq__sha256_end(&hash, digest);
+    return jobq__decode_int(&in);
+}
 
 void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
 {
@@ -57,6 +72,36 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
         return false;
     *schedule_out = schedule;
     return true;
+}
+
+void jobq__schedule_add_declaration(jobq__buf *out, const jobq__schedule *schedule)
+{
+    const jobq__schedule definition = {.name = schedule->name,
+                                       .job = schedule->job,
+                                       .timing = schedule->timing,
+                                       .missed = schedule->missed,
+                                       .overlap = schedule->overlap,
+                                       .is_declared = schedule->is_declared};
+    jobq__buf encoded = {0};
+    char suffix[32];
+
+    jobq__schedule_encode(&encoded, &definition);
+    out->failed |= encoded.failed;
+    if (!encoded.failed) {
+        snprintf(suffix, sizeof(suffix), "@schedule:%016" PRIx64,
+                 (uint64_t)hash_bytes(encoded.p, encoded.n));
+        jobq__buf_add(out, schedule->name.p, schedule->name.n);
+        jobq__buf_adds(out, suffix);
+    }
+    jobq__buf_free(&encoded);
+}
+
+bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_record *workers)
+{
+    for (const jobq_worker_record *worker = workers; worker; worker = worker->next)
+        if (jobq__lines_contain(worker->handlers, declaration.p, declaration.n))
+            return true;
+    return false;
 }
 
 bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out)

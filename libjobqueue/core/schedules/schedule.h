@@ -5,7 +5,8 @@
  * look at it no later than that.
  *
  * A schedule is "declared" if it comes from a worker's code instead of an API call. Such a worker
- * lists NAME@schedule among its handlers, and the schedule runs only while a live worker does so.
+ * lists NAME@schedule:HASH among its handlers, with a hash of the definition. The schedule runs
+ * only while a live worker lists the stored definition.
  */
 #ifndef JOBQ_CORE_SCHEDULES_SCHEDULE_H
 #define JOBQ_CORE_SCHEDULES_SCHEDULE_H
@@ -15,7 +16,6 @@
 
 enum { JOBQ__SCHEDULE_NAME_MAX = 200 }; /* bytes; leaves room in a unique key */
 
-#define JOBQ__DECLARATION_SUFFIX "@schedule"
 /* The keys that are added to the context of each job. */
 #define JOBQ__CONTEXT_SCHEDULE "schedule"
 #define JOBQ__CONTEXT_SCHEDULED_AT "scheduled_at"
@@ -49,6 +49,11 @@ typedef struct {
 void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule);
 /* Returns false if the value is absent or damaged. The schedule points into the value. */
 bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out);
+
+/* Appends "NAME@schedule:HASH", which a worker that declares this definition lists. */
+void jobq__schedule_add_declaration(jobq__buf *out, const jobq__schedule *schedule);
+/* Whether one of the workers, a linked list, has this declaration. */
+bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_record *workers);
 
 /* Returns false if the transaction's queue has no such schedule. */
 bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out);

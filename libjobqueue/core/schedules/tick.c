@@ -56,25 +56,19 @@ static void read_queue(tick_state *state)
                            counts.delayed - counts.blocked - counts.reserved - counts.dead;
 }
 
-static bool has_declaring_worker(tick_state *state, jobq_slice name)
+static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedule)
 {
     jobq__txn *txn = state->txn;
-    jobq__buf *line = jobq__txn_encoder(txn);
     jobq_slice declaration;
 
-    jobq__buf_add(line, name.p, name.n);
-    jobq__buf_adds(line, JOBQ__DECLARATION_SUFFIX);
+    jobq__schedule_add_declaration(jobq__txn_encoder(txn), schedule);
     declaration = jobq__txn_encoded(txn);
     if (!state->knows_workers && !txn->error) {
         jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch));
         state->workers = txn->batch.first_worker;
         state->knows_workers = true;
     }
-    for (const jobq_worker_record *worker = state->workers; worker && !txn->error;
-         worker = worker->next)
-        if (jobq__lines_contain(worker->handlers, declaration.p, declaration.n))
-            return true;
-    return false;
+    return !txn->error && jobq__declaration_is_listed(declaration, state->workers);
 }
 
 /* The commit would wait for the application's transaction, and the whole queue with it. */
@@ -90,7 +84,7 @@ static bool is_key_locked(jobq__txn *txn, jobq_slice key)
 
 static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule *schedule)
 {
-    if (schedule->is_declared && !has_declaring_worker(state, schedule->name))
+    if (schedule->is_declared && !has_declaring_worker(state, schedule))
         return JOBQ__HELD_NOT_DECLARED;
     read_queue(state);
     if (state->is_queue_paused)

@@ -36,8 +36,8 @@ JOBQ_API int jobq_queue_schedule(jobq_queue *queue, const char *name, size_t n,
                                  jobq_message *message, const jobq_conf *conf);
 
 /* Declares a schedule that has the name of the message's job. The worker copies the arguments,
- * which are as above, and stores the schedule whenever it starts. If that fails, it logs the error
- * and tries again later.
+ * which are as above, and stores the schedule whenever it starts. While it runs, it stores the
+ * schedule again if it is missing, or if no live worker declares the stored definition.
  *
  * A declared schedule pushes jobs only while a worker that declares it is running. It therefore
  * stops by itself when the declaration is removed from the code. Returns 0, or an error code if an

@@ -59,13 +59,33 @@ int jobq_worker_schedule(jobq_worker *worker, jobq_message *message, const jobq_
     return add_copy(worker, schedule);
 }
 
-int jobq__worker_store_schedule(const jobq_worker *worker, size_t i)
+/* Returns the i-th schedule with its queue filled in. */
+static jobq__schedule resolve_schedule(const jobq_worker *worker, size_t i)
 {
     jobq__schedule schedule = *schedule_at(worker, i);
 
     if (!schedule.job.queue.p)
         schedule.job.queue = jobq__slice_text(jobq_queue_default(worker->queue));
+    return schedule;
+}
+
+jobq_slice jobq__worker_schedule_name(const jobq_worker *worker, size_t i)
+{
+    return schedule_at(worker, i)->name;
+}
+
+int jobq__worker_store_schedule(const jobq_worker *worker, size_t i)
+{
+    const jobq__schedule schedule = resolve_schedule(worker, i);
+
     return jobq__schedule_store(worker->queue->store, &schedule);
+}
+
+int jobq__worker_restore_schedule(const jobq_worker *worker, size_t i)
+{
+    const jobq__schedule schedule = resolve_schedule(worker, i);
+
+    return jobq__schedule_restore(worker->queue->store, &schedule);
 }
 
 int jobq_worker_store_schedules(jobq_worker *worker)
@@ -81,7 +101,9 @@ int jobq_worker_store_schedules(jobq_worker *worker)
 void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < jobq__worker_schedule_count(worker); i++) {
-        jobq__buf_add(out, schedule_at(worker, i)->name.p, schedule_at(worker, i)->name.n);
-        jobq__buf_adds(out, JOBQ__DECLARATION_SUFFIX "\n");
+        const jobq__schedule schedule = resolve_schedule(worker, i);
+
+        jobq__schedule_add_declaration(out, &schedule);
+        jobq__buf_addc(out, '\n');
     }
 }

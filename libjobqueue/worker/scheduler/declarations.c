@@ -1,46 +1,69 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the schedules that the worker declares in its code.
+ * Stores the schedules that the worker declares in its code. The first pass replaces what is
+ * stored, so that a deployment takes effect at once. Later passes restore a schedule that is
+ * missing, or whose stored definition no live worker declares.
  */
 #include "worker/scheduler/declarations.h"
+
+#include <jobqueue/schedule.h>
 
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/common/schedules.h"
 
-enum { RETRY_MS = 5000 };
+enum { MAX_PASS_INTERVAL_MS = 10000 };
 
-/* The failure is not recorded as an outage. If only this operation fails, for example because of a
- * missing privilege, the worker can still run jobs. */
-static void retry_later(jobq__scheduler *scheduler)
+/* A failure is not recorded as an outage. If only this operation fails, for example because of a
+ * missing privilege, the worker can still run jobs. Returns false if the pass should end, because
+ * the other schedules would wait for the store as well. */
+static bool store_schedule(jobq__scheduler *scheduler, size_t i)
 {
-    const char *message = jobq_error_message(jobq_error_last());
+    const jobq_slice name = jobq__worker_schedule_name(scheduler->worker, i);
+    const bool restores = scheduler->declarations->has_stored;
+    const int rc = restores ? jobq__worker_restore_schedule(scheduler->worker, i)
+                            : jobq__worker_store_schedule(scheduler->worker, i);
 
-    scheduler->declarations->retry_at_ms = jobq__clock_mono_ms() + RETRY_MS;
-    if (jobq__scheduler_should_log(scheduler, "declaration", jobq__slice_text(message)))
-        jobq__logger_error(scheduler->logger, "cannot store a declared schedule, will retry: %s",
-                           message);
-    jobq__error_clear();
+    if (rc < 0) {
+        if (jobq__scheduler_should_log(scheduler, "declaration", name))
+            jobq__logger_error(
+                scheduler->logger, "cannot store the declared schedule \"%.*s\", will retry: %s",
+                (int)name.n, (const char *)name.p, jobq_error_message(jobq_error_last()));
+        jobq__error_clear();
+        return rc != JOBQ_ECONNECT && rc != JOBQ_ETIMEOUT;
+    }
+    if (restores && rc == JOBQ_SCHEDULE_UNCHANGED)
+        return true;
+    if (restores)
+        jobq__logger_info(scheduler->logger, "Restored the declared schedule \"%.*s\": %s",
+                          (int)name.n, (const char *)name.p,
+                          rc == JOBQ_SCHEDULE_CREATED
+                              ? "it was missing from the store"
+                              : "no live worker declares the stored definition");
+    scheduler->input.may_have_jobs = true; /* the next fetch reports the schedule's timer */
+    return true;
 }
 
 void jobq__declarations_store(jobq__scheduler *scheduler)
 {
     jobq__declarations *state = scheduler->declarations;
     const size_t count = jobq__worker_schedule_count(scheduler->worker);
+    const int64_t renewal_ms = scheduler->input.lease_ms / 3;
 
     /* After a restart request, the new code may have stored other declarations already. */
-    if (scheduler->input.store_failures > 0 ||
-        atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART)
+    if (scheduler->input.store_failures > 0 || scheduler->now_ms < state->pass_at_ms ||
+        atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART ||
+        (state->has_stored && scheduler->input.stop != JOBQ__SHUTDOWN_NONE))
         return;
-    /* Many schedules on a slow store must not delay the renewal of the worker's lease. */
-    while (state->stored_count < count && scheduler->now_ms >= state->retry_at_ms &&
-           jobq__clock_mono_ms() < scheduler->input.renew_at_ms) {
-        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-        if (jobq__worker_store_schedule(scheduler->worker, state->stored_count) < 0) {
-            retry_later(scheduler);
+    for (bool is_reachable = true; is_reachable && state->next < count; state->next++) {
+        /* Many schedules on a slow store must not delay the renewal of the worker's lease. */
+        if (jobq__clock_mono_ms() >= scheduler->input.renew_at_ms)
             return;
-        }
-        state->stored_count++;
-        scheduler->input.may_have_jobs = true; /* the next fetch reports the schedule's timer */
+        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+        is_reachable = store_schedule(scheduler, state->next);
     }
+    *state = (jobq__declarations){
+        .has_stored = true,
+        .pass_at_ms = scheduler->now_ms +
+                      (renewal_ms < MAX_PASS_INTERVAL_MS ? renewal_ms : MAX_PASS_INTERVAL_MS)};
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the schedules that the worker declares in its code, once the worker has reached the store.
+ * Keeps the schedules that the worker declares in its code in the store.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_DECLARATIONS_H
 #define JOBQ_WORKER_SCHEDULER_DECLARATIONS_H
@@ -8,11 +8,12 @@
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__declarations {
-    size_t stored_count;
-    int64_t retry_at_ms; /* monotonic; 0 if nothing has failed */
+    size_t next;        /* the next schedule of the current pass over all of them */
+    int64_t pass_at_ms; /* monotonic; when the next pass may begin */
+    bool has_stored;    /* the first pass is over */
 } jobq__declarations;
 
-/* Stores the remaining schedules, if any, unless the store is unavailable. */
+/* Continues the current pass, or begins one if it is due, unless the store is unavailable. */
 void jobq__declarations_store(jobq__scheduler *scheduler);
 
 #endif
