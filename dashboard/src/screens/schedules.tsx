@@ -19,6 +19,7 @@ const HELD = {
     unknown_timezone: "Unknown time zone",
     key_locked: "An open transaction has its unique key",
     moving: "Moving to another queue",
+    unreadable: "Damaged, or written by a later version",
 };
 
 /** A worker pushes the job within about a second of its time. The rest allows for older data. */

@@ -146,6 +146,8 @@ int jobq__cmd_schedule(jobq__cli *cli)
 
 static const char *format_timing(jobq__cli *cli, const jobq_schedule_info *schedule)
 {
+    if (!schedule->cron && schedule->every_ms == 0) /* the schedule is unreadable */
+        return "-";
     if (!schedule->cron)
         return jobq__cli_format(cli, "every %.13g s", (double)schedule->every_ms / 1000);
     return jobq__cli_sanitize(cli,

@@ -36,7 +36,8 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
         [JOBQ__HELD_NOT_DECLARED] = "not_declared",
         [JOBQ__HELD_UNKNOWN_TIMEZONE] = "unknown_timezone",
         [JOBQ__HELD_KEY_LOCKED] = "key_locked",
-        [JOBQ__HELD_MOVING] = "moving"};
+        [JOBQ__HELD_MOVING] = "moving",
+        [JOBQ__HELD_UNREADABLE] = "unreadable"};
     const jobq_schedule_info info = {.name = copy_string(list, schedule->name),
                                      .queue = copy_string(list, schedule->job.queue),
                                      .job = copy_string(list, schedule->job.name),
@@ -55,9 +56,20 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
     jobq__buf_add(&list->items, &info, sizeof(info));
 }
 
+static void add_record(jobq_schedules *list, jobq_slice queue, const jobq_kv *record)
+{
+    /* This is what is known if the record cannot be decoded. */
+    jobq__schedule schedule = {.name =
+                                   jobq__slice((const char *)record->key.p + 1, record->key.n - 1),
+                               .job = {.queue = queue, .name = jobq__slice_text("")},
+                               .held = JOBQ__HELD_UNREADABLE};
+
+    jobq__schedule_decode(record->value, &schedule);
+    add_schedule(list, &schedule);
+}
+
 static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
 {
-    jobq__schedule schedule;
     jobq__txn txn;
     jobq_kv_range page;
     int rc;
@@ -67,8 +79,7 @@ static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
         &txn, jobq__txn_key(&txn, JOBQ__KEY_SCHEDULE, jobq__slice(NULL, 0)), KEYS_PER_PAGE);
     while (jobq__txn_next_page(&txn, &page))
         for (size_t i = 0; i < page.count; i++)
-            if (jobq__schedule_decode(page.items[i].value, &schedule))
-                add_schedule(list, &schedule);
+            add_record(list, queue, &page.items[i]);
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;

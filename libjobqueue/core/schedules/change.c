@@ -74,7 +74,9 @@ static int read_schedule(const change *c, jobq_slice queue, jobq__schedule *sche
     jobq_slice value;
     const int rc = read_key(c, queue, JOBQ__KEY_SCHEDULE, &value);
 
-    return rc < 0 ? rc : jobq__schedule_decode(value, schedule_out);
+    if (rc < 0 || !value.p)
+        return rc;
+    return jobq__schedule_decode(value, schedule_out) ? 1 : jobq__schedule_fail_unreadable(c->name);
 }
 
 /* ---- locations ------------------------------------------------------------------------------- */
@@ -252,6 +254,8 @@ static void put_moved(jobq__txn *txn, change *c)
 
     if (jobq__schedule_decode(c->location.definition, &schedule))
         put_definition(txn, c, schedule);
+    else
+        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(c->name));
 }
 
 static void stop_ticks(jobq__txn *txn, change *c)
@@ -268,7 +272,7 @@ static void delete_schedule(jobq__txn *txn, change *c)
 {
     jobq__schedule schedule;
 
-    if (jobq__schedule_get(txn, c->name, &schedule))
+    if (jobq__schedule_decode(jobq__schedule_record(txn, c->name), &schedule))
         jobq__timer_cancel(txn, jobq__schedule_timer(c->name, schedule.next_ms));
     jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, c->name));
 }
@@ -296,10 +300,14 @@ static int leave_queue(change *c)
 {
     schedule_location move = {.old_queue = c->location.queue, .nonce = (int64_t)jobq__rng_u64()};
     jobq__buf encoded = {0};
-    const int existed = read_schedule(c, move.old_queue, &c->found);
-    int rc = existed < 0 ? existed : 0;
+    jobq_slice record;
+    int rc = read_key(c, move.old_queue, JOBQ__KEY_SCHEDULE, &record);
+    const int existed = record.p != NULL;
 
     if (rc == 0 && c->wanted) {
+        /* An unreadable schedule can be removed, but not moved. */
+        if (existed && !jobq__schedule_decode(record, &c->found))
+            return jobq__schedule_fail_unreadable(c->name);
         move.queue = c->wanted->job.queue;
         jobq__schedule_encode(&encoded, c->wanted);
         rc = keep_encoded(c, &encoded, &move.definition);

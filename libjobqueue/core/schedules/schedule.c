@@ -12,7 +12,11 @@
 #include "driver/queue_tag.h"
 #include "payload/envelope.h"
 #include "payload/json_text.h"
+#include "util/error.h"
 #include "util/sha256.h"
+
+/* A record starts with its format version and ends with a checksum of all other bytes. */
+enum { FORMAT_VERSION = 1, CHECKSUM_SIZE = 8 };
 
 static int64_t hash_bytes(const void *p, size_t n)
 {
@@ -30,7 +34,9 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
 {
     const uint8_t bytes[] = {schedule->missed, schedule->overlap, schedule->is_declared,
                              schedule->is_paused, schedule->held};
+    const size_t start = out->n;
 
+    jobq__buf_addc(out, FORMAT_VERSION);
     jobq__encode_bytes(out, schedule->name);
     jobq__encode_push(out, &schedule->job);
     jobq__encode_bytes(out, schedule->timing.cron);
@@ -39,6 +45,8 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
     jobq__buf_add(out, bytes, sizeof(bytes));
     jobq__encode_int(out, schedule->next_ms);
     jobq__encode_int(out, schedule->last_ms);
+    if (!out->failed)
+        jobq__encode_int(out, hash_bytes(out->p + start, out->n - start));
 }
 
 static bool is_valid(const jobq__schedule *schedule)
@@ -48,15 +56,21 @@ static bool is_valid(const jobq__schedule *schedule)
     return schedule->name.p && schedule->job.name.p &&
            (schedule->timing.cron.p ? every_ms == 0
                                     : every_ms > 0 && every_ms <= JOBQ__TEN_YEARS_MS) &&
-           schedule->missed <= JOBQ__MISSED_ALL && schedule->held < JOBQ__HELD_REASONS &&
-           schedule->next_ms >= 0 && schedule->next_ms <= JOBQ__NEVER_MS;
+           schedule->missed <= JOBQ__MISSED_ALL && schedule->overlap <= JOBQ__OVERLAP_SKIP &&
+           schedule->held < JOBQ__HELD_UNREADABLE && schedule->last_ms >= 0 &&
+           schedule->last_ms <= JOBQ__NEVER_MS && schedule->next_ms >= 0 &&
+           schedule->next_ms <= JOBQ__NEVER_MS;
 }
 
 bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
 {
     jobq__decoder in = jobq__decoder_of(value);
-    jobq__schedule schedule = {.name = jobq__decode_bytes(&in)};
+    jobq__schedule schedule = {0};
+    int64_t checksum;
 
+    if (jobq__decode_byte(&in) != FORMAT_VERSION)
+        return false;
+    schedule.name = jobq__decode_bytes(&in);
     jobq__decode_push(&in, &schedule.job);
     schedule.timing.cron = jobq__decode_bytes(&in);
     schedule.timing.timezone = jobq__decode_bytes(&in);
@@ -68,7 +82,9 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
     schedule.held = jobq__decode_byte(&in);
     schedule.next_ms = jobq__decode_int(&in);
     schedule.last_ms = jobq__decode_int(&in);
-    if (in.failed || !is_valid(&schedule))
+    checksum = jobq__decode_int(&in);
+    if (in.failed || in.n > 0 || checksum != hash_bytes(value.p, value.n - CHECKSUM_SIZE) ||
+        !is_valid(&schedule))
         return false;
     *schedule_out = schedule;
     return true;
@@ -104,10 +120,28 @@ bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_recor
     return false;
 }
 
+int jobq__schedule_fail_unreadable(jobq_slice name)
+{
+    return jobq__error_set(JOBQ_EPROTO,
+                           "cannot read schedule \"%.*s\": its record is damaged or was written by "
+                           "a later version; upgrade, or remove the schedule and create it again",
+                           (int)name.n, (const char *)name.p);
+}
+
+jobq_slice jobq__schedule_record(jobq__txn *txn, jobq_slice name)
+{
+    return jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, name));
+}
+
 bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out)
 {
-    return jobq__schedule_decode(jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, name)),
-                                 schedule_out);
+    const jobq_slice record = jobq__schedule_record(txn, name);
+
+    if (jobq__schedule_decode(record, schedule_out))
+        return true;
+    if (record.p)
+        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(name));
+    return false;
 }
 
 void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)

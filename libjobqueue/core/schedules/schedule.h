@@ -28,7 +28,8 @@ typedef enum {
     JOBQ__HELD_NOT_DECLARED,
     JOBQ__HELD_UNKNOWN_TIMEZONE,
     JOBQ__HELD_KEY_LOCKED,
-    JOBQ__HELD_MOVING, /* the schedule is leaving this queue, and has no more ticks in it */
+    JOBQ__HELD_MOVING,     /* the schedule is leaving this queue, and has no more ticks in it */
+    JOBQ__HELD_UNREADABLE, /* only in listings; never stored */
     JOBQ__HELD_REASONS
 } jobq__held_reason;
 
@@ -47,7 +48,8 @@ typedef struct {
 } jobq__schedule;
 
 void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule);
-/* Returns false if the value is absent or damaged. The schedule points into the value. */
+/* Returns false if the value is absent, damaged or of another format version. The schedule points
+ * into the value. */
 bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out);
 
 /* Appends "NAME@schedule:HASH", which a worker that declares this definition lists. */
@@ -55,8 +57,14 @@ void jobq__schedule_add_declaration(jobq__buf *out, const jobq__schedule *schedu
 /* Whether one of the workers, a linked list, has this declaration. */
 bool jobq__declaration_is_listed(jobq_slice declaration, const jobq_worker_record *workers);
 
-/* Returns false if the transaction's queue has no such schedule. */
+/* Sets the error for a record that cannot be decoded, and returns JOBQ_EPROTO. */
+int jobq__schedule_fail_unreadable(jobq_slice name);
+
+/* Returns false if the transaction's queue has no such schedule. A record that cannot be decoded
+ * also fails the transaction, so that it is not overwritten. */
 bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out);
+/* Returns the schedule's encoded record, or an absent slice. */
+jobq_slice jobq__schedule_record(jobq__txn *txn, jobq_slice name);
 /* Stores the schedule, but does not set its timer. */
 void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule);
 jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms);

@@ -131,6 +131,17 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
     jobq__timer_set(txn, jobq__schedule_timer(schedule->name, tick_ms));
 }
 
+/* A worker of a later version may be able to read the schedule, so it keeps a timer. */
+static void postpone_unreadable(tick_state *state, jobq_slice name)
+{
+    jobq__timer_set(state->txn, jobq__schedule_timer(name, state->txn->now_ms + MIN_RETRY_MS));
+    if (state->txn->error)
+        return;
+    jobq__schedule_fail_unreadable(name);
+    snprintf(state->warning, state->warning_size, "%s", jobq_error_message(jobq_error_last()));
+    jobq__error_clear();
+}
+
 static void run_schedule(tick_state *state, jobq__schedule *schedule)
 {
     jobq__timing timing;
@@ -158,11 +169,16 @@ static void run_schedule(tick_state *state, jobq__schedule *schedule)
 static void handle_timer(tick_state *state, jobq__timer timer)
 {
     jobq__txn *txn = state->txn;
+    const jobq_slice record = jobq__schedule_record(txn, timer.subject);
     jobq__schedule schedule;
 
+    if (!jobq__schedule_decode(record, &schedule)) {
+        if (record.p)
+            postpone_unreadable(state, timer.subject);
+        return;
+    }
     /* The timer of a held tick becomes obsolete if the schedule is changed in the meantime. */
-    if (!jobq__schedule_get(txn, timer.subject, &schedule) || schedule.is_paused ||
-        schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
+    if (schedule.is_paused || schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
         return;
     if (!jobq__txn_has_room(txn)) {
         jobq__timer_set(txn, timer);

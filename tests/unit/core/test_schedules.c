@@ -10,6 +10,7 @@
 
 #include "core/coordinator/round.h"
 #include "core/queue.h"
+#include "core/txn/txn.h"
 #include "driver/store.h"
 #include "payload/json_text.h"
 #include "store.h"
@@ -418,6 +419,47 @@ static void holds_ticks_if_host_lacks_zone(void **state)
     assert_int_equal(run_jobs(queue), 1);
 }
 
+/* Inverts one bit of the record of the schedule "s". */
+static void flip_bit(jobq__txn *txn, void *position)
+{
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, jobq__slice_text("s"));
+    const jobq_slice value = jobq__txn_get(txn, key);
+    unsigned char *copy = jobq__txn_alloc(txn, value.n);
+
+    memcpy(copy, value.p, value.n);
+    copy[*(size_t *)position % value.n] ^= 1;
+    jobq__txn_put(txn, key, jobq__slice(copy, value.n));
+}
+
+/* Rule T8. */
+static void leaves_unreadable_schedule_untouched(void **state)
+{
+    jobq_queue *queue = *state;
+    const jobq_slice name = jobq__slice_text("q");
+    size_t position;
+
+    assert_ok(schedule(queue, "every=3600"));
+    for (position = 0; position < 300; position++) {
+        jobq__round_params round;
+
+        assert_ok(jobq__txn_run(queue->store, name, flip_bit, &position));
+        advance(queue, HOUR);
+        round = run_round(queue);
+        assert_non_null(strstr(round.warning, "cannot read schedule \"s\""));
+        assert_true(round.status.due_at_ms > round.now_ms + 500);
+        assert_string_equal(only_schedule(queue).held, "unreadable");
+        assert_code(schedule(queue, "every=60"), JOBQ_EPROTO);
+        assert_code(schedule(queue, "every=60&queue=other"), JOBQ_EPROTO);
+        assert_code(jobq_queue_pause_schedule(queue, "s", 1), JOBQ_EPROTO);
+        assert_ok(jobq__txn_run(queue->store, name, flip_bit, &position));
+        advance(queue, 1);
+        assert_int_equal(run_jobs(queue), 1);
+    }
+    assert_ok(jobq__txn_run(queue->store, name, flip_bit, &position));
+    assert_ok(jobq_queue_remove_schedule(queue, "s", 1));
+    assert_int_equal(schedule(queue, "every=60"), JOBQ_SCHEDULE_CREATED);
+}
+
 static void rejects_invalid_schedules(void **state)
 {
     static const struct {
@@ -486,6 +528,7 @@ int main(void)
         on_memory(holds_ticks_while_queue_is_paused),
         on_memory(holds_ticks_while_queue_is_full),
         on_memory(holds_ticks_if_host_lacks_zone),
+        on_memory(leaves_unreadable_schedule_untouched),
         on_memory(rejects_invalid_schedules),
         on_memory(survives_allocation_failures),
     };

@@ -177,7 +177,8 @@
     "Returns a dict for each schedule of one queue or of all queues, with the keys name, queue,\n" \
     "job, cron, timezone, every (seconds), missed, overlap, declared, paused, next_run_at,\n"      \
     "last_run_at and held. held is None, or why a run that is due has not been pushed:\n"          \
-    "'queue_paused', 'queue_full', 'not_declared', 'unknown_timezone', 'key_locked' or 'moving'."
+    "'queue_paused', 'queue_full', 'not_declared', 'unknown_timezone', 'key_locked', 'moving'\n"   \
+    "or 'unreadable'."
 #define DOC_NEXT_RUNS                                                                          \
     "next_runs($self, /, name, count=5)\n--\n\n"                                               \
     "Returns the times of a schedule's next runs (1 to 1000) in UTC, or [] if it is paused.\n" \
