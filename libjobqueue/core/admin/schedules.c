@@ -75,8 +75,7 @@ static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
     int rc;
 
     jobq__txn_init(&txn, store, queue);
-    page = jobq__txn_prefix_range(
-        &txn, jobq__txn_key(&txn, JOBQ__KEY_SCHEDULE, jobq__slice(NULL, 0)), KEYS_PER_PAGE);
+    page = jobq__schedule_range(&txn, KEYS_PER_PAGE);
     while (jobq__txn_next_page(&txn, &page))
         for (size_t i = 0; i < page.count; i++)
             add_record(list, queue, &page.items[i]);

@@ -123,6 +123,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     params->warning[0] = '\0';
     jobq__txn_init(&txn, store, params->queue);
     jobq__limits_prefetch(&round, &next_groups);
+    jobq__schedules_prefetch(&txn);
     jobq__outbox_init(&outbox, &txn);
     rc = begin_round(&round, params);
     if (rc > 0) {

@@ -180,6 +180,7 @@ static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
 static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old_next_ms)
 {
     schedule->held = JOBQ__HELD_NO;
+    jobq__schedule_limit_next(txn, schedule);
     jobq__schedule_put(txn, schedule);
     if (old_next_ms > 0)
         jobq__timer_cancel(txn, jobq__schedule_timer(schedule->name, old_next_ms));
@@ -270,8 +271,12 @@ static void stop_ticks(jobq__txn *txn, change *c)
 
 static void delete_schedule(jobq__txn *txn, change *c)
 {
+    jobq_kv_range all = jobq__schedule_range(txn, /* limit */ 2);
     jobq__schedule schedule;
 
+    if (jobq__txn_next_page(txn, &all) && all.count == 1 && !all.more &&
+        jobq__schedule_record(txn, c->name).p) /* this is the queue's last schedule */
+        jobq__txn_delete(txn, jobq__schedule_clock_key(txn));
     if (jobq__schedule_decode(jobq__schedule_record(txn, c->name), &schedule))
         jobq__timer_cancel(txn, jobq__schedule_timer(c->name, schedule.next_ms));
     jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, c->name));

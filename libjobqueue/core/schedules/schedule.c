@@ -144,12 +144,64 @@ bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedul
     return false;
 }
 
+jobq_slice jobq__schedule_clock_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_CLOCK, jobq__slice(NULL, 0));
+}
+
+jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
+{
+    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, jobq__schedule_clock_key(txn)));
+    jobq__schedule_clock clock = {.latest_ms = jobq__decode_int(&in)};
+
+    /* A damaged cursor must not make the store reject the range. */
+    clock.cursor = jobq__decode_bytes(&in);
+    if (clock.cursor.n == 0 || clock.cursor.n > 1 + JOBQ__SCHEDULE_NAME_MAX ||
+        *(const char *)clock.cursor.p != JOBQ__KEY_SCHEDULE)
+        clock.cursor = jobq__slice(NULL, 0);
+    return clock;
+}
+
+void jobq__schedule_clock_put(jobq__txn *txn, jobq__schedule_clock clock)
+{
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__encode_int(out, clock.latest_ms);
+    jobq__encode_bytes(out, clock.cursor);
+    jobq__txn_put(txn, jobq__schedule_clock_key(txn), jobq__txn_encoded(txn));
+}
+
 void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)
 {
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, schedule->name);
+    const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
 
+    if (clock.latest_ms < txn->now_ms)
+        jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, clock.cursor});
     jobq__schedule_encode(jobq__txn_encoder(txn), schedule);
     jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+}
+
+void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule)
+{
+    jobq__timing timing;
+    const int rc = txn->error ? txn->error : jobq__timing_load(&schedule->timing, &timing);
+
+    if (rc == 0) {
+        schedule->next_ms = jobq__timing_limit_next(&timing, schedule->next_ms, txn->now_ms);
+        jobq__timing_free(&timing);
+    } else if (rc == JOBQ_EINVAL && !txn->error) {
+        jobq__error_clear(); /* this host lacks the time zone */
+    } else {
+        jobq__txn_fail(txn, rc);
+    }
+}
+
+jobq_kv_range jobq__schedule_range(jobq__txn *txn, size_t limit)
+{
+    const jobq_slice prefix = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, jobq__slice(NULL, 0));
+
+    return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
 jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms)

@@ -47,6 +47,16 @@ typedef struct {
     int64_t last_ms; /* the last tick for which a job was pushed, or 0 */
 } jobq__schedule;
 
+/* One key of each queue that has schedules. It shows a round that the clock has stepped back. */
+typedef struct {
+    int64_t latest_ms; /* the latest time at which a schedule was written; 0 if there is none */
+    jobq_slice cursor; /* the key at which the check after such a step continues, or absent */
+} jobq__schedule_clock;
+
+jobq_slice jobq__schedule_clock_key(jobq__txn *txn);
+jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn);
+void jobq__schedule_clock_put(jobq__txn *txn, jobq__schedule_clock clock);
+
 void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule);
 /* Returns false if the value is absent, damaged or of another format version. The schedule points
  * into the value. */
@@ -67,6 +77,10 @@ bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedul
 jobq_slice jobq__schedule_record(jobq__txn *txn, jobq_slice name);
 /* Stores the schedule, but does not set its timer. */
 void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule);
+/* Corrects a next tick that is too far ahead; see jobq__timing_limit_next. */
+void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule);
+/* Returns the range of the first `limit` schedules of the transaction's queue. */
+jobq_kv_range jobq__schedule_range(jobq__txn *txn, size_t limit);
 jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms);
 /* Returns the job for one tick, with a new id and the schedule's context. The transaction owns its
  * memory, and records any error. */

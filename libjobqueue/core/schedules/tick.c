@@ -18,7 +18,8 @@ enum {
     MAX_MISSED_JOBS = 100,   /* for missed=all */
     MISSED_AFTER_MS = 60000, /* for missed=skip */
     MIN_RETRY_MS = 1000,
-    MAX_RETRY_MS = 30000
+    MAX_RETRY_MS = 30000,
+    CHECKS_PER_ROUND = 100 /* schedules, after the clock has stepped back */
 };
 
 /* What the round has read about the queue and the workers. Each part is read when first needed. */
@@ -190,6 +191,60 @@ static void handle_timer(tick_state *state, jobq__timer timer)
     jobq__schedule_put(txn, &schedule);
 }
 
+/* ---- after the clock has stepped back -------------------------------------------------------- */
+
+/* The timer is set in any case, because that of a held tick is on the wrong clock too. */
+static void correct_schedule(jobq__txn *txn, jobq_slice key)
+{
+    jobq__schedule schedule;
+    int64_t old_next_ms;
+
+    if (!jobq__schedule_decode(jobq__txn_get(txn, key), &schedule) || schedule.is_paused ||
+        schedule.held == JOBQ__HELD_MOVING)
+        return;
+    old_next_ms = schedule.next_ms;
+    jobq__schedule_limit_next(txn, &schedule);
+    if (schedule.next_ms != old_next_ms) {
+        jobq__timer_cancel(txn, jobq__schedule_timer(schedule.name, old_next_ms));
+        jobq__schedule_put(txn, &schedule);
+    }
+    jobq__timer_set(txn, jobq__schedule_timer(schedule.name, schedule.next_ms));
+}
+
+static void check_clock(jobq__txn *txn)
+{
+    const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
+    const bool has_stepped_back = clock.latest_ms > txn->now_ms + JOBQ__CLOCK_STEP_MS;
+    jobq_kv_range page;
+    jobq_slice cursor;
+    size_t done = 0;
+
+    if (!has_stepped_back && !clock.cursor.p)
+        return;
+    page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
+    page.from = has_stepped_back ? page.from : clock.cursor;
+    if (!jobq__txn_next_page(txn, &page))
+        page.count = 0;
+    for (size_t i = 0; i < page.count; i++)
+        jobq__txn_prefetch(txn, page.items[i].key);
+    for (cursor = page.from; done < page.count && jobq__txn_has_room(txn); done++) {
+        cursor = page.items[done].key; /* checking it again is harmless */
+        correct_schedule(txn, cursor);
+    }
+    if (done < page.count || page.more)
+        jobq__txn_wake_by(txn, txn->now_ms);
+    else
+        cursor = jobq__slice(NULL, 0);
+    jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
+}
+
+/* ---- the round ------------------------------------------------------------------------------- */
+
+void jobq__schedules_prefetch(jobq__txn *txn)
+{
+    jobq__txn_prefetch(txn, jobq__schedule_clock_key(txn));
+}
+
 void jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;
@@ -202,4 +257,5 @@ void jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
+    check_clock(txn);
 }

@@ -69,6 +69,13 @@ int64_t jobq__timing_next(const jobq__timing *timing, int64_t after_ms)
     return tick_ms < JOBQ__NEVER_MS ? tick_ms : JOBQ__NEVER_MS;
 }
 
+int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int64_t now_ms)
+{
+    const int64_t first_ms = jobq__timing_next(timing, now_ms);
+
+    return next_ms > jobq__timing_next(timing, first_ms) ? first_ms : next_ms;
+}
+
 static bool has_due_ticks(const jobq__timing *timing, int64_t after_ms, int64_t now_ms, int count)
 {
     for (int i = 0; i < count && after_ms <= now_ms; i++)

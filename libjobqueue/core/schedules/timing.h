@@ -30,6 +30,9 @@ int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out);
 void jobq__timing_free(jobq__timing *timing);
 /* Returns the first tick after `after_ms`, which is not negative. An interval counts from there. */
 int64_t jobq__timing_next(const jobq__timing *timing, int64_t after_ms);
+/* Returns `next_ms`, or the first tick after `now_ms` if `next_ms` is more than two ticks ahead, as
+ * it is after the clock has stepped back. The spare tick keeps a small step from repeating one. */
+int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int64_t now_ms);
 /* Of the ticks from `first_ms` (a tick) to `now_ms`, returns the earliest of the last `count`. The
  * cost grows only logarithmically with the number of ticks that it skips. */
 int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, int64_t now_ms,

@@ -29,6 +29,7 @@ typedef enum {
     JOBQ__KEY_SHARED_RULES = 'L',
     /* schedules/ */
     JOBQ__KEY_SCHEDULE = 's',
+    JOBQ__KEY_SCHEDULE_CLOCK = 'S',
     JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* only in the index (txn/index.h) */
     /* flows/ */
     JOBQ__KEY_FLOW = 'f',

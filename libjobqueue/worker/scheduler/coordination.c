@@ -6,6 +6,7 @@
 #include "worker/scheduler/coordination.h"
 
 #include "core/coordinator/round.h"
+#include "core/schedules/tick.h"
 #include "driver/common.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -20,7 +21,8 @@ enum {
      * the next exchange reports the release, long before that. */
     CLAIM_RETRY_MS = 50,
     /* The longest that a worker's later queues wait for another process's claim to end. */
-    MAX_CLAIM_WAIT_MS = 1000
+    MAX_CLAIM_WAIT_MS = 1000,
+    MAX_TIMER_WAIT_MS = 60000 /* see timer_round_at */
 };
 
 int jobq__coordination_init(jobq__scheduler *scheduler)
@@ -72,12 +74,26 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
 
+/* A timer that was set while the store's clock was ahead can be arbitrarily far away, and only a
+ * round corrects it. A queue with a timer therefore gets a round when the worker starts, when the
+ * clock has stepped back, and at regular intervals. */
+static int64_t timer_round_at(const jobq__coordinated_queue *queue, int64_t now_ms)
+{
+    const int64_t due_ms = queue->status.due_at_ms;
+    const int64_t check_ms = queue->round_store_ms + MAX_TIMER_WAIT_MS;
+
+    if (due_ms > 0 && (check_ms <= now_ms || queue->round_store_ms > now_ms + JOBQ__CLOCK_STEP_MS))
+        return now_ms;
+    return due_ms < check_ms ? due_ms : check_ms;
+}
+
 /* Returns the store time of the queue's next round, which is at least `now_ms`, or 0 for never. */
 static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t now_ms)
 {
-    const jobq_queue_status *status = &scheduler->coordination->queues[i].status;
+    const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+    const jobq_queue_status *status = &queue->status;
     const bool has_work = jobq__round_has_work(status, current_demand(scheduler, i), now_ms);
-    const int64_t at_ms = has_work ? now_ms : status->due_at_ms;
+    const int64_t at_ms = has_work ? now_ms : timer_round_at(queue, now_ms);
 
     return at_ms > 0 && at_ms < status->claimed_until_ms ? status->claimed_until_ms : at_ms;
 }
@@ -258,6 +274,7 @@ static int run_round(jobq__scheduler *scheduler, size_t i)
     if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
         queue->demand = 0; /* the next fetch measures it again */
     queue->status = round.status;
+    queue->round_store_ms = round.now_ms;
     queue->reported_ms = scheduler->now_ms;
     return 0;
 }

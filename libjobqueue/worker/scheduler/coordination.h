@@ -17,6 +17,7 @@ typedef struct {
     int64_t reported_ms;                       /* monotonic time of that status */
     size_t demand;                             /* blocked jobs to admit in the next round */
     int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
+    int64_t round_store_ms;      /* the store's clock at this worker's last commit; 0 = none */
     bool has_unadmitted_backlog; /* the queue has a limit, and ready jobs that must be blocked */
 } jobq__coordinated_queue;
 

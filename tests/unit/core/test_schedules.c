@@ -419,6 +419,93 @@ static void holds_ticks_if_host_lacks_zone(void **state)
     assert_int_equal(run_jobs(queue), 1);
 }
 
+static void step_back(jobq_queue *queue, int64_t seconds)
+{
+    assert_ok(jobq__store_advance_time(queue->store, -seconds * 1000));
+}
+
+/* Rule T9: these are more schedules than one round checks. */
+static void continues_after_clock_is_corrected(void **state)
+{
+    enum { SCHEDULES = 150 };
+    jobq_queue *queue = *state;
+
+    for (int i = 0; i < SCHEDULES; i++) {
+        char name[16];
+
+        snprintf(name, sizeof(name), "s%d", i);
+        assert_ok(schedule_message(queue, name, message("report", NULL, NULL),
+                                   i % 2 ? "every=3600" : "cron=@hourly"));
+    }
+    advance(queue, DAY);
+    assert_int_equal(run_jobs(queue), SCHEDULES);
+    step_back(queue, DAY);
+    while (run_round(queue).unfinished)
+        continue;
+    advance(queue, HOUR);
+    assert_int_equal(run_jobs(queue), SCHEDULES);
+}
+
+/* Rule T9. */
+static void small_clock_step_does_not_repeat_tick(void **state)
+{
+    jobq_queue *queue = *state;
+    int64_t now_ms;
+
+    assert_ok(schedule(queue, "cron=@daily"));
+    assert_ok(jobq__store_now(queue->store, &now_ms));
+    advance(queue, (only_schedule(queue).next_run_at_ms - now_ms) / 1000 + MINUTE);
+    assert_int_equal(run_jobs(queue), 1);
+    step_back(queue, HOUR);
+    run_round(queue);
+    advance(queue, HOUR);
+    assert_int_equal(run_jobs(queue), 0);
+}
+
+/* Rule T9. */
+static void resuming_corrects_next_tick(void **state)
+{
+    jobq_queue *queue = *state;
+
+    advance(queue, DAY);
+    assert_ok(schedule(queue, "every=3600"));
+    assert_ok(jobq_queue_pause_schedule(queue, "s", 1));
+    step_back(queue, DAY);
+    run_round(queue);
+    assert_ok(jobq_queue_resume_schedule(queue, "s", 1));
+    advance(queue, HOUR);
+    assert_int_equal(run_jobs(queue), 1);
+}
+
+static int complete_job(jobq_job *job, void *user_data)
+{
+    (void)job;
+    (void)user_data;
+    return JOBQ_OUTCOME_DONE;
+}
+
+/* Rule T9: the store reports no round as due, because the timer is a day away. */
+static void worker_notices_corrected_clock(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
+    jobq_worker *worker;
+
+    advance(queue, DAY);
+    assert_ok(schedule(queue, "every=3600"));
+    step_back(queue, DAY);
+    assert_ok(jobq_conf_set(conf, "processes", "0", 1));
+    assert_ok(jobq_conf_set(conf, "stop_when_empty", "true", 4));
+    assert_ok(jobq_conf_set(conf, "output", "quiet", 5));
+    assert_ok(jobq_worker_new(queue, conf, &worker));
+    assert_ok(jobq_worker_handle(worker, "report", strlen("report"), 1, NULL));
+    assert_ok(jobq_worker_run(worker, (const char *[]){"q"}, 1, complete_job, NULL));
+    jobq_worker_free(worker);
+    jobq_conf_free(conf);
+    advance(queue, HOUR);
+    assert_int_equal(run_jobs(queue), 1);
+}
+
 /* Inverts one bit of the record of the schedule "s". */
 static void flip_bit(jobq__txn *txn, void *position)
 {
@@ -528,6 +615,10 @@ int main(void)
         on_memory(holds_ticks_while_queue_is_paused),
         on_memory(holds_ticks_while_queue_is_full),
         on_memory(holds_ticks_if_host_lacks_zone),
+        on_memory(continues_after_clock_is_corrected),
+        on_memory(small_clock_step_does_not_repeat_tick),
+        on_memory(resuming_corrects_next_tick),
+        on_memory(worker_notices_corrected_clock),
         on_memory(leaves_unreadable_schedule_untouched),
         on_memory(rejects_invalid_schedules),
         on_memory(survives_allocation_failures),
