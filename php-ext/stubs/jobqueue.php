@@ -1045,7 +1045,7 @@ final class Queue
      * is due has not been pushed.
      *
      * @return array
-     * @phpstan-return list<array{name: string, queue: string, job: string, cron: ?string, timezone: ?string, every: ?float, missed: 'once'|'skip'|'all', overlap: 'allow'|'skip', declared: bool, paused: bool, held: 'queue_paused'|'queue_full'|'not_declared'|'unknown_timezone'|'key_locked'|'moving'|'unreadable'|null, nextRunAt: ?\DateTimeImmutable, lastRunAt: ?\DateTimeImmutable}>
+     * @phpstan-return list<array{name: string, queue: string, job: string, cron: ?string, timezone: ?string, every: ?float, missed: 'once'|'skip'|'all', overlap: 'allow'|'skip', declared: bool, paused: bool, held: 'queue_paused'|'queue_full'|'not_declared'|'unknown_timezone'|'key_locked'|'moving'|'unreadable'|null, nextRunAt: ?\DateTimeImmutable, lastRunAt: ?\DateTimeImmutable, skippedRuns: int}>
      */
     public function schedules(?string $queue = null): array {}
 

@@ -57,7 +57,7 @@ bool(true)
 bool(false)
 ["q",[7],["a","schedule","scheduled_at"]]
 bool(true)
-[{"name":"s","queue":"q","job":"report","cron":"@daily","timezone":"UTC","every":null,"missed":"once","overlap":"allow","declared":false,"paused":true,"held":null,"nextRunAt":null,"lastRunAt":null}]
+[{"name":"s","queue":"q","job":"report","cron":"@daily","timezone":"UTC","every":null,"missed":"once","overlap":"allow","declared":false,"paused":true,"held":null,"nextRunAt":null,"lastRunAt":null,"skippedRuns":0}]
 bool(true)
 bool(false)
 JobQueue\NotFound: there is no schedule "s"

@@ -52,6 +52,7 @@ def test_job_has_payload_options_and_context(store: str) -> None:
                 **{"timezone": "UTC", "every": None, "missed": "once", "overlap": "allow"},
                 **{"declared": False, "paused": False, "held": None, "last_run_at": None},
                 "next_run_at": queue.next_runs("sync-42")[0],
+                "skipped_runs": 0,
             }
         ]
         assert queue.schedules("old") == []
@@ -186,3 +187,25 @@ def test_declared_schedule_follows_live_workers(store: str, directory: Path) -> 
         for worker in workers:
             worker.terminate()
             program.wait(worker)
+
+
+def test_skipped_runs_are_logged_and_counted(store: str, directory: Path) -> None:
+    """Rule T4. The first job is delayed, so it keeps the unique key."""
+    program = Program(directory, store)
+    queue = program.queue
+    queue.migrate()
+    queue.push("poll", unique="schedule:s", delay=HOUR)
+    worker = program.start('on("poll")(lambda job, payload: None)', stop_when_empty=False)
+
+    def is_counted() -> bool:
+        (schedule,) = queue.schedules()
+        return schedule["skipped_runs"] >= 2 and schedule["last_run_at"] is None
+
+    try:
+        wait_for(queue.workers, "the worker")
+        queue.schedule("s", "poll", every=1, overlap="skip")
+        wait_for(is_counted, "two skipped runs")
+    finally:
+        worker.terminate()
+        log = program.wait(worker).out
+    assert log.count('Schedule "s" skipped') == 1 and "has not finished" in log

@@ -166,8 +166,8 @@ static void print_table(jobq__cli *cli, const jobq_schedules *schedules)
     const jobq_schedule_info *schedule;
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "NAME", "JOB", "QUEUE", "TIMING", "LAST RUN", "NEXT RUN", "STATUS",
-                      (char *)NULL);
+    jobq__table_begin(&t, cli, "NAME", "JOB", "QUEUE", "TIMING", "LAST RUN", "NEXT RUN", "SKIPPED",
+                      "STATUS", (char *)NULL);
     for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
         const int64_t last_ms = schedule->last_run_at_ms, next_ms = schedule->next_run_at_ms;
 
@@ -177,6 +177,7 @@ static void print_table(jobq__cli *cli, const jobq_schedules *schedules)
         jobq__table_add(&t, format_timing(cli, schedule));
         jobq__table_add(&t, last_ms ? jobq__cli_time(cli, last_ms) : "-");
         jobq__table_add(&t, next_ms ? jobq__cli_time(cli, next_ms) : "-");
+        jobq__table_add(&t, jobq__cli_format(cli, "%lld", (long long)schedule->skipped_runs));
         jobq__table_add(&t, format_status(cli, schedule));
     }
     jobq__table_end(&t);

@@ -261,6 +261,7 @@ void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_v
     emit_string(v, "held", schedule->held);
     emit_time(v, "next_run_at", schedule->next_run_at_ms);
     emit_time(v, "last_run_at", schedule->last_run_at_ms);
+    emit_int_from(v, "skipped_runs", schedule->skipped_runs, 0);
 }
 
 /* ---- workers and findings -------------------------------------------------------------------- */

@@ -51,7 +51,8 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
                                      .paused = schedule->is_paused,
                                      .held = held_names[schedule->held],
                                      .next_run_at_ms = schedule->is_paused ? 0 : schedule->next_ms,
-                                     .last_run_at_ms = schedule->last_ms};
+                                     .last_run_at_ms = schedule->last_ms,
+                                     .skipped_runs = schedule->skipped};
 
     jobq__buf_add(&list->items, &info, sizeof(info));
 }

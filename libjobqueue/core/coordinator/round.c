@@ -115,6 +115,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     jobq__round round = {.txn = &txn, .demand = params->demand};
     jobq_kv_range next_groups;
     jobq__outbox outbox;
+    const jobq__tick_result *ticks = NULL;
     int rc;
 
     params->committed = false;
@@ -130,10 +131,13 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
         jobq__limits_run(&round, &next_groups); /* first, because it cannot postpone its writes */
         jobq__flows_run(&round, &outbox);
         jobq__outbox_store(&outbox);
-        jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
+        ticks = jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
         rc = commit_round(&outbox, params);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }
+    if (params->committed &&
+        jobq__schedules_report(&txn, ticks, params->on_skip, params->user_data))
+        params->status.due_at_ms = params->now_ms;
     params->unreplicated = txn.commit.unreplicated;
     params->unfinished = round.has_backlog || params->unreplicated ||
                          (txn.wake_at_ms > 0 && txn.wake_at_ms <= txn.now_ms);

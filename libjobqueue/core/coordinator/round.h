@@ -6,6 +6,7 @@
 #ifndef JOBQ_CORE_COORDINATOR_ROUND_H
 #define JOBQ_CORE_COORDINATOR_ROUND_H
 
+#include "core/schedules/tick.h"
 #include "driver/driver.h"
 
 typedef struct jobq__round_params {
@@ -14,6 +15,8 @@ typedef struct jobq__round_params {
     /* How long this process's last round for the queue took, or 0. The claim is sized from it, and
      * the round updates it. */
     int64_t duration_ms;
+    jobq__skip_listener on_skip; /* may be NULL */
+    void *user_data;
     /* For delivery.c, which runs the rounds of other queues after this one: the round that led to
      * this one, or NULL, and the number of rounds that this one has led to. */
     struct jobq__round_params *sender;

@@ -239,6 +239,7 @@ static void put_definition(jobq__txn *txn, const change *c, jobq__schedule sched
     schedule.is_paused = old.is_paused;
     schedule.next_ms = old.next_ms;
     schedule.last_ms = old.last_ms;
+    schedule.skipped = old.skipped;
     if (!existed || !has_same_timing(&schedule, &old))
         restart_timing(txn, &schedule);
     put_with_timer(txn, &schedule, old.next_ms);

@@ -45,6 +45,7 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
     jobq__buf_add(out, bytes, sizeof(bytes));
     jobq__encode_int(out, schedule->next_ms);
     jobq__encode_int(out, schedule->last_ms);
+    jobq__encode_int(out, schedule->skipped);
     if (!out->failed)
         jobq__encode_int(out, hash_bytes(out->p + start, out->n - start));
 }
@@ -82,6 +83,7 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
     schedule.held = jobq__decode_byte(&in);
     schedule.next_ms = jobq__decode_int(&in);
     schedule.last_ms = jobq__decode_int(&in);
+    schedule.skipped = jobq__decode_int(&in);
     checksum = jobq__decode_int(&in);
     if (in.failed || in.n > 0 || checksum != hash_bytes(value.p, value.n - CHECKSUM_SIZE) ||
         !is_valid(&schedule))

@@ -45,6 +45,7 @@ typedef struct {
     uint8_t held;    /* a jobq__held_reason */
     int64_t next_ms; /* the next tick; meaningless while the schedule is paused */
     int64_t last_ms; /* the last tick for which a job was pushed, or 0 */
+    int64_t skipped; /* the number of ticks that were missed, or whose unique key was in use */
 } jobq__schedule;
 
 /* One key of each queue that has schedules. It shows a round that the clock has stepped back. */

@@ -8,11 +8,13 @@
  */
 #include "core/schedules/tick.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "core/pauses.h"
 #include "core/schedules/schedule.h"
 #include "util/error.h"
+#include "util/str.h"
 
 enum {
     MAX_MISSED_JOBS = 100,   /* for missed=all */
@@ -22,6 +24,15 @@ enum {
     CHECKS_PER_ROUND = 100 /* schedules, after the clock has stepped back */
 };
 
+struct jobq__tick_result {
+    const struct jobq__tick_result *next;
+    jobq_slice name;
+    int64_t missed, skipped;       /* in this round, and the schedule's total */
+    size_t first_push, push_count; /* in the commit's pushes */
+    int64_t previous_ms, first_ms; /* last_ms before the round, and the tick of the first push */
+    int64_t last_ms;
+};
+
 /* What the round has read about the queue and the workers. Each part is read when first needed. */
 typedef struct {
     jobq__txn *txn;
@@ -29,6 +40,7 @@ typedef struct {
     bool is_queue_paused;
     int64_t free_capacity;
     const jobq_worker_record *workers;
+    const jobq__tick_result *results;
     char *warning;
     size_t warning_size;
 } tick_state;
@@ -112,12 +124,21 @@ static void hold(jobq__txn *txn, const jobq__schedule *schedule)
 static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jobq__timing *timing)
 {
     jobq__txn *txn = state->txn;
+    jobq__tick_result *result = jobq__txn_alloc(txn, sizeof(*result));
     int64_t tick_ms =
         jobq__timing_skip_to_last(timing, schedule->next_ms, txn->now_ms,
                                   schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1);
 
     if (schedule->missed == JOBQ__MISSED_SKIP && txn->now_ms - tick_ms > MISSED_AFTER_MS)
         tick_ms = jobq__timing_next(timing, tick_ms);
+    if (!result)
+        return;
+    *result = (jobq__tick_result){.next = state->results,
+                                  .name = schedule->name,
+                                  .missed = jobq__timing_count(timing, schedule->next_ms, tick_ms),
+                                  .first_push = txn->commit.push_count,
+                                  .previous_ms = schedule->last_ms,
+                                  .first_ms = tick_ms};
     while (tick_ms <= txn->now_ms && state->free_capacity > 0 && jobq__txn_has_room(txn)) {
         jobq_push job = jobq__schedule_job(txn, schedule, tick_ms);
 
@@ -128,6 +149,11 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
         schedule->last_ms = tick_ms;
         tick_ms = jobq__timing_next(timing, tick_ms);
     }
+    schedule->skipped += result->missed;
+    result->skipped = schedule->skipped;
+    result->push_count = txn->commit.push_count - result->first_push;
+    result->last_ms = schedule->last_ms;
+    state->results = result;
     schedule->next_ms = tick_ms;
     jobq__timer_set(txn, jobq__schedule_timer(schedule->name, tick_ms));
 }
@@ -238,6 +264,93 @@ static void check_clock(jobq__txn *txn)
     jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
 }
 
+/* ---- skipped runs ---------------------------------------------------------------------------- */
+
+/* Only the commit's result shows that a unique key was in use. The process that made the commit
+ * then appends this message to the journal, which needs no claim, and the next round counts it. */
+static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
+{
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
+    jobq__encode_bytes(out, result->name);
+    jobq__encode_int(out, conflicts);
+    jobq__encode_int(out, result->last_ms);
+    /* The jobs have the same key, so only the first can have been stored. */
+    jobq__encode_int(out, conflicts < (int64_t)result->push_count ? result->first_ms
+                                                                  : result->previous_ms);
+    jobq__txn_append(txn, jobq__txn_encoded(txn));
+}
+
+static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
+{
+    jobq__decoder in = jobq__decoder_of(entry->data);
+    jobq__schedule schedule;
+    jobq_slice name;
+    int64_t conflicts, assumed_ms, pushed_ms;
+
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_SCHEDULES)
+        return;
+    name = jobq__decode_bytes(&in);
+    conflicts = jobq__decode_int(&in);
+    assumed_ms = jobq__decode_int(&in);
+    pushed_ms = jobq__decode_int(&in);
+    if (in.failed || name.n > JOBQ__SCHEDULE_NAME_MAX || conflicts < 1 ||
+        conflicts > MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS)
+        return;
+    if (!jobq__txn_has_room(txn)) {
+        jobq__txn_append(txn, entry->data);
+    } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
+        schedule.skipped += conflicts;
+        if (schedule.last_ms == assumed_ms)
+            schedule.last_ms = pushed_ms;
+        jobq__schedule_put(txn, &schedule);
+    }
+}
+
+static void report_skips(const jobq__tick_result *result, int64_t conflicts,
+                         jobq__skip_listener listener, void *user_data)
+{
+    const int64_t count = result->missed + conflicts;
+    char text[512];
+
+    snprintf(text, sizeof(text),
+             "Schedule \"%.*s\" skipped %" PRId64 " run%s (%" PRId64 " in total): %s%s%s",
+             (int)result->name.n, (const char *)result->name.p, count, jobq__plural(count),
+             result->skipped + conflicts,
+             conflicts > 0 ? "an earlier job with its unique key has not finished" : "",
+             conflicts > 0 && result->missed > 0 ? ", and " : "",
+             result->missed > 0 ? "no worker could push the job in time" : "");
+    listener(user_data, result->name, text);
+}
+
+bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
+                            jobq__skip_listener listener, void *user_data)
+{
+    jobq__txn messages;
+    bool has_appended;
+
+    if (!results)
+        return false;
+    jobq__txn_init(&messages, txn->store, txn->queue);
+    for (const jobq__tick_result *result = results; result; result = result->next) {
+        int64_t conflicts = 0;
+
+        for (size_t i = 0; i < result->push_count; i++)
+            conflicts += txn->commit.pushes[result->first_push + i].result > 0;
+        if (conflicts > 0)
+            append_conflicts(&messages, result, conflicts);
+        if (listener && conflicts + result->missed > 0)
+            report_skips(result, conflicts, listener, user_data);
+    }
+    messages.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    has_appended = messages.commit.message_count > 0 && jobq__txn_commit(&messages) == 0;
+    if (messages.error)
+        jobq__error_clear(); /* only the count is lost */
+    jobq__txn_free(&messages);
+    return has_appended;
+}
+
 /* ---- the round ------------------------------------------------------------------------------- */
 
 void jobq__schedules_prefetch(jobq__txn *txn)
@@ -245,7 +358,7 @@ void jobq__schedules_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, jobq__schedule_clock_key(txn));
 }
 
-void jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
+const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;
     tick_state state = {.txn = txn, .warning = warning, .warning_size = size};
@@ -254,8 +367,11 @@ void jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             jobq__txn_prefetch(txn,
                                jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
+    for (size_t i = 0; i < round->entry_count; i++)
+        count_conflicts(txn, &round->entries[i]);
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
             handle_timer(&state, round->timers[i]);
     check_clock(txn);
+    return state.results;
 }

@@ -9,6 +9,7 @@
 
 /* A zone could skip every local time that an expression matches, so the search needs an end. */
 enum { MAX_SEARCH_SECONDS = 10 * 366 * JOBQ__DAY_SECONDS };
+enum { MAX_COUNTED_TICKS = 1000 };
 
 int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out)
 {
@@ -102,4 +103,15 @@ int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, 
             high_ms = middle_ms;
     }
     return high_ms;
+}
+
+int64_t jobq__timing_count(const jobq__timing *timing, int64_t first_ms, int64_t end_ms)
+{
+    int64_t count = 0;
+
+    if (timing->every_ms > 0)
+        return (end_ms - first_ms + timing->every_ms - 1) / timing->every_ms;
+    for (int64_t at_ms = first_ms; at_ms < end_ms && count < MAX_COUNTED_TICKS; count++)
+        at_ms = jobq__timing_next(timing, at_ms);
+    return count;
 }

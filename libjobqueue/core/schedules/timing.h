@@ -37,5 +37,8 @@ int64_t jobq__timing_limit_next(const jobq__timing *timing, int64_t next_ms, int
  * cost grows only logarithmically with the number of ticks that it skips. */
 int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, int64_t now_ms,
                                   int count);
+/* Counts the ticks from `first_ms` (a tick) that are before `end_ms`. For a cron expression it
+ * stops at 1000. */
+int64_t jobq__timing_count(const jobq__timing *timing, int64_t first_ms, int64_t end_ms);
 
 #endif

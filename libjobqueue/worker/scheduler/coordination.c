@@ -246,12 +246,22 @@ static int block_backlog(jobq__scheduler *scheduler, size_t i)
     return rc;
 }
 
+static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
+{
+    jobq__scheduler *scheduler = user_data;
+
+    if (jobq__scheduler_should_log(scheduler, "skip", name))
+        jobq__logger_info(scheduler->logger, "%s", text);
+}
+
 static int run_round(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     jobq__round_params round = {.queue = scheduler->queues[i],
                                 .demand = current_demand(scheduler, i),
-                                .duration_ms = queue->round_duration_ms};
+                                .duration_ms = queue->round_duration_ms,
+                                .on_skip = log_skipped_runs,
+                                .user_data = scheduler};
     int rc;
 
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);

@@ -279,14 +279,15 @@ static void applies_missed_policy(void **state)
         const char *options;
         int64_t outage_seconds;
         int jobs;
+        int64_t skipped;
     } cases[] = {
-        {"every=3600", 3 * HOUR + 600, 1},
-        {"every=3600&missed=skip", 3 * HOUR + 600, 0},
-        {"every=3600&missed=skip", 3 * HOUR + 1, 1},
-        {"every=3600&missed=all", 3 * HOUR + 600, 3},
-        {"every=3600&missed=all", 365 * DAY, 100},
-        {"cron=0 * * * *", 365 * DAY, 1},
-        {"cron=0 * * * *&missed=all", 365 * DAY, 100},
+        {"every=3600", 3 * HOUR + 600, 1, 2},
+        {"every=3600&missed=skip", 3 * HOUR + 600, 0, 3},
+        {"every=3600&missed=skip", 3 * HOUR + 1, 1, 2},
+        {"every=3600&missed=all", 3 * HOUR + 600, 3, 0},
+        {"every=3600&missed=all", 365 * DAY, 100, 8660},
+        {"cron=0 * * * *", 365 * DAY, 1, 1000},
+        {"cron=0 * * * *&missed=all", 365 * DAY, 100, 1000},
     };
     jobq_queue *queue = *state;
 
@@ -297,6 +298,7 @@ static void applies_missed_policy(void **state)
         assert_ok(schedule(queue, cases[i].options));
         advance(queue, cases[i].outage_seconds);
         assert_int_equal(run_jobs(queue), jobs);
+        assert_int_equal(only_schedule(queue).skipped_runs, cases[i].skipped);
         next_ms = only_schedule(queue).next_run_at_ms;
         for (int64_t k = 0; k < jobs; k++) /* they are the most recent ticks, oldest first */
             assert_int_equal(ticks[k], next_ms - (jobs - k) * HOUR * 1000);

@@ -176,7 +176,7 @@
     "schedules($self, /, queue=None)\n--\n\n"                                                      \
     "Returns a dict for each schedule of one queue or of all queues, with the keys name, queue,\n" \
     "job, cron, timezone, every (seconds), missed, overlap, declared, paused, next_run_at,\n"      \
-    "last_run_at and held. held is None, or why a run that is due has not been pushed:\n"          \
+    "last_run_at, skipped_runs and held. held is None, or why a due run has not been pushed:\n"    \
     "'queue_paused', 'queue_full', 'not_declared', 'unknown_timezone', 'key_locked', 'moving'\n"   \
     "or 'unreadable'."
 #define DOC_NEXT_RUNS                                                                          \
