@@ -61,6 +61,13 @@ def test_random_expressions_agree_with_croniter() -> None:
         ("0 0 3 * sun", "2097-01-03 2097-01-06"),  # either day field may match
         ("0 0 */1 * sun", "2097-01-06 2097-01-13"),
         ("0 0 20/10 * *", "2097-01-20 2097-01-30"),
+        ("0\t0 \t?\t*\tsun", "2097-01-06 2097-01-13"),
+        ("0 0 3 * ?", "2097-01-03 2097-02-03"),
+        ("0 0 * * 4L", "2097-01-31 2097-02-28"),
+        ("0 0 ? * friL", "2097-01-25 2097-02-22"),
+        ("0 0 * * 7#1,mon#2", "2097-01-06 2097-01-14"),
+        ("0 0 * * mon#1", "2097-01-07 2097-02-04"),
+        ("0 0 * 2 fri#5", "2104-02-29 2132-02-29"),
     ],
 )
 def test_dates(cron: str, dates: str) -> None:
@@ -72,7 +79,8 @@ def test_dates(cron: str, dates: str) -> None:
     "cron",
     ["* * * *", "* * * * * *", "@reboot", "60 * * * *", "* * 0 * *", "* * * 13 *", "* * * * 8"]
     + ["5-1 * * * *", "*/0 * * * *", "*/61 * * * *", "1, * * * *", "1- * * * *", "* * * * monday"]
-    + ["L * * * *", "* * 31 4,6 *", "001 * * * *", "*5 * * * *"],
+    + ["L * * * *", "* * 31 4,6 *", "001 * * * *", "*5 * * * *", "? * * * *"]
+    + [f"* * * * {day}" for day in ("L", "8L", "1#", "1#0", "1#6", "1-2#1", "1L/2", "?,1")],
 )
 def test_invalid_expressions(cron: str) -> None:
     with pytest.raises(ValueError, match="cron expression"):
@@ -116,6 +124,13 @@ def test_wildcard_hours_follow_elapsed_time(day: datetime) -> None:
     after = day.replace(tzinfo=UTC)
     runs = Queue.preview_schedule("*/20 * * * *", timezone="Europe/Berlin", count=18, after=after)
     assert runs == [after + 20 * i * MINUTE for i in range(1, 19)]
+
+
+@pytest.mark.parametrize("day", [datetime(2027, 3, 27, 23), datetime(2027, 10, 30, 23)])
+def test_wildcard_minutes_do_not_pause_when_clocks_change(day: datetime) -> None:
+    after = day.replace(tzinfo=UTC)
+    runs = Queue.preview_schedule("*/5 0-6 * * *", timezone="Europe/Berlin", count=50, after=after)
+    assert runs == [after + 5 * i * MINUTE for i in range(1, 51)]
 
 
 def test_times_in_one_gap_run_once() -> None:

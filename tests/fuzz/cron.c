@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Fuzzes the parser of cron expressions. A rejected expression must set an error, and an accepted
- * one must match a time within eight years.
+ * one must match a time within 40 years.
  */
 #include "core/schedules/cron.h"
 
@@ -11,7 +11,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const int64_t start = 1800000001, eight_years = INT64_C(8) * 366 * 86400;
+    const int64_t start = 1800000001, forty_years = INT64_C(40) * 366 * 86400;
     jobq__cron cron;
     int64_t match;
 
@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     match = jobq__cron_next(&cron, start);
-    require(match >= start && match < start + eight_years && match % 60 == 0);
+    require(match >= start && match < start + forty_years && match % 60 == 0);
     require(jobq__cron_next(&cron, match) == match);
     return 0;
 }

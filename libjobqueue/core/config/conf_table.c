@@ -193,7 +193,7 @@ const jobq__option jobq__options[] = {
     /* schedule; the cron expression and the time zone are validated by schedules/timing.c */
     {"cron", JOBQ__TYPE_TEXT, S, FIELD(cron),
      FORMAT("five fields (minute, hour, day, month, weekday) in at most 255 bytes"), NULL, NULL,
-     jobq__check_label, "cron expression that says when the job is pushed, such as 30 2 * * *"},
+     jobq__check_cron, "cron expression that says when the job is pushed, such as 30 2 * * *"},
     {"every", JOBQ__TYPE_SECONDS, S, FIELD(every_ms), RANGE(1, 315619200), NULL, NULL, NULL,
      "interval at which the job is pushed, instead of a cron expression"},
     {"timezone", JOBQ__TYPE_TEXT, S, FIELD(timezone), FORMAT("an IANA name such as Europe/Berlin"),

@@ -98,6 +98,18 @@ int jobq__check_label(const char *p, size_t n)
     return is_label(p, n, 255) ? 0 : JOBQ_EINVAL;
 }
 
+/* Like a label, but tabs may separate the fields. */
+int jobq__check_cron(const char *p, size_t n)
+{
+    char spaced[255];
+
+    if (!p || n > sizeof(spaced))
+        return JOBQ_EINVAL;
+    for (size_t i = 0; i < n; i++)
+        spaced[i] = (char)(p[i] == '\t' ? ' ' : p[i]);
+    return jobq__check_label(spaced, n);
+}
+
 int jobq__check_path(const char *p, size_t n)
 {
     return n >= 1 && n <= 4096 && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;

@@ -25,6 +25,7 @@ int jobq__check_id(const char *p, size_t n);
 int jobq__check_unique(const char *p, size_t n);
 int jobq__check_group(const char *p, size_t n);
 int jobq__check_label(const char *p, size_t n);
+int jobq__check_cron(const char *p, size_t n);
 int jobq__check_prefix(const char *p, size_t n);
 int jobq__check_schema(const char *p, size_t n);
 int jobq__check_path(const char *p, size_t n);

@@ -13,6 +13,8 @@
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELD_COUNT };
 enum { LAST_DAY = 0, SUNDAY = 0, SUNDAY_TOO = 7, NAME_LENGTH = 3, DAY_MINUTES = 1440 };
+/* While the weekday field is parsed, its set has jobq__cron.nth_weekdays from this bit on. */
+enum { FIRST_NTH_BIT = 8, WEEK_DAYS = 7, LAST_WEEK = 0, MAX_WEEK = 5 };
 
 static const struct {
     const char *label, *allowed;
@@ -23,7 +25,8 @@ static const struct {
     {"hour", "0 to 23", 0, 23, ""},
     {"day of the month", "1 to 31 or L", 1, 31, ""},
     {"month", "1 to 12 or jan to dec", 1, 12, "janfebmaraprmayjunjulaugsepoctnovdec"},
-    {"weekday", "0 to 7 or sun to sat", 0, 6, "sunmontuewedthufrisat"},
+    {"weekday", "0 to 7 or sun to sat, the last (friL) or Nth (fri#2) of the month", 0, 6,
+     "sunmontuewedthufrisat"},
 };
 
 static const struct {
@@ -110,14 +113,47 @@ static uint64_t read_range(scanner *in, int field)
     return range_set(from, to, step);
 }
 
+static bool accept_last(scanner *in)
+{
+    return accept_char(in, 'L') || accept_char(in, 'l');
+}
+
+/* Reads "WL" or "W#N". If there is neither, it reads nothing and returns the empty set. */
+static uint64_t read_nth_weekday(scanner *in)
+{
+    scanner rest = *in;
+    const int weekday = read_value(&rest, WEEKDAY);
+    int week = LAST_WEEK;
+
+    if (weekday < 0 || weekday > SUNDAY_TOO)
+        return 0;
+    if (!accept_last(&rest)) {
+        week = accept_char(&rest, '#') ? read_number(&rest) : -1;
+        if (week < 1 || week > MAX_WEEK)
+            return 0;
+    }
+    *in = rest;
+    return UINT64_C(1) << (FIRST_NTH_BIT + WEEK_DAYS * week + weekday % WEEK_DAYS);
+}
+
+static uint64_t read_item(scanner *in, int field)
+{
+    const uint64_t nth_weekday = field == WEEKDAY ? read_nth_weekday(in) : 0;
+
+    if (field == DAY && accept_last(in))
+        return 1u << LAST_DAY;
+    return nth_weekday ? nth_weekday : read_range(in, field);
+}
+
 /* Reads a comma-separated list. Returns the empty set if it is invalid. */
 static uint64_t read_field(scanner in, int field)
 {
     uint64_t set = 0;
 
+    if ((field == DAY || field == WEEKDAY) && in.end - in.p == 1 && *in.p == '?')
+        return range_set(fields[field].min, fields[field].max, 1);
     do {
-        const bool is_last_day = field == DAY && (accept_char(&in, 'L') || accept_char(&in, 'l'));
-        const uint64_t item = is_last_day ? 1u << LAST_DAY : read_range(&in, field);
+        const uint64_t item = read_item(&in, field);
 
         if (item == 0)
             return 0;
@@ -128,7 +164,7 @@ static uint64_t read_field(scanner in, int field)
     return in.p == in.end ? set : 0;
 }
 
-/* Splits at spaces. Returns the number of words, of which the first FIELD_COUNT are stored. */
+/* Splits at spaces and tabs. Returns the number of words, and stores the first FIELD_COUNT. */
 static size_t split_words(jobq_slice expression, scanner words[FIELD_COUNT])
 {
     scanner in = {expression.p, (const char *)expression.p + expression.n};
@@ -137,9 +173,9 @@ static size_t split_words(jobq_slice expression, scanner words[FIELD_COUNT])
     while (in.p < in.end) {
         const char *start = in.p;
 
-        if (accept_char(&in, ' '))
+        if (accept_char(&in, ' ') || accept_char(&in, '\t'))
             continue;
-        while (in.p < in.end && *in.p != ' ')
+        while (in.p < in.end && *in.p != ' ' && *in.p != '\t')
             in.p++;
         if (count < FIELD_COUNT)
             words[count] = (scanner){start, in.p};
@@ -158,7 +194,8 @@ static jobq_slice expand_alias(jobq_slice expression)
 
 static bool is_restricted(scanner word, int field, uint64_t set)
 {
-    return *word.p != '*' || set != range_set(fields[field].min, fields[field].max, 1);
+    return (*word.p != '*' && *word.p != '?') ||
+           set != range_set(fields[field].min, fields[field].max, 1);
 }
 
 static bool matches_any_date(const jobq__cron *cron)
@@ -197,13 +234,15 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
                 length, text, fields[i].label, (int)(words[i].end - words[i].p), words[i].p,
                 fields[i].allowed, fields[i].max - fields[i].min + 1);
     }
-    cron = (jobq__cron){sets[MINUTE],
-                        sets[HOUR],
-                        sets[DAY],
-                        sets[MONTH],
-                        sets[WEEKDAY],
-                        is_restricted(words[DAY], DAY, sets[DAY]) &&
-                            is_restricted(words[WEEKDAY], WEEKDAY, sets[WEEKDAY])};
+    cron = (jobq__cron){.minutes = sets[MINUTE],
+                        .hours = sets[HOUR],
+                        .days = sets[DAY],
+                        .months = sets[MONTH],
+                        .weekdays = sets[WEEKDAY] & range_set(SUNDAY, SUNDAY_TOO, 1),
+                        .nth_weekdays = sets[WEEKDAY] >> FIRST_NTH_BIT,
+                        .has_minute_wildcard = *words[MINUTE].p == '*',
+                        .either_day = is_restricted(words[DAY], DAY, sets[DAY]) &&
+                                      is_restricted(words[WEEKDAY], WEEKDAY, sets[WEEKDAY])};
     if (!matches_any_date(&cron))
         return jobq__error_invalid(
             "cron", "cron expression \"%.*s\" never matches: none of its months has such a day",
@@ -216,20 +255,26 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
 
 static bool matches_date(const jobq__cron *cron, int64_t days)
 {
-    const bool weekday_matches = contains(cron->weekdays, jobq__weekday(days));
+    const int weekday = jobq__weekday(days);
     int64_t year;
     int month, day;
-    bool day_matches;
+    bool day_matches, weekday_matches;
 
     jobq__days_to_date(days, &year, &month, &day);
     if (!contains(cron->months, month))
         return false;
     day_matches = contains(cron->days, day) ||
                   (contains(cron->days, LAST_DAY) && day == jobq__month_length(year, month));
+    weekday_matches =
+        contains(cron->weekdays, weekday) ||
+        contains(cron->nth_weekdays, WEEK_DAYS * ((day - 1) / WEEK_DAYS + 1) + weekday) ||
+        (contains(cron->nth_weekdays, WEEK_DAYS * LAST_WEEK + weekday) &&
+         day + WEEK_DAYS > jobq__month_length(year, month));
     return cron->either_day ? day_matches || weekday_matches : day_matches && weekday_matches;
 }
 
-/* The search ends within eight years, the longest distance between two leap days. */
+/* The search ends within 40 years, the longest distance between two leap days that fall on the
+ * same weekday. */
 int64_t jobq__cron_next(const jobq__cron *cron, int64_t local)
 {
     int64_t minutes = (local + 59) / 60;

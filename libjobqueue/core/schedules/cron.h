@@ -12,7 +12,10 @@
 /* In each set, bit i stands for the value i. Bit 0 of `days` stands for the month's last day. */
 typedef struct {
     uint64_t minutes, hours, days, months, weekdays;
-    bool either_day; /* both day fields are restricted, so one of them suffices */
+    /* Bit 7 * N + W stands for the Nth weekday W of the month, where N = 0 is the last one. */
+    uint64_t nth_weekdays;
+    bool has_minute_wildcard; /* the minute field starts with an asterisk */
+    bool either_day;          /* both day fields are restricted, so one of them suffices */
 } jobq__cron;
 
 /* Returns 0, or JOBQ_EINVAL if the expression is malformed or matches no date. */

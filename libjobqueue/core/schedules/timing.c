@@ -8,7 +8,7 @@
 #include "util/calendar.h"
 
 /* A zone could skip every local time that an expression matches, so the search needs an end. */
-enum { MAX_SEARCH_SECONDS = 10 * 366 * JOBQ__DAY_SECONDS };
+enum { MAX_SEARCH_SECONDS = 41 * 366 * JOBQ__DAY_SECONDS };
 enum { MAX_COUNTED_TICKS = 1000 };
 
 int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out)
@@ -34,7 +34,8 @@ void jobq__timing_free(jobq__timing *timing)
  *
  * An expression that matches every hour follows the clock as it is. For any other, the search
  * continues at the local time at which the previous period ended. That includes the times that the
- * clocks skipped, and excludes those that they repeat. */
+ * clocks skipped, and excludes those that they repeat. A wildcard in the minute field stands for a
+ * frequency, so such an expression also matches the repeated times. */
 static int64_t search_start(const jobq__timing *timing, jobq__zone_period period, int64_t at)
 {
     const int64_t local = at + period.offset;
@@ -43,6 +44,8 @@ static int64_t search_start(const jobq__timing *timing, jobq__zone_period period
     if (period.start <= 0 || jobq__cron_matches_every_hour(&timing->cron))
         return local;
     previous_end = period.start + jobq__zone_period_at(&timing->zone, period.start - 1).offset;
+    if (previous_end > local && timing->cron.has_minute_wildcard)
+        return local;
     return at == period.start || previous_end > local ? previous_end : local;
 }
 
