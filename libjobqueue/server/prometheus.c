@@ -85,6 +85,16 @@ static void print_workers(FILE *out, const queue_metric *metric, const jobq__que
     print_sample(out, metric->name, queue, queue->workers);
 }
 
+static void print_overdue(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_sample(out, metric->name, queue, queue->overdue_schedules);
+}
+
+static void print_skipped(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_sample(out, metric->name, queue, queue->skipped_runs);
+}
+
 static void print_counter(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
     print_sample(out, metric->name, queue, queue->counters.counts[metric->field]);
@@ -135,6 +145,10 @@ static const queue_metric queue_metrics[] = {
     {"queue_capacity", "gauge", print_stat, JOBQ_STAT_CAPACITY,
      "The capacity of the queue in jobs; 0 if unlimited."},
     {"queue_workers", "gauge", print_workers, 0, "Live workers that serve the queue."},
+    {"schedules_overdue", "gauge", print_overdue, 0,
+     "Schedules that are unreadable, or whose next run is more than a minute late."},
+    {"schedule_skipped_runs", "gauge", print_skipped, 0,
+     "Runs that the queue's current schedules have skipped since they were created."},
     {"jobs_done_total", "counter", print_counter, JOBQ_METRIC_DONE, "Jobs that completed."},
     {"attempts_failed_total", "counter", print_counter, JOBQ_METRIC_FAILED,
      "Attempts that failed or timed out, whether or not they were retried."},

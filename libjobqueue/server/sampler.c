@@ -11,6 +11,7 @@
 
 #include <jobqueue/control.h>
 #include <jobqueue/error.h>
+#include <jobqueue/schedule.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -136,6 +137,31 @@ static int read_workers(jobq__sampler *sampler)
     return 0;
 }
 
+static int read_schedules(jobq__sampler *sampler)
+{
+    jobq__snapshot *snapshot = &sampler->snapshot;
+    const jobq_schedule_info *schedule;
+    jobq_schedules *schedules;
+    const int rc = jobq_queue_schedules(sampler->queue, /* name */ NULL, 0, &schedules);
+
+    if (rc < 0)
+        return rc;
+    pthread_mutex_lock(&sampler->lock);
+    for (size_t i = 0; i < snapshot->count; i++)
+        snapshot->queues[i]->overdue_schedules = snapshot->queues[i]->skipped_runs = 0;
+    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
+        jobq__queue_sample *queue = jobq__snapshot_find(snapshot, schedule->queue);
+
+        if (queue) {
+            queue->overdue_schedules += schedule->overdue;
+            queue->skipped_runs += schedule->skipped_runs;
+        }
+    }
+    pthread_mutex_unlock(&sampler->lock);
+    jobq_schedules_free(schedules);
+    return 0;
+}
+
 /* Returns 1, 0 or an error code. The store does not count done jobs. */
 static int has_done_jobs(jobq__sampler *sampler, const char *name)
 {
@@ -233,7 +259,7 @@ static bool read_all_queues(jobq__sampler *sampler)
             !note_failure(sampler))
             return false;
     }
-    return true;
+    return read_schedules(sampler) == 0 || note_failure(sampler);
 }
 
 static void run_pass(jobq__sampler *sampler)

@@ -40,6 +40,7 @@ typedef struct {
     bool is_changed;    /* a request has changed the queue since it was counted */
     bool has_done_jobs; /* assumed, unless there are more than JOBQ__MANY_QUEUES queues */
     int64_t workers;
+    int64_t overdue_schedules, skipped_runs;
     int64_t metrics_read_at_ms; /* 0 if the queue's history has not been read yet */
     jobq_metrics counters;      /* the increase since the server started */
     jobq_metrics open_minutes[JOBQ__OPEN_MINUTES]; /* as last read, to compute the increase */

@@ -209,3 +209,21 @@ def test_skipped_runs_are_logged_and_counted(store: str, directory: Path) -> Non
         worker.terminate()
         log = program.wait(worker).out
     assert log.count('Schedule "s" skipped') == 1 and "has not finished" in log
+
+
+def test_doctor_reports_overdue_schedules() -> None:
+    """Rule N5."""
+    queue = Queue("memory:")
+    for name in ("unserved", "paused-queue", "paused-schedule"):
+        queue.schedule(name, "job", every=HOUR, queue=name)
+    queue.pause("paused-queue")
+    queue.pause_schedule("paused-schedule")
+
+    def findings() -> list[tuple[str, str]]:
+        found = [finding for finding in queue.doctor() if finding["check"] == "schedules"]
+        return [(finding["text"].split('"')[1], finding["severity"]) for finding in found]
+
+    queue._advance_time(HOUR)
+    assert findings() == []
+    queue._advance_time(61)
+    assert findings() == [("paused-queue", "note"), ("unserved", "problem")]

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import re
+import sqlite3
 import subprocess
+from contextlib import closing
 from urllib.parse import urlencode
 from urllib.request import ProxyHandler, build_opener
 
@@ -74,6 +76,19 @@ def test_gauges(dsn, queue, server):
     assert samples['oldest_ready_age_seconds{queue="idle"}'] > 0
     assert samples['oldest_ready_age_seconds{queue="served"}'] == 0
     assert (samples["workers"], samples["store_up"], samples["sample_errors_total"]) == (1, 1, 0)
+
+
+def test_unreadable_schedule_is_overdue(dsn, queue, server):
+    """rule T8"""
+    for name in ("damaged", "healthy"):
+        queue.schedule(name, "job", every=3600, queue=name)
+    path = dsn.removeprefix("sqlite://").partition("?")[0]
+    with closing(sqlite3.connect(path, timeout=60)) as database, database:
+        database.execute("UPDATE jobqueue_key SET value = x'02' WHERE key = ?", [b"sdamaged"])
+    samples = await_sample(server)
+    assert samples['schedules_overdue{queue="damaged"}'] == 1
+    assert samples['schedules_overdue{queue="healthy"}'] == 0
+    assert samples['schedule_skipped_runs{queue="healthy"}'] == 0
 
 
 def test_counters_start_at_zero_and_never_decrease(dsn, queue, serve):

@@ -4,6 +4,7 @@
  * eviction and disk space.
  */
 #include <inttypes.h>
+#include <jobqueue/schedule.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -360,6 +361,56 @@ static int check_workers(doctor *d)
     return rc;
 }
 
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+/* Pausing a queue and deleting a declaration are deliberate, so they are only notes. */
+static void report_overdue(doctor *d, const jobq_schedule_info *schedule)
+{
+    const char *held = schedule->held;
+    const bool is_intended =
+        held && (strcmp(held, "queue_paused") == 0 || strcmp(held, "not_declared") == 0);
+    int64_t stats[JOBQ_STATS];
+
+    if (held && strcmp(held, "unreadable") == 0)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "schedules",
+            "upgrade, or remove the schedule and create it again",
+            "schedule \"%s\" of queue \"%s\" is damaged or was written by a later version",
+            schedule->name, schedule->queue);
+    else if (held)
+        report_finding(d, is_intended ? JOBQ_FINDING_NOTE : JOBQ_FINDING_PROBLEM, "schedules",
+                       "see \"When a schedule does not run\" in the guide to periodic jobs",
+                       "schedule \"%s\" of queue \"%s\" is overdue (held: %s)", schedule->name,
+                       schedule->queue, held);
+    else if (jobq_queue_stats(d->queue, schedule->queue, strlen(schedule->queue), stats) == 0 &&
+             stats[JOBQ_STAT_PAUSED])
+        report_finding(d, JOBQ_FINDING_NOTE, "schedules",
+                       "run \"jobqueue resume\" with the queue's name or with --all",
+                       "schedule \"%s\" is overdue, because queue \"%s\" is paused", schedule->name,
+                       schedule->queue);
+    else
+        report_finding(d, JOBQ_FINDING_PROBLEM, "schedules",
+                       "start a worker for this queue; an inline worker pushes nothing while it "
+                       "runs a job",
+                       "schedule \"%s\" of queue \"%s\" is overdue by more than a minute",
+                       schedule->name, schedule->queue);
+}
+
+static int check_schedules(doctor *d)
+{
+    const jobq_schedule_info *schedule;
+    jobq_schedules *schedules;
+    const int rc = jobq_queue_schedules(d->queue, /* name */ NULL, 0, &schedules);
+
+    if (rc < 0)
+        return report_error(d, "schedules", rc);
+    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++)
+        if (schedule->overdue)
+            report_overdue(d, schedule);
+    jobq_schedules_free(schedules);
+    return 0;
+}
+
 /* ---- driver-specific checks ------------------------------------------------------------------ */
 
 _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
@@ -415,6 +466,7 @@ int jobq_queue_doctor(jobq_queue *queue,
     if ((rc = run_driver_checks(&d)) < 0)
         rc = report_error(&d, "store", rc);
     rc = rc < 0 ? rc : check_workers(&d);
+    rc = rc < 0 ? rc : check_schedules(&d);
     jobq_workers_free(d.workers);
     if (rc == 0)
         jobq__error_clear();

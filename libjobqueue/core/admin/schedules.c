@@ -10,7 +10,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-enum { KEYS_PER_PAGE = 200 };
+enum { KEYS_PER_PAGE = 200, OVERDUE_AFTER_MS = 60000 };
 
 struct jobq_schedules {
     jobq__buf items; /* an array of jobq_schedule_info */
@@ -26,7 +26,7 @@ static const char *copy_string(jobq_schedules *list, jobq_slice string)
     return copy;
 }
 
-static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
+static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule, int64_t now_ms)
 {
     static const char *const missed_names[] = {
         [JOBQ__MISSED_ONCE] = "once", [JOBQ__MISSED_SKIP] = "skip", [JOBQ__MISSED_ALL] = "all"};
@@ -38,35 +38,36 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
         [JOBQ__HELD_KEY_LOCKED] = "key_locked",
         [JOBQ__HELD_MOVING] = "moving",
         [JOBQ__HELD_UNREADABLE] = "unreadable"};
-    const jobq_schedule_info info = {.name = copy_string(list, schedule->name),
-                                     .queue = copy_string(list, schedule->job.queue),
-                                     .job = copy_string(list, schedule->job.name),
-                                     .cron = copy_string(list, schedule->timing.cron),
-                                     .timezone = copy_string(list, schedule->timing.timezone),
-                                     .every_ms = schedule->timing.every_ms,
-                                     .missed = missed_names[schedule->missed],
-                                     .overlap =
-                                         schedule->overlap == JOBQ__OVERLAP_SKIP ? "skip" : "allow",
-                                     .declared = schedule->is_declared,
-                                     .paused = schedule->is_paused,
-                                     .held = held_names[schedule->held],
-                                     .next_run_at_ms = schedule->is_paused ? 0 : schedule->next_ms,
-                                     .last_run_at_ms = schedule->last_ms,
-                                     .skipped_runs = schedule->skipped};
+    const jobq_schedule_info info = {
+        .name = copy_string(list, schedule->name),
+        .queue = copy_string(list, schedule->job.queue),
+        .job = copy_string(list, schedule->job.name),
+        .cron = copy_string(list, schedule->timing.cron),
+        .timezone = copy_string(list, schedule->timing.timezone),
+        .every_ms = schedule->timing.every_ms,
+        .missed = missed_names[schedule->missed],
+        .overlap = schedule->overlap == JOBQ__OVERLAP_SKIP ? "skip" : "allow",
+        .declared = schedule->is_declared,
+        .paused = schedule->is_paused,
+        .held = held_names[schedule->held],
+        .next_run_at_ms = schedule->is_paused ? 0 : schedule->next_ms,
+        .last_run_at_ms = schedule->last_ms,
+        .skipped_runs = schedule->skipped,
+        .overdue = !schedule->is_paused && now_ms - schedule->next_ms > OVERDUE_AFTER_MS};
 
     jobq__buf_add(&list->items, &info, sizeof(info));
 }
 
-static void add_record(jobq_schedules *list, jobq_slice queue, const jobq_kv *record)
+static void add_record(jobq_schedules *list, const jobq__txn *txn, const jobq_kv *record)
 {
     /* This is what is known if the record cannot be decoded. */
     jobq__schedule schedule = {.name =
                                    jobq__slice((const char *)record->key.p + 1, record->key.n - 1),
-                               .job = {.queue = queue, .name = jobq__slice_text("")},
+                               .job = {.queue = txn->queue, .name = jobq__slice_text("")},
                                .held = JOBQ__HELD_UNREADABLE};
 
     jobq__schedule_decode(record->value, &schedule);
-    add_schedule(list, &schedule);
+    add_schedule(list, &schedule, txn->now_ms);
 }
 
 static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
@@ -79,7 +80,7 @@ static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
     page = jobq__schedule_range(&txn, KEYS_PER_PAGE);
     while (jobq__txn_next_page(&txn, &page))
         for (size_t i = 0; i < page.count; i++)
-            add_record(list, queue, &page.items[i]);
+            add_record(list, &txn, &page.items[i]);
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;

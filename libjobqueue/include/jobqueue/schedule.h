@@ -80,6 +80,7 @@ typedef struct {
     int64_t next_run_at_ms; /* 0 while the schedule is paused; in the past if the run is overdue */
     int64_t last_run_at_ms; /* when the last run that pushed a job was due; 0 = none */
     int64_t skipped_runs;   /* runs that were missed, or whose unique key was in use */
+    bool overdue; /* unreadable, or the next run is more than a minute late by the store's clock */
 } jobq_schedule_info;
 
 typedef struct jobq_schedules jobq_schedules;
