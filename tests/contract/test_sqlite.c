@@ -519,6 +519,45 @@ static void fill_disk(const char *directory)
     close(fd);
 }
 
+/* The WAL cannot grow, so it has to be checkpointed and reused. Only the first call may fail. */
+static void test_jobs_can_be_deleted_on_a_full_disk(void **state)
+{
+    enum { JOBS = 100 };
+    char directory[200], url[300], id[16];
+    jobq_clear_params clear = {.queue = TEXT("q"), .limit = 1};
+    jobq__store *idle; /* closing the last connection would checkpoint too */
+    int failures = 0;
+
+    (void)state;
+    snprintf(directory, sizeof(directory), "%s/filled", jobq_test_tmpdir());
+    if (!mount_tmpfs(directory, "size=32m")) {
+        print_message("skipped: a small file system needs root and mount\n");
+        skip();
+    }
+    jobq__store_free(store);
+    snprintf(path, sizeof(path), "%s/q.db", directory);
+    snprintf(url, sizeof(url), "sqlite://%s", path);
+    store = contract_open(url);
+    for (int i = 0; i < JOBS; i++) {
+        snprintf(id, sizeof(id), "job-%d", i);
+        push_job(id, "q");
+    }
+    jobq__store_disconnect(store);
+    idle = contract_open(url);
+    for (int i = 0; i < 5; i++)
+        assert_ok(jobq__store_clear(idle, &clear));
+    fill_disk(directory);
+    for (int i = 0; i < JOBS; i++)
+        failures += jobq__store_clear(store, &clear) < 0;
+    assert_in_range(failures, 0, 1);
+    assert_int_equal(count_jobs("q").ready, 0);
+    assert_true(is_intact());
+    jobq__store_free(idle);
+    jobq__store_free(store);
+    store = contract_open("memory:");
+    umount(directory);
+}
+
 /* rule K3: a push to a full disk fails atomically, and succeeds once space is available. */
 static void test_k3_disk_full(void **state)
 {
@@ -1929,6 +1968,7 @@ int main(void)
         cmocka_unit_test(test_deleted_file_fails_the_push),
         cmocka_unit_test(test_wait_notices_deletion),
         cmocka_unit_test(test_k3_disk_full),
+        cmocka_unit_test(test_jobs_can_be_deleted_on_a_full_disk),
         cmocka_unit_test(test_k3_read_only),
         cmocka_unit_test(test_b099_fork_with_open_handle),
         cmocka_unit_test(test_c7_wakes_promptly),

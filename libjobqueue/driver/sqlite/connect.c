@@ -13,7 +13,7 @@
 #include "util/lock_fd.h"
 #include "util/rng.h"
 
-enum { CHECKPOINT_FRAMES = 2000 };
+enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
 
 /* ---- forks ----------------------------------------------------------------------------------- */
 
@@ -159,12 +159,16 @@ static int enable_wal(sqlite_store *store)
 /* Replaces SQLite's automatic checkpoint, which copies the WAL into the database and delays the
  * commit that triggers it. Transactions that should be fast, such as pushes and reservations, set
  * defer_checkpoint and use twice the threshold. The checkpoint then normally happens in a
- * transaction in which a worker acknowledges jobs. */
+ * transaction in which a worker acknowledges jobs.
+ *
+ * A checkpoint also runs when the WAL has half the size of the free space. The next transaction can
+ * then reuse the WAL, and the database still has room for the pages that are copied into it. */
 static int checkpoint(void *user_data, sqlite3 *db, const char *name, int frames)
 {
     const sqlite_store *store = user_data;
 
-    if (frames >= (store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES))
+    if (frames >= (store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES) ||
+        (uint64_t)frames * FRAME_BYTES >= jobq__sqlite_free_bytes(store) / 2)
         sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
     return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */
 }
@@ -249,6 +253,10 @@ int jobq__sqlite_enter(sqlite_store *store)
 
 int jobq__sqlite_leave(sqlite_store *store, int rc)
 {
+    /* If the WAL cannot grow, no commit succeeds and triggers the checkpoint that would help. */
+    if (store->disk_full && store->db)
+        sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    store->disk_full = false;
     if (store->broken) {
         struct jobq_error saved;
 

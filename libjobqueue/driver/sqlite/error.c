@@ -3,7 +3,6 @@
  * Translates SQLite's result codes to the library's errors.
  */
 #include <errno.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
@@ -45,9 +44,7 @@ static bool is_read_only(const sqlite_store *store)
 
 static bool is_disk_full(const sqlite_store *store)
 {
-    struct statvfs fs;
-
-    return statvfs(store->directory, &fs) == 0 && fs.f_bavail * fs.f_frsize < 65536;
+    return jobq__sqlite_free_bytes(store) < 65536;
 }
 
 /* SQLite also reports "cannot open" for a read-only file system, and "I/O error" for a full one. */
@@ -74,6 +71,7 @@ int jobq__sqlite_error(sqlite_store *store, const char *activity)
     while (error_map[i].primary_code != primary && error_map[i].primary_code != SQLITE_ERROR)
         i++;
     store->broken |= error_map[i].disconnect;
+    store->disk_full |= primary == SQLITE_FULL;
     return jobq__error_set_driver(
         error_map[i].code, error_map[i].flags, "sqlite", native, "sqlite: %s: %s (while %s)",
         store->path, error_map[i].message ? error_map[i].message : sqlite3_errmsg(store->db),

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
@@ -53,6 +54,15 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
         if (file_systems[i].magic == type)
             return &file_systems[i];
     return &other;
+}
+
+uint64_t jobq__sqlite_free_bytes(const sqlite_store *store)
+{
+    struct statvfs fs;
+
+    if (statvfs(store->directory, &fs) != 0 || fs.f_blocks == 0)
+        return UINT64_MAX;
+    return (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
 static int check_file_system(const sqlite_store *store)

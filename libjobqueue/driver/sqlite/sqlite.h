@@ -49,9 +49,10 @@ typedef struct sqlite_store {
     int notify_fd, change_fd;                     /* inotify, -1 = none */
 
     /* The current call. */
-    int busy;      /* atomic: a call is in progress */
-    bool sleeping; /* the call is polling the inotify descriptors; a fork must not close them */
-    bool broken;   /* drop the connection when the call ends */
+    int busy;       /* atomic: a call is in progress */
+    bool sleeping;  /* the call is polling the inotify descriptors; a fork must not close them */
+    bool broken;    /* drop the connection when the call ends */
+    bool disk_full; /* checkpoint when the call ends */
     int64_t deadline_us; /* monotonic */
 
     /* The current transaction. Queue ids are not cached longer, because unused queues are
@@ -98,7 +99,8 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
 /* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_check_file(sqlite_store *store, bool create);
 int jobq__sqlite_record_inode(sqlite_store *store);
-bool jobq__sqlite_is_same_file(const sqlite_store *store); /* not deleted or replaced since */
+uint64_t jobq__sqlite_free_bytes(const sqlite_store *store); /* UINT64_MAX if unknown */
+bool jobq__sqlite_is_same_file(const sqlite_store *store);   /* not deleted or replaced since */
 /* Registers the VFS on first use and returns its name. */
 const char *jobq__sqlite_vfs(void);
 
