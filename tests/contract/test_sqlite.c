@@ -481,6 +481,60 @@ static void test_deleted_file_fails_the_push(void **state)
     assert_non_null(find_job("b"));
 }
 
+/* Moves a closed database with the job "restored" over the open one, which has the job "old". */
+static void replace_open_file(void)
+{
+    char backup[300];
+
+    push_job("restored", "q");
+    jobq__store_free(store);
+    snprintf(backup, sizeof(backup), "%s", path);
+    store = contract_open(fresh_dsn());
+    push_job("old", "q");
+    assert_int_equal(rename(backup, path), 0);
+}
+
+static void expect_restored_file(void)
+{
+    assert_true(is_intact());
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_job WHERE id = 'restored'"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_job WHERE id = 'old'"), 0);
+}
+
+static void test_replaced_file_is_intact_after_reconnecting(void **state)
+{
+    jobq_push item = job_item("new", "q");
+
+    (void)state;
+    replace_open_file();
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
+    assert_ok(jobq__store_push(store, &item, 1));
+    expect_restored_file();
+}
+
+static void test_replaced_file_is_intact_after_closing(void **state)
+{
+    (void)state;
+    replace_open_file();
+    jobq__store_disconnect(store);
+    expect_restored_file();
+}
+
+static void test_replaced_file_is_intact_if_another_connection_is_first(void **state)
+{
+    jobq_push item = job_item("new", "q");
+    jobq__store *other;
+
+    (void)state;
+    replace_open_file();
+    other = contract_open(dsn);
+    assert_ok(jobq__store_push(other, &item, 1));
+    jobq__store_disconnect(store); /* must not delete the new file's WAL */
+    expect_restored_file();
+    assert_non_null(find_job("new"));
+    jobq__store_free(other);
+}
+
 static void test_wait_notices_deletion(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -1966,6 +2020,9 @@ int main(void)
         cmocka_unit_test(test_c5_grace_period_after_lock_wait),
         cmocka_unit_test(test_c5_slow_writer_extends_leases),
         cmocka_unit_test(test_deleted_file_fails_the_push),
+        cmocka_unit_test(test_replaced_file_is_intact_after_reconnecting),
+        cmocka_unit_test(test_replaced_file_is_intact_after_closing),
+        cmocka_unit_test(test_replaced_file_is_intact_if_another_connection_is_first),
         cmocka_unit_test(test_wait_notices_deletion),
         cmocka_unit_test(test_k3_disk_full),
         cmocka_unit_test(test_jobs_can_be_deleted_on_a_full_disk),

@@ -40,6 +40,12 @@ static void release(sqlite_store *store)
 static void close_database(sqlite_store *store)
 {
     jobq__sqlite_finalize_statements(store);
+    /* Only an open connection shows that the WAL belongs to the old file. That file may have been
+     * renamed, so it gets the WAL's content first. */
+    if (store->db && store->inode && !jobq__sqlite_is_same_file(store)) {
+        sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+        jobq__sqlite_remove_orphaned_wal(store);
+    }
     sqlite3_close(store->db);
     store->schema_cookie = 0;
     store->db = NULL;

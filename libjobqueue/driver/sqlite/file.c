@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Creates the database file with mode 0600, and checks that it is on a local file system and has
- * not been replaced. The checks use only the path, because closing a descriptor of the file would
- * release the process's POSIX locks on it.
+ * not been replaced. The checks never open the file directly, because closing a descriptor of it
+ * would release the process's POSIX locks on it.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -119,17 +119,19 @@ static bool has_orphaned_wal(const sqlite_store *store)
 {
     struct stat st;
 
-    return has_access(store->shm_path, F_OK) &&
-           (stat(store->path, &st) == 0 ? st.st_size == 0 : errno == ENOENT);
+    if (!has_access(store->shm_path, F_OK))
+        return false;
+    if (stat(store->path, &st) != 0)
+        return errno == ENOENT;
+    return st.st_size == 0 || jobq__sqlite_is_shm_of_other_file(store, st.st_ino);
 }
 
-/* Deletes the -wal and -shm files of a database that was deleted or emptied. Idle connections to
- * the old database still have the -shm file locked. SQLite would conclude that the file is in use
- * and valid, and apply its WAL index to the new database.
+/* SQLite finds the -wal and -shm files by name, so it would apply those of the old database to the
+ * new one and corrupt it.
  *
  * The check is repeated under a lock on the directory, because another process may have just
  * cleaned up and created the new database's files, which must not be deleted. */
-static void remove_orphaned_wal(const sqlite_store *store)
+void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store)
 {
     const int fd = has_orphaned_wal(store) ? open(store->directory, O_RDONLY | O_CLOEXEC) : -1;
 
@@ -155,8 +157,8 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
     rc = check_file_system(store);
     if (rc < 0)
         return rc;
-    if (create)
-        remove_orphaned_wal(store);
+    if (create || has_access(store->path, F_OK))
+        jobq__sqlite_remove_orphaned_wal(store);
     if (stat(store->path, &st) != 0) {
         if (errno != ENOENT)
             return jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,

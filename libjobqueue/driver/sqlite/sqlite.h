@@ -99,10 +99,14 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
 /* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_check_file(sqlite_store *store, bool create);
 int jobq__sqlite_record_inode(sqlite_store *store);
+/* Deletes the -wal and -shm files if their database was deleted, emptied or replaced. */
+void jobq__sqlite_remove_orphaned_wal(const sqlite_store *store);
 uint64_t jobq__sqlite_free_bytes(const sqlite_store *store); /* UINT64_MAX if unknown */
 bool jobq__sqlite_is_same_file(const sqlite_store *store);   /* not deleted or replaced since */
 /* Registers the VFS on first use and returns its name. */
 const char *jobq__sqlite_vfs(void);
+/* Whether an open connection uses the -shm file for a database that is no longer at the path. */
+bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode);
 
 /* ---- error.c: each function sets the last error and returns its code ------------------------- */
 

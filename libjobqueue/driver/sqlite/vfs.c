@@ -33,6 +33,9 @@ enum {
     /* Lock offsets in the -shm file. Every connection keeps a read lock on SHM_IN_USE_BYTE. */
     SHM_LOCKS_START = 120,
     SHM_IN_USE_BYTE = SHM_LOCKS_START + SQLITE_SHM_NLOCK,
+    /* This VFS also keeps a read lock on a byte that identifies the database (owner_byte). */
+    SHM_OWNERS_START = 0x40000000,
+    SHM_OWNERS_LENGTH = 0x3ffffff0,
     BLOCK_BYTES = 4096
 };
 
@@ -242,6 +245,43 @@ static int shm_open_file(database_file *file)
     return SQLITE_OK;
 }
 
+static off_t owner_byte(ino_t database_inode)
+{
+    return SHM_OWNERS_START + 1 + (off_t)(database_inode % SHM_OWNERS_LENGTH);
+}
+
+static int test_lock(const char *path, off_t start, off_t length)
+{
+    const int fd = jobq__lock_fd_open(path, O_RDWR, 0);
+    int type;
+
+    if (fd < 0)
+        return -1;
+    type = jobq__lock_fd_test(fd, start, length);
+    jobq__lock_fd_release(fd);
+    return type;
+}
+
+/* The last test guards against file systems whose inode numbers differ between processes: a
+ * connection that uses the -shm file keeps a lock on its database. */
+bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode)
+{
+    const off_t own = owner_byte(database_inode);
+
+    return (test_lock(store->shm_path, SHM_OWNERS_START, own - SHM_OWNERS_START) == F_RDLCK ||
+            test_lock(store->shm_path, own + 1, 0) == F_RDLCK) &&
+           test_lock(store->path, SHARED_START, SHARED_LENGTH) == F_UNLCK;
+}
+
+static int shm_record_owner(const database_file *file)
+{
+    struct stat database;
+
+    if (fstat(file->fd, &database) != 0)
+        return SQLITE_IOERR_FSTAT;
+    return set_lock(file->shm_fd, F_RDLCK, owner_byte(database.st_ino), 1);
+}
+
 /* Marks the -shm file as in use. The first user empties it, because its content may be stale. */
 static int shm_attach(const database_file *file)
 {
@@ -301,6 +341,8 @@ static int shm_map(sqlite3_file *base, int region, int size, int extend, void vo
     *out = NULL;
     if (code == SQLITE_OK && !file->shm_attached)
         code = shm_attach(file);
+    if (code == SQLITE_OK && !file->shm_attached)
+        code = shm_record_owner(file);
     if (code != SQLITE_OK)
         return code;
     file->shm_attached = true;
