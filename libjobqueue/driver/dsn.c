@@ -164,6 +164,18 @@ static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena 
 
 typedef int (*option_fn)(void *user_data, const char *name, const char *value, size_t n);
 
+/* After a mistyped separator, the password is part of another option's value. Messages quote such
+ * values, also those of the client libraries and servers. */
+static bool hides_password(jobq_slice name, const char *value)
+{
+    if (jobq__dsn_is_password_name(name.p, name.n))
+        return false;
+    for (const char *equals = strchr(value, '='); equals; equals = strchr(equals + 1, '='))
+        if (jobq__dsn_is_password_name(value, (size_t)(equals - value)))
+            return true;
+    return false;
+}
+
 static int read_option(const char *p, size_t n, const char *scheme, jobq__arena *arena,
                        jobq__dsn_options *options)
 {
@@ -175,6 +187,9 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
     if (!decode(arena, p, (size_t)(equals - p), &name) ||
         !decode(arena, equals + 1, n - (size_t)(equals - p) - 1, &value))
         return dsn_error(scheme, "has a malformed %XX in an option");
+    if (hides_password(name, value.p))
+        return dsn_error(scheme, "has a password in the value of another option: separate the "
+                                 "options with \"&\"");
     for (size_t i = 0; i < options->count; i++)
         if (strcmp(options->items[i].name, name.p) == 0)
             return dsn_error(scheme, "has a duplicate option");
@@ -184,10 +199,20 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
     return 0;
 }
 
+/* Such an option may be the rest of a password that contains an unencoded '&'. */
+static bool has_option_after_password(const jobq__dsn_options *options)
+{
+    for (size_t i = 0; i + 1 < options->count; i++)
+        if (jobq__dsn_is_password_name(options->items[i].name, strlen(options->items[i].name)))
+            return true;
+    return false;
+}
+
 static int read_query(const char *query, jobq_driver_config *config, jobq__arena *arena,
                       option_fn option, void *user_data)
 {
     jobq__dsn_options options = {.count = 0};
+    bool may_quote;
     int rc = 0;
 
     while (rc == 0 && query && *query) {
@@ -197,11 +222,18 @@ static int read_query(const char *query, jobq_driver_config *config, jobq__arena
             rc = read_option(query, n, config->scheme, arena, &options);
         query += n + (query[n] == '&');
     }
-    rc = rc ? rc : jobq__dsn_translate(config, &options);
+    if (rc < 0)
+        return rc;
+    may_quote = !has_option_after_password(&options);
+    rc = jobq__dsn_translate(config, &options);
     for (size_t i = 0; rc == 0 && option && i < options.count; i++)
         rc = option(user_data, options.items[i].name, options.items[i].value,
                     strlen(options.items[i].value));
-    return rc;
+    if (rc == 0 || rc == JOBQ_ENOMEM || may_quote)
+        return rc;
+    return dsn_error(config->scheme,
+                     "has an invalid option, which may be part of the password: percent-encode "
+                     "the password (& is %26), or move it to the end to see the error");
 }
 
 /* An unencoded '/' or '?' in a password makes the rest of the password look like a path or an

@@ -22,6 +22,9 @@ size_t jobq__dsn_scheme_length(const char *dsn);
  * false if such an option asks for TLS without verification. Returns 0 or JOBQ_ECONF. */
 int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options);
 
+/* Whether the text ends with the name of an option that holds a password. */
+bool jobq__dsn_is_password_name(const char *p, size_t n);
+
 /* Masks a URL that starts anywhere in the string, in place. The string never grows, and the bytes
  * that become unused are zeroed. */
 void jobq__dsn_mask_within(char *text);

@@ -30,6 +30,22 @@ static bool is_secret_name(const char *p, size_t n)
     return false;
 }
 
+bool jobq__dsn_is_password_name(const char *p, size_t n)
+{
+    static const char *const suffixes[] = {"password", "passwd", "pass", "pwd",
+                                           "secret",   "auth",   "token"};
+
+    while (n > 0 && p[n - 1] == ' ')
+        n--;
+    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+        const size_t length = strlen(suffixes[i]);
+
+        if (n >= length && contains(p + n - length, length, suffixes[i]))
+            return true;
+    }
+    return false;
+}
+
 /* Marks the values of secret parameters. Outside a query string (PDO's and libpq's key=value forms)
  * a value can be quoted, so everything up to the end of the DSN is masked. */
 static void mark_parameters(const char *dsn, bool *is_secret)
@@ -38,7 +54,7 @@ static void mark_parameters(const char *dsn, bool *is_secret)
         if (dsn[i] == '=' && is_secret_name(dsn + name_at, i - name_at)) {
             const bool in_query = name_at > 0 && strchr("?&", dsn[name_at - 1]);
 
-            if (in_query || !strstr(dsn, "://") || (name_at > 0 && dsn[name_at - 1] == ';'))
+            if (name_at > 0 || !strstr(dsn, "://"))
                 memset(is_secret + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
         }
         if (strchr("?&;=", dsn[i]))
