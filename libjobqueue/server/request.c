@@ -126,16 +126,19 @@ static bool list_contains(const char *list, const char *name)
 
 int jobq__request_check_change(jobq__request *request, const jobq__route *route)
 {
-    const char *allowed = route->parameters, *queue = find_param(request, "queue");
+    const char *allowed = route->parameters;
 
     for (size_t i = 0; i < request->param_count; i++)
         if (!allowed || !list_contains(allowed, request->params[i].name))
             return jobq__request_fail(request, 400, "invalid_argument",
                                       "unknown parameter \"%.100s\"; this action accepts %s",
                                       request->params[i].name, allowed ? allowed : "none");
-    if (queue && !*queue)
-        return jobq__request_fail(request, 400, "invalid_argument",
-                                  "parameter \"queue\" is empty; omit it to select all queues");
+    /* A script's unset variable must not select all queues, or the queue instead of a group. */
+    for (size_t i = 0; i < request->param_count; i++)
+        if (!*request->params[i].value)
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "parameter \"%s\" is empty; give it a value or omit it",
+                                      request->params[i].name);
     return 0;
 }
 

@@ -101,6 +101,16 @@ def test_a_mistyped_filter_does_not_widen_a_change(server, queue):
     assert (stats["ready"], stats["dead"]) == (1, 1)
 
 
+@pytest.mark.parametrize("action", ["remove-limit?group=", "limit?group=&concurrency=500"])
+def test_an_empty_group_does_not_select_the_limit_of_the_queue(server, queue, action):
+    queue.limit("mail", rate=10, per=60)
+    before = queue.limits("mail")
+    reply = server.request("POST", f"/api/queues/mail/{action}")
+    assert reply.error == (400, "invalid_argument")
+    assert '"group" is empty' in reply.json["error"]["message"]
+    assert queue.limits("mail") == before
+
+
 def test_every_documented_parameter_of_a_change_is_accepted(server):
     document = json.loads((ROOT / "libjobqueue/server/openapi.json").read_text())
     shared = document["components"]["parameters"]
