@@ -20,13 +20,28 @@ static void disconnect(struct bufferevent *socket)
     shutdown(jobq__ev.bufferevent_getfd(socket), SHUT_RDWR);
 }
 
-static void close_at(jobq__connections *connections, size_t i)
+static void append(jobq__connections *connections, struct bufferevent *socket, int seconds)
 {
-    disconnect(connections->list[i].socket);
-    jobq__ev.bufferevent_decref(connections->list[i].socket);
+    connections->list[connections->count].socket = socket;
+    connections->list[connections->count++].seconds_left = seconds;
+}
+
+static struct bufferevent *remove_at(jobq__connections *connections, size_t i)
+{
+    struct bufferevent *socket = connections->list[i].socket;
+
     connections->count--;
     memmove(connections->list + i, connections->list + i + 1,
             (connections->count - i) * sizeof(connections->list[0]));
+    return socket;
+}
+
+static void close_at(jobq__connections *connections, size_t i)
+{
+    struct bufferevent *socket = remove_at(connections, i);
+
+    disconnect(socket);
+    jobq__ev.bufferevent_decref(socket);
 }
 
 /* bufferevent_free clears the callbacks, even if other references remain. */
@@ -60,26 +75,21 @@ struct bufferevent *jobq__connections_add(jobq__connections *connections, struct
     if (!socket)
         return NULL;
     close_finished(connections);
-    if (connections->count == JOBQ__MAX_CONNECTIONS) {
-        size_t next_to_expire = 0;
-
-        for (size_t i = 1; i < connections->count; i++)
-            if (connections->list[i].seconds_left < connections->list[next_to_expire].seconds_left)
-                next_to_expire = i;
-        close_at(connections, next_to_expire);
-    }
+    if (connections->count == JOBQ__MAX_CONNECTIONS)
+        close_at(connections, 0);
     jobq__ev.evbuffer_add_cb(jobq__ev.bufferevent_get_input(socket), limit_input, socket);
     jobq__ev.bufferevent_incref(socket);
-    connections->list[connections->count].socket = socket;
-    connections->list[connections->count++].seconds_left = FIRST_REQUEST_SECONDS;
+    append(connections, socket, FIRST_REQUEST_SECONDS);
     return socket;
 }
 
 void jobq__connections_renew(jobq__connections *connections, const struct bufferevent *socket)
 {
     for (size_t i = 0; i < connections->count; i++)
-        if (connections->list[i].socket == socket)
-            connections->list[i].seconds_left = NEXT_REQUEST_SECONDS;
+        if (connections->list[i].socket == socket) {
+            append(connections, remove_at(connections, i), NEXT_REQUEST_SECONDS);
+            return;
+        }
 }
 
 /* Counting ticks instead of reading a clock does not charge clients for a slow handler. */

@@ -17,12 +17,12 @@ typedef struct {
     struct {
         struct bufferevent *socket;
         int seconds_left;
-    } list[JOBQ__MAX_CONNECTIONS]; /* oldest first */
+    } list[JOBQ__MAX_CONNECTIONS]; /* longest idle first */
     size_t count;
 } jobq__connections; /* zero-initialise */
 
 /* Creates the socket object for a new connection, or returns NULL if out of memory. At the limit,
- * it closes the connection with the least time left, so idle clients cannot lock others out. */
+ * it closes the connection that has been idle longest, so idle clients cannot lock others out. */
 struct bufferevent *jobq__connections_add(jobq__connections *connections, struct event_base *base);
 /* Gives a connection time to receive a reply and send its next request. */
 void jobq__connections_renew(jobq__connections *connections, const struct bufferevent *socket);

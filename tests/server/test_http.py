@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The `serve` command: its options, access checks, limits and static files."""
+import contextlib
 import os
 import re
 import signal
@@ -202,6 +203,20 @@ def test_idle_connections_cannot_lock_out_other_clients(server):
     finally:
         for connection in idle:
             connection.close()
+
+
+def test_new_connections_outlast_idle_ones_that_have_sent_a_request(server):
+    def status(connection, token):
+        headers = f"Host: localhost\r\nAuthorization: Bearer {token}"
+        connection.sendall(f"GET /api/info HTTP/1.1\r\n{headers}\r\n\r\n".encode())
+        return connection.recv(8192)[9:12]
+
+    with contextlib.ExitStack() as stack:
+        for _ in range(256):
+            assert status(stack.enter_context(connect(server)), "wrong") == b"401"
+        clients = [stack.enter_context(connect(server)) for _ in range(6)]
+        server.get(API)  # the server has now accepted them all
+        assert [status(client, server.token) for client in clients] == [b"200"] * 6
 
 
 def test_a_client_that_sends_without_reading_is_disconnected(server):
