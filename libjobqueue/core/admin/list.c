@@ -4,6 +4,8 @@
  */
 #include "core/admin/list.h"
 
+#include <string.h>
+
 #include "core/admin/blocked.h"
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
@@ -225,6 +227,81 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
     info->deleted = deleted;
     *info_out = info;
     return 0;
+}
+
+/* ---- passing a job to another process -------------------------------------------------------- */
+
+/* A packed job is this struct, the slices of its history, and then the bytes of all slices. The
+ * pointers in it only tell whether a slice is absent. */
+typedef struct {
+    jobq_record record;
+    bool deleted;
+} packed_job;
+
+/* Returns the record's i-th slice, or NULL after the last. */
+static jobq_slice *slice_at(jobq_record *r, size_t i)
+{
+    jobq_slice *const fields[] = {&r->id,          &r->queue,  &r->name,         &r->header,
+                                  &r->body,        &r->unique, &r->group,        &r->error,
+                                  &r->reserved_by, &r->cursor, &r->stored_result};
+    const size_t count = sizeof(fields) / sizeof(fields[0]);
+
+    if (i < count)
+        return fields[i];
+    return i - count < r->history_count ? &r->history[i - count] : NULL;
+}
+
+jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena)
+{
+    packed_job job = {*info->record, info->deleted};
+    const jobq_slice *slice;
+    jobq_slice packed = {0};
+    jobq__buf buf = {0};
+
+    jobq__buf_add(&buf, &job, sizeof(job));
+    jobq__buf_add(&buf, job.record.history, job.record.history_count * sizeof(jobq_slice));
+    for (size_t i = 0; (slice = slice_at(&job.record, i)) != NULL; i++)
+        jobq__buf_add(&buf, slice->p, slice->n);
+    if (!buf.failed)
+        packed = jobq__arena_slice(arena, buf.p, buf.n);
+    jobq__buf_free(&buf);
+    return packed;
+}
+
+static bool unpack_slices(jobq_batch *batch, jobq_record *record, const char *bytes)
+{
+    const size_t history_size = record->history_count * sizeof(jobq_slice);
+    jobq_slice *slice;
+
+    record->history = jobq_batch_alloc(batch, history_size + 1);
+    if (!record->history)
+        return false;
+    memcpy(record->history, bytes, history_size);
+    bytes += history_size;
+    for (size_t i = 0; (slice = slice_at(record, i)) != NULL; i++) {
+        if (slice->p && !jobq__batch_copy_slice(batch, slice, jobq__slice(bytes, slice->n)))
+            return false;
+        bytes += slice->n;
+    }
+    return true;
+}
+
+jobq_info *jobq__info_unpack(jobq_slice packed)
+{
+    jobq__page *p = new_page();
+    packed_job *job = p ? jobq_batch_alloc(&p->batch, sizeof(*job)) : NULL;
+    jobq_info *info = NULL;
+
+    if (job) {
+        memcpy(job, packed.p, sizeof(*job));
+        job->record.next = NULL;
+    }
+    if (job && unpack_slices(&p->batch, &job->record, (const char *)packed.p + sizeof(*job)))
+        info = new_info(p, &job->record);
+    if (info)
+        info->deleted = job->deleted;
+    release_page(p);
+    return info;
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */

@@ -38,6 +38,12 @@ struct jobq_info {
  * body. */
 int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
 
+/* Copies a job into one block in the arena, for another process of the same worker. Returns an
+ * absent slice if out of memory. */
+jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena);
+/* The reverse of jobq__info_pack. Returns NULL if out of memory. */
+jobq_info *jobq__info_unpack(jobq_slice packed);
+
 /* Like jobq_queue_find, but searches only the queue `queue_name` unless that is absent. */
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);

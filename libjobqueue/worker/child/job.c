@@ -366,7 +366,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
     const int64_t timeout_ms = message->policy.timeout_ms;
-    const uint64_t delivery_number = message->delivery;
+    const uint64_t delivery_number = message->delivery, dead_job_n = message->dead_job_n;
 
     if (!message->policy.unresolved)
         jobq__loop_job_started(worker);
@@ -384,7 +384,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     if (timeout_ms)
         jobq__child_wake_master(worker);
     *job_out = child->attempts[i].job;
-    return is_failure_hook(*job_out) ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
+    return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_n) : JOBQ_STEP_JOB;
 }
 
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,

@@ -52,8 +52,14 @@ static int load(jobq_worker *worker)
     return rc;
 }
 
-int jobq__hook_open(jobq_worker *worker)
+int jobq__hook_open(jobq_worker *worker, size_t packed_n)
 {
+    const jobq_slice body = worker->job.body;
+
+    if (packed_n > 0)
+        worker->dead = jobq__info_unpack(jobq__slice((const char *)body.p + body.n, packed_n));
+    if (worker->dead)
+        return JOBQ_STEP_HOOK;
     return load(worker) < 0 ? postpone(&worker->job) : JOBQ_STEP_HOOK;
 }
 

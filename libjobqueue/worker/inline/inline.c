@@ -61,7 +61,8 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
-    return inflight->delivery->is_hook_job ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
+    return inflight->delivery->is_hook_job ? jobq__hook_open(worker, /* packed_n */ 0)
+                                           : JOBQ_STEP_JOB;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */

@@ -35,6 +35,7 @@ typedef struct {
     uint32_t id_n, queue_n, name_n, header_n, event_n;
     uint32_t data_n;
     uint64_t body_n;
+    uint64_t dead_job_n; /* a failure hook's dead job (jobq__info_pack), which follows the body */
 } jobq__job_message;
 
 typedef struct {

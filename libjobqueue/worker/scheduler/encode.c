@@ -37,6 +37,7 @@ void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflig
     message->name_n = delivery->name_n;
     message->header_n = inflight->record ? (uint32_t)inflight->record->header.n : 0;
     message->event_n = message->data_n = 0;
+    message->dead_job_n = 0;
     message->body_n = inflight->record ? inflight->record->body.n : 0;
 }
 
@@ -51,9 +52,14 @@ char *jobq__message_put_strings(char *p, const jobq__job_message *message,
     return put(p, inflight->record ? inflight->record->header.p : NULL, message->header_n);
 }
 
+static size_t payload_size(const jobq__inflight *inflight)
+{
+    return inflight->record->body.n + inflight->dead_job.n;
+}
+
 bool jobq__message_is_large(const jobq__inflight *inflight)
 {
-    return inflight->record->body.n > JOBQ__JOB_RING / 4;
+    return payload_size(inflight) > JOBQ__JOB_RING / 4;
 }
 
 static size_t size_of(const jobq__inflight *inflight)
@@ -62,7 +68,7 @@ static size_t size_of(const jobq__inflight *inflight)
     const jobq_record *record = inflight->record;
 
     return sizeof(jobq__job_message) + strlen(delivery->id) + delivery->queue_n + delivery->name_n +
-           record->header.n + (jobq__message_is_large(inflight) ? 0 : record->body.n);
+           record->header.n + (jobq__message_is_large(inflight) ? 0 : payload_size(inflight));
 }
 
 bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
@@ -81,13 +87,15 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
         return false;
     jobq__message_fill(message, inflight);
     message->body_in_overflow = large;
+    message->dead_job_n = inflight->dead_job.n;
     p = jobq__message_put_strings((char *)(message + 1), message, inflight);
     if (large)
         p = jobq__slot_body_buffer(&scheduler->worker->shared,
                                    (size_t)(child - scheduler->children));
-    put(p, record->body.p, record->body.n);
+    p = put(p, record->body.p, record->body.n);
+    put(p, inflight->dead_job.p, inflight->dead_job.n);
     if (large)
-        atomic_store(&child->slot->overflow_used, (int64_t)record->body.n);
+        atomic_store(&child->slot->overflow_used, (int64_t)payload_size(inflight));
     atomic_store_explicit(&child->slot->states[inflight->delivery->number % JOBQ__SLOT_CAPACITY],
                           jobq__packed_state(inflight->delivery->number, JOBQ__ASSIGNED),
                           memory_order_release);

@@ -199,6 +199,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
         scheduler->input.store_empty = false;
     if (exchange.want > 0 && scheduler->input.fetched_hooks) {
         jobq__hooks_record_poll(scheduler, &exchange, fetched);
+        jobq__hooks_load_dead_jobs(scheduler);
     } else if (exchange.want > 0) {
         /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
         scheduler->input.poll_hooks |=

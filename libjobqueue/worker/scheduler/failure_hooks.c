@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "core/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -101,6 +102,38 @@ void jobq__hooks_set_policy(jobq__policy *policy)
                              .timeout_grace_ms = policy->timeout_grace_ms,
                              .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
                              .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
+}
+
+static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook)
+{
+    jobq_info *dead = NULL;
+    jobq_slice packed;
+    int rc;
+
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    rc = jobq__info_for_failure_hook(scheduler->worker->queue, hook->record, &dead);
+    if (rc < 0)
+        return rc;
+    packed = jobq__info_pack(dead, &hook->fetch->batch.arena);
+    jobq_info_free(dead);
+    if (hook->record->body.n + packed.n <= scheduler->worker->shared.body_buffer_size)
+        hook->dead_job = packed;
+    return 0;
+}
+
+/* A failure ends the loop, so that an outage costs one timeout. The children then load the
+ * remaining jobs themselves and report the error. */
+void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
+{
+    for (jobq__inflight *hook = scheduler->jobs->prefetched.first; hook && scheduler->children;
+         hook = hook->next) {
+        if (!hook->delivery->is_hook_job || !hook->record || hook->dead_job.p)
+            continue;
+        if (load_dead_job(scheduler, hook) < 0) {
+            jobq__error_clear();
+            return;
+        }
+    }
 }
 
 /* ---- polling --------------------------------------------------------------------------------- */

@@ -31,6 +31,8 @@ void jobq__hooks_set_policy(jobq__policy *policy);
 /* Schedules a poll if marking the job dead inserted a hook job. */
 void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight);
 void jobq__hooks_recover(jobq__scheduler *scheduler);
+/* Loads the dead jobs of the fetched hooks, so that the children need no connection for that. */
+void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler);
 /* Records the result of a fetch from the hook queues. */
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched);

@@ -34,6 +34,7 @@ typedef struct jobq__inflight {
     /* NULL if the job was inherited from a crashed dispatcher (the process that fetches jobs). */
     const jobq_record *record;
     jobq__fetch_batch *fetch;
+    jobq_slice dead_job; /* of a failure hook, packed, in `fetch`; absent if it was not loaded */
     /* outcome of the attempt */
     jobq_outcome outcome;
     int64_t delay_ms, ran_us, ended_mono_ms;
