@@ -138,8 +138,8 @@ static int list_matching_jobs(jobq__request *request, const job_query *query)
     int count = 0, rc;
 
     /* The scan stops at the first match that does not fit, so that the last page has no `next`. */
-    if (!query->text && !query->failure_key)
-        scan.page_size = (size_t)query->limit + 1;
+    if (!query->text && !query->failure_key && !query->group)
+        scan.expected = (size_t)query->limit + 1;
     /* A search must not miss a job that has just been pushed. */
     scan.may_use_sample = !query->text && !query->group;
     if ((rc = jobq__scan_start(&scan, request)) < 0)

@@ -9,9 +9,10 @@
 
 #include "server/sampler.h"
 
-/* The number of jobs to load per store call, which doubles after each full page. The deadline is
- * checked only between calls, so a large first page of large payloads would overrun it. */
-enum { FIRST_PAGE = 25, LARGEST_PAGE = 400 };
+/* The number of jobs to load per store call, which includes their payloads. A scan that expects a
+ * number of jobs never loads more than FIRST_PAGE. Other scans may have to read every job, so their
+ * pages double while they have less than SMALL_PAGE_BYTES. */
+enum { FIRST_PAGE = 25, LARGEST_PAGE = 400, SMALL_PAGE_BYTES = 1 << 20 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
 static const jobq_state state_order[JOBQ_STATES] = {JOBQ_DEAD,    JOBQ_RESERVED, JOBQ_READY,
@@ -57,8 +58,7 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request)
     scan->deadline_ms = jobq__api_deadline();
     if (scan->may_use_sample && !scan->only_queue && scan->state != JOBQ_DEAD)
         scan->sampled_at_ms = usable_sample_time(request->server);
-    if (scan->page_size == 0)
-        scan->page_size = FIRST_PAGE;
+    scan->page_size = scan->expected && scan->expected < FIRST_PAGE ? scan->expected : FIRST_PAGE;
     for (size_t i = 0; i < JOBQ_STATES; i++)
         if ((int)state_order[i] == scan->state)
             scan->step = i;
@@ -145,13 +145,28 @@ static int load_page(jobq__scan *scan)
     return jobq_queue_jobs(handle, name, strlen(name), state, limit, after, &scan->page);
 }
 
+static size_t next_page_size(const jobq__scan *scan)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < jobq_list_count(scan->page); i++) {
+        size_t n;
+
+        jobq_info_body(jobq_list_get(scan->page, i), &n, NULL);
+        bytes += n;
+    }
+    if (scan->expected || bytes >= SMALL_PAGE_BYTES)
+        return FIRST_PAGE;
+    return 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
+}
+
 static void leave_page(jobq__scan *scan)
 {
     const char *next = jobq_list_next(scan->page);
 
     if (next) {
         snprintf(scan->cursor, sizeof(scan->cursor), "%s", next);
-        scan->page_size = 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
+        scan->page_size = next_page_size(scan);
     } else {
         start_next_listing(scan);
     }
@@ -162,12 +177,14 @@ static void leave_page(jobq__scan *scan)
 
 /* ---- iterating ------------------------------------------------------------------------------- */
 
-/* The deadline applies only after FIRST_PAGE jobs or MIN_PAGES store calls. A search of a few jobs
- * is therefore complete even if the store is slow or the server pauses briefly. */
+/* The deadline applies only after MIN_PAGES store calls, or after FIRST_PAGE jobs and the expected
+ * ones. A listing, or a search of a few jobs, is therefore complete even if the store is slow or
+ * the server pauses briefly. */
 static bool is_out_of_time(const jobq__scan *scan)
 {
-    return (scan->scanned >= FIRST_PAGE || scan->pages_loaded >= MIN_PAGES) &&
-           jobq__api_is_past(scan->deadline_ms);
+    const bool has_enough = scan->scanned >= FIRST_PAGE && (size_t)scan->scanned >= scan->expected;
+
+    return (has_enough || scan->pages_loaded >= MIN_PAGES) && jobq__api_is_past(scan->deadline_ms);
 }
 
 const jobq_info *jobq__scan_current(jobq__scan *scan)

@@ -18,7 +18,7 @@ enum { JOBQ__SCAN_ALL_STATES = -1, JOBQ__SCAN_QUEUE_SIZE = 129, JOBQ__SCAN_CURSO
 typedef struct {
     int state;         /* a jobq_state or JOBQ__SCAN_ALL_STATES */
     const char *group; /* may be NULL; lets the store skip the blocked jobs of other groups */
-    size_t page_size;  /* of the first page; 0 for the default */
+    size_t expected;   /* how many jobs the caller will read; 0 if unknown */
     /* If there are many queues, skip those in which the sampler saw no jobs of the state. */
     bool may_use_sample;
 
@@ -35,6 +35,7 @@ typedef struct {
     char queue[JOBQ__SCAN_QUEUE_SIZE], cursor[JOBQ__SCAN_CURSOR_SIZE];
     bool is_complete;
     int pages_loaded;
+    size_t page_size; /* of the next page */
     jobq_list *page;
     size_t index; /* of the current job in the page */
 } jobq__scan;

@@ -398,3 +398,23 @@ def test_long_operations_stop_at_the_deadline_and_resume(serve: Serve, queue: Qu
     while not replies[-1]["complete"]:
         replies.append(api.post("queues/{name}/clear", "default"))
     assert len(replies) > 1 and sum(reply["deleted"] for reply in replies) == count
+
+
+@pytest.mark.parametrize("query", [{}, {"search": "import"}])
+def test_a_listing_does_not_hold_all_payloads_in_memory(serve, queue, query):
+    def peak_megabytes():
+        with open(f"/proc/{server.process.pid}/status") as status:
+            return next(int(line.split()[1]) for line in status if "VmHWM" in line) / 1024
+
+    queue.push_many([("import", "x" * 250_000)] * 200)
+    server = serve()
+    server.get("/api/jobs", state="ready", limit=1)
+    before, after, listed = peak_megabytes(), {}, 0
+    while after is not None:
+        page = server.get("/api/jobs", state="ready", limit=200, **query, **after)
+        listed += len(page["jobs"])
+        after = {"after": page["next"]} if page["next"] else None
+    assert listed == 200
+    with open(f"/proc/{server.process.pid}/maps") as maps:
+        if "libasan" not in maps.read():  # ASan does not reuse freed memory at once
+            assert peak_megabytes() - before < 20
