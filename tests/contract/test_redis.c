@@ -526,6 +526,51 @@ static void test_k2_sentinel(void **state)
     server_remove(second);
 }
 
+/* rule K2: a replaced master discards what it accepted, so its reply is not enough. */
+static void test_k2_replaced_master_does_not_acknowledge_a_push(void **state)
+{
+    const char *directory = jobq_test_tmpdir();
+    server *first = server_start("redis", /* shiftable_clock */ false),
+           *second = server_start("redis", /* shiftable_clock */ false);
+    jobq_push item = job_item("b", "q");
+    int port = server_free_port(), status;
+    char text[300];
+    pid_t pid;
+
+    (void)state;
+    jobq__store_free(store);
+    store_admin(first, STORE_REDIS, "config set repl-diskless-sync-delay 0");
+    snprintf(text, sizeof(text), "replicaof 127.0.0.1 %d", server_port(first));
+    store_admin(second, STORE_REDIS, text);
+    wait_until(strstr(store_admin(second, STORE_REDIS, "info replication"),
+                      "master_link_status:up") != NULL,
+               30);
+    start_sentinel(directory, port, server_port(first));
+    snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2?read_timeout=40", port);
+    store = contract_open(text);
+    wait_until(push_works("a"), 20);
+    wait_until(is_replicated(second, port), 30);
+    snprintf(text, sizeof(text),
+             "redis-cli -p %d sentinel get-master-addr-by-name jobs | grep -qx %d", port,
+             server_port(second));
+    server_freeze(first);
+    pid = fork();
+    if (pid == 0) {
+        for (int i = 0; i < 300 && system(text) != 0; i++)
+            poll(NULL, 0, 100);
+        server_thaw(first);
+        _exit(0);
+    }
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
+    assert_error_contains("replaced the master");
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    wait_until(push_works("b"), 30);
+    assert_non_null(find_job("b"));
+    kill_sentinel(directory);
+    server_remove(first);
+    server_remove(second);
+}
+
 /* ---- TLS ------------------------------------------------------------------------------------- */
 
 /* Makes one call over TLS. Returns 0 or the error code. */
@@ -1689,6 +1734,7 @@ int main(void)
         cmocka_unit_test(test_server_detection),
         cmocka_unit_test(test_unix_socket),
         cmocka_unit_test(test_k2_sentinel),
+        cmocka_unit_test(test_k2_replaced_master_does_not_acknowledge_a_push),
         cmocka_unit_test(test_p2_tls),
         cmocka_unit_test(test_p2_sni_without_verification),
         cmocka_unit_test(test_c5_grace_period_after_restart),

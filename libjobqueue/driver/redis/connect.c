@@ -323,6 +323,18 @@ static int follow_sentinels(rds_store *store, int64_t deadline_ms)
     return 0;
 }
 
+int jobq__redis_confirm_master(rds_store *store)
+{
+    if (!store->sentinel || store->conn.fd < 0)
+        return 0;
+    follow_sentinels(store, jobq__redis_connect_deadline(store));
+    if (store->conn.fd >= 0)
+        return 0;
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", 0,
+                                  "redis: the sentinels replaced the master during the call, so "
+                                  "the new master may not have the change");
+}
+
 int jobq__redis_ensure_connected(rds_store *store)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);

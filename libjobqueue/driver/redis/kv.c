@@ -284,6 +284,8 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
     if (rc == RDS_NOT_STORED)
         rc = register_and_commit(store, commit);
     if (rc == 0 && commit->result == 0 && store->wait_replicas > 0)
-        return replicate_commit(store, commit);
+        rc = replicate_commit(store, commit);
+    if (rc == 0 && commit->result == 0 && commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
+        return jobq__redis_confirm_master(store);
     return rc;
 }

@@ -326,6 +326,8 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
         rc = store->cluster ? push_on_cluster(store, items, n)
                             : push_checked(store, items, n, /* registered */ true);
     if (rc == 0 && store->wait_replicas > 0)
-        return wait_for_all_replicas(store, items, n);
+        rc = wait_for_all_replicas(store, items, n);
+    if (rc == 0)
+        return jobq__redis_confirm_master(store);
     return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
 }

@@ -125,6 +125,9 @@ typedef struct {
 
 /* ---- connections (connect.c) ----------------------------------------------------------------- */
 
+/* Call after a write that must not be lost. Returns JOBQ_EUNKNOWN if the sentinels have replaced
+ * the master that acknowledged it. */
+int jobq__redis_confirm_master(rds_store *store);
 /* Connects if necessary, and resets the pipeline and the store's arena. */
 int jobq__redis_ensure_connected(rds_store *store);
 /* Does the same and also checks the schema version. */
