@@ -877,6 +877,29 @@ static long calls_of(const char *command)
     return line ? strtol(line + strlen(field), NULL, 10) : 0;
 }
 
+/* XPENDING without a range lists every consumer, and each job from reserve() has its own. */
+static void test_reserving_and_renewing_do_not_list_all_workers(void **state)
+{
+    const char *line;
+    int calls = 0;
+
+    (void)state;
+    push_job("a", "q");
+    push_job("b", "q");
+    reserve_one("v", "q", "a");
+    redis_cli("config set slowlog-log-slower-than 0");
+    redis_cli("slowlog reset");
+    reserve_one("w", "q", "b");
+    begin_worker("w", 10000);
+    redis_cli("config set slowlog-log-slower-than 10000");
+    /* Prints the third argument of each call, which is the start of the range. */
+    line = redis_cli("slowlog get 128 | grep -A3 -x XPENDING | awk '/^XPENDING$/ {n = NR + 3} "
+                     "NR == n'");
+    for (; *line; line += strlen("-\n"), calls++)
+        assert_memory_equal(line, "-\n", strlen("-\n"));
+    assert_true(calls > 0);
+}
+
 static void push_many(int jobs, bool generated_ids, int64_t at_ms)
 {
     enum { CHUNK = 500 };
@@ -1745,6 +1768,7 @@ int main(void)
         cmocka_unit_test(test_b054_deleted_indexes_are_rebuilt),
         cmocka_unit_test(test_b054_index_rebuild_resumes),
         cmocka_unit_test(test_c5_rescue_skips_deleted_entries),
+        cmocka_unit_test(test_reserving_and_renewing_do_not_list_all_workers),
         cmocka_unit_test(test_pagination_with_equal_timestamps),
         cmocka_unit_test(test_b5_generated_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),

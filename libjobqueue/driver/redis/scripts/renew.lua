@@ -17,14 +17,14 @@
 --- @include "includes/leases"
 --- @include "includes/streams"
 
+-- The worker's jobs are listed to count them. pending_counts() would list every other worker, and
+-- each job from reserve() has a worker id of its own.
+local ALL = 1000000000
 local queue, worker, lease_ms, running = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3]
 local key, now, reserved = queue .. ':worker:' .. worker, current_time(), 0
 
 for _, priority in ipairs(priorities(queue)) do
-    for _, row in ipairs(pending_counts(queue .. ':p' .. priority)) do
-        local consumer, count = unpack(row)
-        reserved = reserved + (worker_of(consumer) == worker and count or 0)
-    end
+    reserved = reserved + #pending_of(queue .. ':p' .. priority, consumer_of(worker), ALL)
 end
 if reserved == 0 and call('EXISTS', key) == 0 then
     return {now, 0, 0, 0}

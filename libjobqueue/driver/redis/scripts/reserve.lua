@@ -201,9 +201,10 @@ local function reserve_until_direct_stream()
     end
 end
 
+-- XPENDING has the same count, but also lists every consumer.
 local function has_new_entries(stream)
-    local summary = try_call('XPENDING', stream, GROUP)
-    return not summary.err and call('XLEN', stream) > summary[1]
+    local pending = group_field(stream, 'pending')
+    return pending and call('XLEN', stream) > pending
 end
 
 for index = 1, queue_count do

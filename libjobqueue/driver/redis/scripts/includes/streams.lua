@@ -83,14 +83,19 @@ local function pending_counts(stream)
     return try_call('XPENDING', stream, GROUP)[4] or {}
 end
 
--- Returns the id of the last entry that any worker has read, or nil if the group is missing.
-local function last_delivered_id(stream)
+-- Returns a field of XINFO GROUPS, or nil if the group is missing.
+local function group_field(stream, name)
     local group = try_call('XINFO', 'GROUPS', stream)[1] or {}
     for i = 1, #group, 2 do
-        if group[i] == 'last-delivered-id' then
+        if group[i] == name then
             return group[i + 1]
         end
     end
+end
+
+-- Returns the id of the last entry that any worker has read, or nil if the group is missing.
+local function last_delivered_id(stream)
+    return group_field(stream, 'last-delivered-id')
 end
 
 -- Returns up to `count` entries {entry id, fields} that follow the given id.
