@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The operations of the store layer. Each validates its arguments, connects if necessary and calls
- * the driver.
+ * the driver. reply_check.c validates the results.
  *
  * An exchange is one store call that applies settlements (the outcomes of a worker's finished
  * jobs), records which jobs are running, and reserves new jobs. A cached connection is one that was
@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "driver/reply_check.h"
 #include "driver/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -212,6 +213,7 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
         const size_t part = n - done < max ? n - done : max;
 
         rc = store->driver->push(store->handle, items + done, part);
+        rc = rc ? rc : jobq__reply_check_pushes(store->driver, items + done, part);
         done += rc == 0 ? part : 0;
     }
     for (; done < n; done++)
@@ -261,6 +263,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     part.running_count = is_last ? x->running_count : 0;
     part.exhausted = part.skipped_locked = part.running_stored = false;
     rc = store->driver->exchange(store->handle, &part);
+    rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
     x->running_stored = rc == 0 && part.running_stored;
     x->now_ms = part.now_ms;
     x->next_due_ms = part.next_due_ms;
@@ -373,7 +376,8 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
     rc = rc ? rc : check_count("arrivals", r->max_arrivals, JOBQ_KV_MAX_ITEMS);
     for (size_t i = 0; i < r->range_count && rc == 0; i++)
         rc = check_count("keys in a range", r->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
-    return rc ? rc : CALL_DRIVER(store, kv_read, r);
+    rc = rc ? rc : CALL_DRIVER(store, kv_read, r);
+    return rc ? rc : jobq__reply_check_kv_read(store->driver, r);
 }
 
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
@@ -398,7 +402,8 @@ int jobq__store_renew(jobq__store *store, jobq_renewal *r)
 {
     int rc = check_lease(r->worker, r->lease_ms);
 
-    return rc ? rc : CALL_DRIVER(store, renew, r);
+    rc = rc ? rc : CALL_DRIVER(store, renew, r);
+    return rc ? rc : jobq__reply_check_clock(store->driver, r->now_ms);
 }
 
 int jobq__store_deregister(jobq__store *store, jobq_slice worker)
@@ -450,7 +455,9 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w)
 
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
 {
-    return CALL_DRIVER(store, maintain, m);
+    const int rc = CALL_DRIVER(store, maintain, m);
+
+    return rc ? rc : jobq__reply_check_clock(store->driver, m->now_ms);
 }
 
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
@@ -474,7 +481,9 @@ int jobq__store_list(jobq__store *store, jobq_list_params *l)
 
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out)
 {
-    return CALL_DRIVER(store, counts, queue, counts_out);
+    const int rc = CALL_DRIVER(store, counts, queue, counts_out);
+
+    return rc ? rc : jobq__reply_check_clock(store->driver, counts_out->now_ms);
 }
 
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
@@ -521,7 +530,8 @@ int jobq__store_control(jobq__store *store, jobq_control *c)
 {
     int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX_BYTES) : 0;
 
-    return rc ? rc : CALL_DRIVER(store, control, c);
+    rc = rc ? rc : CALL_DRIVER(store, control, c);
+    return rc ? rc : jobq__reply_check_clock(store->driver, c->now_ms);
 }
 
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c)
@@ -605,7 +615,9 @@ int jobq__store_is_key_locked(jobq__store *store, jobq_slice queue, jobq_slice k
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 {
-    return CALL_DRIVER(store, now, now_ms_out);
+    const int rc = CALL_DRIVER(store, now, now_ms_out);
+
+    return rc ? rc : jobq__reply_check_clock(store->driver, *now_ms_out);
 }
 
 int jobq__store_advance_time(jobq__store *store, int64_t ms)

@@ -138,7 +138,7 @@ static void read_registration_replies(rds_store *store, rds_reply **replies, voi
     const renewal_state *state = context;
     rds_iter iter = {replies[0], 0};
 
-    state->renewal->now_ms = jobq__redis_next_int(&iter);
+    state->renewal->now_ms = jobq__redis_next_bounded(&iter);
     state->renewal->control_version = store->control_version = jobq__redis_next_int(&iter);
     state->renewal->reserved = 0;
     store->schedule_overdue = replies[1]->integer != 0;
@@ -151,7 +151,7 @@ static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
     renewal_state *state = visit->context;
     rds_iter iter = {reply, 1};
 
-    state->renewal->reserved += jobq__redis_next_int(&iter);
+    state->renewal->reserved += jobq__redis_next_bounded(&iter);
     state->expired = jobq__redis_next_int(&iter) || state->expired;
     return jobq__redis_next_int(&iter)
                ? jobq__redis_track_queues(visit->store, visit->queues, visit->count)

@@ -66,8 +66,8 @@ static int read_due(const rds_visit *visit, const rds_reply *reply)
     /* Two times, then three values per queue (see find_due_work.lua). */
     if (reply->count != 2 + 3 * visit->count)
         return jobq__redis_protocol_error(visit->store);
-    now_ms = jobq__redis_next_int(&iter);
-    record_due_time(due, now_ms, jobq__redis_next_int(&iter));
+    now_ms = jobq__redis_next_bounded(&iter);
+    record_due_time(due, now_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < visit->count && rc == 0; i++) {
         rds_reply *const *fields = &reply->item[2 + 3 * i];
         const rds_reply *expired = fields[1];
@@ -283,9 +283,10 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     if (reply->count != 3 + SCHEDULE_COUNT) /* three times, then one list per schedule */
         return jobq__redis_protocol_error(store);
     iter = (rds_iter){reply, 0};
-    params->now_ms = claimed->now_ms = jobq__redis_next_int(&iter);
-    claimed->claimed_until_ms = jobq__redis_next_int(&iter);
-    params->next_due_ms = jobq__redis_earliest(params->next_due_ms, jobq__redis_next_int(&iter));
+    params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
+    claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
+    params->next_due_ms =
+        jobq__redis_earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[3 + i], &claimed->members[i]);
         params->more |= claimed->members[i].count == MEMBERS_PER_CALL;

@@ -103,8 +103,8 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 
     if (reply->type != RDS_ARRAY)
         return jobq__redis_reply_error(fetch->store, reply);
-    now_ms = jobq__redis_next_int(&iter);
-    jobq__redis_record_due(fetch, now_ms, jobq__redis_next_int(&iter));
+    now_ms = jobq__redis_next_bounded(&iter);
+    jobq__redis_record_due(fetch, now_ms, jobq__redis_next_bounded(&iter));
     flags = jobq__redis_next_int(&iter);
     /* The script has created a lease for each job that it returns, so these can be accepted. */
     fetch->has_lease = true;

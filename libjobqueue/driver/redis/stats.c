@@ -20,13 +20,13 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     rc = jobq__redis_call_array(store, &iter, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    counts_out->now_ms = jobq__redis_next_int(&iter);
-    counts_out->ready = jobq__redis_next_int(&iter);
-    counts_out->delayed = jobq__redis_next_int(&iter);
-    counts_out->blocked = jobq__redis_next_int(&iter);
-    counts_out->reserved = jobq__redis_next_int(&iter);
-    counts_out->dead = jobq__redis_next_int(&iter);
-    counts_out->oldest_ready_at_ms = jobq__redis_next_int(&iter);
+    counts_out->now_ms = jobq__redis_next_bounded(&iter);
+    counts_out->ready = jobq__redis_next_bounded(&iter);
+    counts_out->delayed = jobq__redis_next_bounded(&iter);
+    counts_out->blocked = jobq__redis_next_bounded(&iter);
+    counts_out->reserved = jobq__redis_next_bounded(&iter);
+    counts_out->dead = jobq__redis_next_bounded(&iter);
+    counts_out->oldest_ready_at_ms = jobq__redis_next_bounded(&iter);
     counts_out->capacity = jobq__redis_next_int(&iter);
     return 0;
 }

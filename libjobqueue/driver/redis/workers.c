@@ -35,22 +35,22 @@ static int read_worker(rds_store *store, worker_list *list, const rds_reply *rep
 {
     rds_iter iter = {reply, 0};
     jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_next_string(&iter));
-    int64_t until_ms = jobq__redis_next_int(&iter), started_ms, lease_ms;
+    int64_t until_ms = jobq__redis_next_bounded(&iter), started_ms, lease_ms;
 
     if (!row)
         return jobq__error_nomem();
     if (until_ms > row->lease_expires_at_ms)
         row->lease_expires_at_ms = until_ms;
-    row->reserved += jobq__redis_next_int(&iter);
-    started_ms = jobq__redis_next_int(&iter);
+    row->reserved += jobq__redis_next_bounded(&iter);
+    started_ms = jobq__redis_next_bounded(&iter);
     if (row->started_at_ms == 0 || (started_ms > 0 && started_ms < row->started_at_ms))
         row->started_at_ms = started_ms;
-    lease_ms = jobq__redis_next_int(&iter);
+    lease_ms = jobq__redis_next_bounded(&iter);
     if (row->lease_ms == 0)
         row->lease_ms = lease_ms;
     if (!jobq__redis_has_next(&iter)) /* only list_workers.lua returns a description */
         return 0;
-    row->running = jobq__redis_next_int(&iter);
+    row->running = jobq__redis_next_bounded(&iter);
     row->host = copy_optional(list->out, jobq__redis_next_string(&iter));
     row->queues = copy_optional(list->out, jobq__redis_next_string(&iter));
     row->handlers = copy_optional(list->out, jobq__redis_next_string(&iter));

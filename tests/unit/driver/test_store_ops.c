@@ -24,6 +24,9 @@ static struct {
     int opened, closed, after_fork_calls, schemas, pushes, exchanges;
     size_t sizes[32];
     int outage_at; /* the n-th exchange or push fails with JOBQ_EIO */
+    int push_result;
+    jobq_slice range_key;
+    int64_t clock_offset_ms;
 } calls;
 
 static int fake_open(const jobq_driver_config *config, void **store_out)
@@ -58,7 +61,7 @@ static int fake_push(void *store, jobq_push *items, size_t n)
     if (calls.pushes == calls.outage_at)
         return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 5, "fake: unavailable");
     for (size_t i = 0; i < n; i++)
-        items[i].result = 0;
+        items[i].result = calls.push_result;
     return 0;
 }
 
@@ -153,8 +156,12 @@ static int fake_add_metrics(void *store, const jobq_metrics_record *records, siz
 
 static int fake_kv_read(void *store, jobq_kv_read *read)
 {
+    static jobq_kv item;
+
     (void)store;
-    (void)read;
+    item.key = calls.range_key;
+    read->ranges[0].items = &item;
+    read->ranges[0].count = 1;
     return 0;
 }
 
@@ -168,7 +175,7 @@ static int fake_kv_commit(void *store, jobq_kv_commit *commit)
 static int fake_now(void *store, int64_t *now_ms_out)
 {
     (void)store;
-    *now_ms_out = 1;
+    *now_ms_out = 1 + calls.clock_offset_ms;
     return 0;
 }
 
@@ -439,6 +446,47 @@ static void test_rejects_invalid_arguments(void **state)
     assert_int_equal(calls.opened, 0);
 }
 
+static void test_conflict_without_key_owner_is_an_error(void **state)
+{
+    jobq_push item = {.id = jobq__slice_text("a"),
+                      .queue = jobq__slice_text("q"),
+                      .name = jobq__slice_text("n"),
+                      .version = 1};
+
+    (void)state;
+    for (calls.push_result = 1; calls.push_result <= 2; calls.push_result++) {
+        assert_code(jobq__store_push(&store, &item, 1), JOBQ_EPROTO);
+        assert_error_contains("owner of a unique key");
+        assert_int_equal(item.result, JOBQ_EPROTO);
+    }
+}
+
+static void test_key_outside_its_range_is_an_error(void **state)
+{
+    static const char *const outside[] = {NULL, "", "f", "h"};
+    jobq_kv_range range = {.from = jobq__slice_text("g"), .to = jobq__slice_text("h"), .limit = 1};
+    jobq_kv_read read = {.queue = jobq__slice_text("q"), .ranges = &range, .range_count = 1};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(outside) / sizeof(outside[0]); i++) {
+        calls.range_key = jobq__slice_text(outside[i]);
+        assert_code(jobq__store_kv_read(&store, &read), JOBQ_EPROTO);
+    }
+    calls.range_key = jobq__slice_text("group");
+    assert_ok(jobq__store_kv_read(&store, &read));
+}
+
+static void test_impossible_time_is_an_error(void **state)
+{
+    int64_t now_ms;
+
+    (void)state;
+    calls.clock_offset_ms = INT64_MAX - 1;
+    assert_code(jobq__store_now(&store, &now_ms), JOBQ_EPROTO);
+    calls.clock_offset_ms = INT64_MIN;
+    assert_code(jobq__store_now(&store, &now_ms), JOBQ_EPROTO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -452,6 +500,9 @@ int main(void)
         cmocka_unit_test_setup(test_outage_is_reported, set_up),
         cmocka_unit_test_setup(test_rejects_invalid_driver_tables, set_up),
         cmocka_unit_test_setup(test_rejects_invalid_arguments, set_up),
+        cmocka_unit_test_setup(test_conflict_without_key_owner_is_an_error, set_up),
+        cmocka_unit_test_setup(test_key_outside_its_range_is_an_error, set_up),
+        cmocka_unit_test_setup(test_impossible_time_is_an_error, set_up),
     };
 
     return cmocka_run_group_tests_name("store_ops", tests, NULL, NULL);

@@ -29,6 +29,8 @@ typedef struct {
 } rds_iter;
 bool jobq__redis_has_next(const rds_iter *iter);
 int64_t jobq__redis_next_int(rds_iter *iter);
+/* For times and counts that are added to others. Clamps them to JOBQ__REPLY_NUMBER_LIMIT. */
+int64_t jobq__redis_next_bounded(rds_iter *iter);
 jobq_slice jobq__redis_next_string(rds_iter *iter);
 int64_t jobq__redis_next_time(rds_iter *iter);      /* converts a TIME reply to milliseconds */
 int64_t jobq__redis_to_int(const rds_reply *reply); /* 0 if it is not a number */

@@ -5,6 +5,7 @@
 #include <hiredis/hiredis.h>
 
 #include "driver/redis/redis.h"
+#include "driver/reply_check.h"
 
 enum { ELEMENTS_MAX = 1 << 22 };
 
@@ -171,6 +172,13 @@ int64_t jobq__redis_next_int(rds_iter *iter)
     const rds_reply *reply = next_item(iter);
 
     return reply ? jobq__redis_to_int(reply) : 0;
+}
+
+int64_t jobq__redis_next_bounded(rds_iter *iter)
+{
+    const int64_t n = jobq__redis_next_int(iter), limit = JOBQ__REPLY_NUMBER_LIMIT;
+
+    return n > limit ? limit : n < -limit ? -limit : n;
 }
 
 int64_t jobq__redis_next_time(rds_iter *iter)
