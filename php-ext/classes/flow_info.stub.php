@@ -27,7 +27,7 @@ final class FlowInfo
     public readonly int $done;
     /** Members that are dead or were deleted. */
     public readonly int $failed;
-    /** Members that were never enqueued. This is 0 while the flow is running. */
+    /** Members that never ran. This is 0 while the flow is running. */
     public readonly int $skipped;
     /** Members and callbacks that are dead and can be retried. */
     public readonly int $dead;

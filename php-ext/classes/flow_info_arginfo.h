@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 6f18c70f93e66947b837cda8be0eaf239ae36718 */
+ * Stub hash: 60a3651e7ed4555d786e6e822184c7443d6ab9b2 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_FlowInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

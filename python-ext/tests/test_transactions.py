@@ -174,6 +174,26 @@ def test_completion_is_part_of_the_transaction(db: Database, queue: Queue) -> No
     job.done()
 
 
+def test_cancelling_a_flow_does_not_wait_for_a_locked_member(
+    db: Database, queue: Queue, dsn: str
+) -> None:
+    """Rule V6: the other members are removed, and the queue's grouped jobs still start."""
+    if dsn.startswith("sqlite"):
+        pytest.skip("a transaction locks the whole database")
+    id = queue.batch(["locked", ("delayed", None, {"delay": 3600})])
+    member = queue.reserve()
+    assert member is not None
+    db.execute(*member.done_statement())
+    queue.cancel(id)
+    queue.push("grouped", group="g")
+    job = wait_for(queue.reserve, "the grouped job")
+    assert (job.name, queue.stats("default").delayed) == ("grouped", 0)
+    job.done()
+    db.connection.rollback()
+    wait_for(lambda: queue.reserve() or member.is_cancelled(), "the cancel request")
+    member.done()
+
+
 def test_the_statement_carries_the_result(db: Database, program: Program, dsn: str) -> None:
     """Rules N7, O1: the result passed to done_statement() is stored, and takes precedence over the
     handler's return value. Tested after reserve(), inline and in a pool."""

@@ -469,6 +469,31 @@ static void test_coordination_cancel_and_clear_free_slots(void **state)
     }
 }
 
+static void test_coordination_cancel_can_delete_a_waiting_job(void **state)
+{
+    static const char *const changes[] = {"g:3>0", "g:2>0", ""};
+    jobq_cancel_params cancel = {.id = TEXT("a"), .deletes = true, .skip_locked = true};
+
+    (void)state;
+    for (int job_state = 0; job_state < 3; job_state++) {
+        const jobq_record *job = start_job(grouped_item("a", "g", true), ADMITTED | ORDERED);
+
+        if (job_state == 0)
+            assert_int_equal(settle_op("w", job, JOBQ_OP_REQUEUE), 0);
+        else
+            retry_after(job, job_state == 1 ? 60000 : 0); /* delayed, or blocked */
+        discard_journal();
+        assert_ok(jobq__store_cancel(store, &cancel));
+        assert_int_equal(cancel.result, 0);
+        expect_journal("", changes[job_state], "a:cleared");
+        assert_int_equal(count_all_jobs("q"), 0);
+        contract_check();
+    }
+    start_job(grouped_item("a", "g", true), ADMITTED);
+    assert_ok(jobq__store_cancel(store, &cancel));
+    assert_int_equal(cancel.result, JOBQ_EEXISTS);
+}
+
 static void test_coordination_clear_is_bounded(void **state)
 {
     jobq_clear_params clear = {.queue = TEXT("q"), .limit = 2};
@@ -772,6 +797,7 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_dead_jobs),
     cmocka_unit_test(test_coordination_dead_retention),
     cmocka_unit_test(test_coordination_cancel_and_clear_free_slots),
+    cmocka_unit_test(test_coordination_cancel_can_delete_a_waiting_job),
     cmocka_unit_test(test_coordination_clear_is_bounded),
     cmocka_unit_test(test_coordination_replace),
     cmocka_unit_test(test_coordination_replace_ordered_retry),

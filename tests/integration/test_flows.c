@@ -5,6 +5,7 @@
  * A pool is a worker with its child processes. The ledger is a text file in which the handlers of
  * pool.h record when they begin and end.
  */
+#include "core/admin/flows.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
 
@@ -76,11 +77,45 @@ static void test_v6_cancelled_batch_runs_only_its_callback(void **state)
     /* On a slow machine, one call may return before all members are cancelled. */
     wait_until(jobq_queue_cancel(p->queue, id, strlen(id), false) != JOBQ_CANCEL_PENDING, 60);
     assert_int_equal(jobq_queue_wait_flow(p->queue, id, strlen(id), 0, &status), JOBQ_EDEAD);
-    assert_int_equal(status.dead, 6);
+    assert_true(status.skipped == 6 && status.dead == 0);
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "end sleep") == 1, 60);
     pool_stop(p, 30);
     assert_int_equal(pool_ledger_count(p, "begin "), 1);
+}
+
+static void mark_cancelled(jobq__txn *txn, void *id)
+{
+    jobq__flow_summary summary;
+
+    assert_true(jobq__flow_summary_get(txn, jobq__slice_text(id), &summary));
+    summary.state = JOBQ_FLOW_CANCELLED;
+    jobq__flow_summary_put(txn, &summary);
+}
+
+/* Only the state is changed, so that no sweep removes the members before the worker sees them. */
+static void assert_skips_members(pool *p, const char *options)
+{
+    char id[JOBQ_FLOW_ID_SIZE];
+    jobq_flow_status status;
+
+    create(p, JOBQ_FLOW_BATCH, 20, id);
+    assert_ok(jobq__txn_run(p->queue->store, jobq__slice_text("even"), mark_cancelled, id));
+    assert_int_equal(pool_run(p, options), 0);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
+    assert_int_equal(jobq_queue_wait_flow(p->queue, id, strlen(id), 0, &status), JOBQ_EDEAD);
+    assert_true(status.skipped == 20 && status.dead == 0);
+}
+
+static void test_v6_pool_starts_no_member_of_a_cancelled_flow(void **state)
+{
+    assert_skips_members(*state, "processes=2 stop_when_empty=true");
+}
+
+static void test_v6_inline_worker_starts_no_member_of_a_cancelled_flow(void **state)
+{
+    assert_skips_members(*state, "processes=0 stop_when_empty=true");
 }
 
 int main(void)
@@ -89,6 +124,8 @@ int main(void)
         STORE_TEST(test_v1_pool_finishes_a_chain_before_it_stops),
         STORE_TEST(test_v1_inline_worker_finishes_a_chain_before_it_stops),
         STORE_TEST(test_v6_cancelled_batch_runs_only_its_callback),
+        STORE_TEST(test_v6_pool_starts_no_member_of_a_cancelled_flow),
+        STORE_TEST(test_v6_inline_worker_starts_no_member_of_a_cancelled_flow),
         STORE_TEST(test_v7_batch_of_several_chunks),
     };
 

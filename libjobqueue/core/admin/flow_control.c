@@ -10,6 +10,7 @@
 #include "core/coordinator/round.h"
 #include "core/txn/outbox.h"
 #include "util/error.h"
+#include "util/str.h"
 
 enum { DEAD_PAGE = 500 };
 
@@ -28,6 +29,37 @@ int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
     return rc;
 }
 
+static int fail_finished(jobq_slice id, jobq_flow_state state)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
+                                   "flow \"%.*s\" has already finished (%s)", (int)id.n,
+                                   (const char *)id.p, jobq_flow_state_name(state));
+}
+
+/* Workers read the state before they start a member, so it must not wait for the journal's backlog.
+ * The event makes a round start the sweeps. */
+static void store_cancellation(jobq__txn *txn, void *user_data)
+{
+    const jobq__flow_event *event = user_data;
+    jobq__event_list list = {.count = 1};
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(txn, event->flow, &summary)) {
+        jobq__txn_fail(txn, txn->error ? txn->error : jobq__flow_not_found(event->flow));
+        return;
+    }
+    if (summary.finished_at_ms > 0) {
+        jobq__txn_fail(txn, fail_finished(event->flow, (jobq_flow_state)summary.state));
+        return;
+    }
+    if (!jobq__flow_is_stopped(&summary))
+        summary.state = JOBQ_FLOW_CANCELLED;
+    jobq__flow_summary_put(txn, &summary);
+    jobq__flow_event_encode(&list.events, event);
+    jobq__event_list_append(&list, txn);
+    jobq__buf_free(&list.events);
+}
+
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
 {
     jobq_flow_status status = {0};
@@ -37,11 +69,7 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
     if (rc < 0)
         return rc;
     event.to = jobq__slice_text(status.queue);
-    if (status.finished_at_ms > 0)
-        return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
-                                       "flow \"%s\" has already finished (%s)", status.id,
-                                       jobq_flow_state_name(status.state));
-    if ((rc = jobq__flow_send(queue->store, &event)) < 0)
+    if ((rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event)) < 0)
         return jobq__count_if_failed(queue, rc);
     jobq__coordinator_catch_up(queue->store, event.to, JOBQ__CATCH_UP_MS);
     rc = jobq__flow_find(queue, id, &status);
@@ -56,6 +84,7 @@ typedef struct {
     jobq_slice id, home;
     jobq_update_dead_params update;
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
+    bool skips_members;                 /* only callbacks can be retried in a stopped flow */
     int64_t affected;
 } dead_walk;
 
@@ -66,7 +95,7 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
     jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
     jobq_update_dead_params update = walk->update;
     jobq_slice ids[DEAD_PAGE];
-    int results[DEAD_PAGE];
+    int results[DEAD_PAGE] = {0};
     int rc;
 
     if (walk->last_id[0]) /* with the NUL, the range begins just after that job */
@@ -75,17 +104,20 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
     jobq__txn_prefetch_range(txn, &range);
     if ((rc = jobq__txn_fetch(txn)) < 0 || range.count == 0)
         return rc;
-    for (size_t i = 0; i < range.count; i++)
-        ids[i] = jobq__slice((const char *)range.items[i].key.p + prefix.n,
-                             range.items[i].key.n - prefix.n);
+    for (size_t i = 0; i < range.count; i++) {
+        const jobq_slice id = jobq__slice((const char *)range.items[i].key.p + prefix.n,
+                                          range.items[i].key.n - prefix.n);
+
+        jobq__format(walk->last_id, sizeof(walk->last_id), "%.*s", (int)id.n, (const char *)id.p);
+        if (!walk->skips_members || jobq__member_index(walk->id, id) >= JOBQ__FIRST_CALLBACK_INDEX)
+            ids[update.count++] = id;
+    }
     update.ids = ids;
-    update.count = range.count;
     update.results = results;
-    if ((rc = jobq__store_update_dead(walk->store, &update)) < 0)
+    if (update.count > 0 && (rc = jobq__store_update_dead(walk->store, &update)) < 0)
         return rc;
-    for (size_t i = 0; i < range.count; i++)
+    for (size_t i = 0; i < update.count; i++)
         walk->affected += results[i] == 0;
-    memcpy(walk->last_id, ids[range.count - 1].p, sizeof(walk->last_id) - 1);
     return range.more;
 }
 
@@ -115,6 +147,8 @@ int64_t jobq__flow_resolve_dead(jobq_queue *queue, jobq_slice id, int action, bo
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     walk.home = jobq__slice_text(status.queue);
+    walk.skips_members = action == JOBQ_DEAD_RETRY && (status.state == JOBQ_FLOW_CANCELLED ||
+                                                       status.state == JOBQ_FLOW_ABANDONED);
     walk.update.action =
         action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
     do {

@@ -152,6 +152,10 @@ static void read_state(listing *list, jobq_flow_member *member, int64_t position
     const bool is_done = result.p && !has_failed;
     const bool is_held = jobq__node_get(&list->txn, summary->id, index).push.n > 0;
 
+    if (jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED))) {
+        member->state = "skipped";
+        return;
+    }
     /* The job of a done member is needed only for its name. */
     if (!is_held && !(is_done && member->name) && find_job(list, member, index))
         return;

@@ -81,7 +81,7 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
     copy_string(s.id, sizeof(s.id), summary->id);
     copy_string(s.queue, sizeof(s.queue), home);
     copy_string(s.name, sizeof(s.name), summary->name);
-    s.skipped = s.state == JOBQ_FLOW_RUNNING ? 0 : s.total - summary->started;
+    s.skipped = s.state == JOBQ_FLOW_RUNNING ? 0 : s.total - summary->started + summary->skipped;
     s.pending = s.total - s.done - s.failed - s.skipped;
     return s;
 }
@@ -314,6 +314,8 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
 
     if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_FAILED)))
         return fail_result(JOBQ_ENOTFOUND, id, key, "has failed, so it has no result", "");
+    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)))
+        return fail_result(JOBQ_ENOTFOUND, id, key, "was skipped, so it has no result", "");
     if (value.p && !jobq__stored_result_read(value, &out->arena, &stored))
         return fail_result(JOBQ_EPAYLOAD, id, key, "is done, but its result was not recorded", "");
     if (stored.error.p)

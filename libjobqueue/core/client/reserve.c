@@ -15,6 +15,7 @@
 #include "core/client/coordinate.h"
 #include "core/client/reservation.h"
 #include "core/coordinator/demand.h"
+#include "core/flows/start_check.h"
 #include "core/pauses.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -40,8 +41,9 @@ typedef struct {
     size_t active_count;
     int64_t lease_ms, next_due_ms, now_ms;
     int64_t control_version; /* a number in the store that changes with every pause or resume */
-    bool fetch_again; /* the coordinator may have added a job that goes before the fetched one */
-    bool must_block;  /* the fetched job has to wait for the coordinator to admit it */
+    bool fetch_again;   /* the coordinator may have added a job that goes before the fetched one */
+    bool must_block;    /* the fetched job has to wait for the coordinator to admit it */
+    uint8_t flow_check; /* of the fetched job */
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
 } reserve_context;
 
@@ -213,6 +215,9 @@ static int fetch_job(reserve_context *ctx)
     }
     if ((rc = coordinate(ctx, &exchange)) < 0 || !queue->batch.first)
         return rc;
+    if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
+        jobq__error_clear(); /* only that member is postponed */
+    ctx->flow_check = queue->batch.first->flow_check;
     ctx->res->admission = queue->batch.first->admission;
     ctx->res->is_coordinated = queue->batch.first->group.p || queue->batch.first->journaled;
     ctx->res->cancel = queue->batch.first->cancel;
@@ -395,7 +400,9 @@ static int deliver_or_settle(reserve_context *ctx)
         return paused;
     if (paused || ctx->fetch_again)
         return requeue_job(ctx);
-    if (!may_deliver(ctx->res, &rejection))
+    if (!jobq__member_may_start(ctx->flow_check, &ctx->res->job.policy, &ctx->res->job.counters,
+                                &rejection) ||
+        !may_deliver(ctx->res, &rejection))
         return settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
     return ctx->must_block ? block_job(ctx) : start_job(ctx);
 }

@@ -156,6 +156,15 @@ static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
         stop_flow(pass, flow, JOBQ_FLOW_CANCELLED);
 }
 
+/* Whether a worker or the sweep has deleted the member instead of running it. */
+static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    if (event->type == JOBQ_JOB_EVENT_CLEARED)
+        return jobq__flow_is_stopped(&flow->summary);
+    return event->type == JOBQ_JOB_EVENT_DONE &&
+           jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+}
+
 static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_DEAD) {
@@ -176,6 +185,10 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
     if (event->index >= JOBQ__FIRST_CALLBACK_INDEX) {
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
+    } else if (is_skip(flow, event)) {
+        flow->summary.skipped++;
+        jobq__txn_put(pass->txn, result_key(pass->txn, event),
+                      jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
     } else if (event->type == JOBQ_JOB_EVENT_DONE) {
         complete_member(pass, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_DEAD || event->type == JOBQ_JOB_EVENT_CLEARED) {

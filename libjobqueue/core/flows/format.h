@@ -9,6 +9,7 @@
 
 #include <jobqueue/flow.h>
 
+#include "core/job/result.h"
 #include "core/txn/txn.h"
 
 /* ---- ids ------------------------------------------------------------------------------------- */
@@ -41,7 +42,7 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
 /* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
- * key of `index` is used. The value is the settlement's stored_result, or one of these strings. */
+ * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED or one of these strings. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
 #define JOBQ__RESULT_UNKNOWN "unknown" /* the settlement had no stored_result */
@@ -58,7 +59,8 @@ typedef struct {
     int64_t is_sealed;                       /* the creator will store no more members */
     int64_t created, added;                  /* the members of the creator, and the others */
     int64_t started, done, failed;           /* a member is started when it is enqueued */
-    int64_t dead;                            /* includes callbacks */
+    int64_t skipped;        /* started members that were deleted because the flow was stopped */
+    int64_t dead;           /* includes callbacks */
     int64_t notifying;      /* done members whose successors have not all been notified */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
     int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
@@ -74,7 +76,7 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
 
-/* A stopped flow enqueues no more members. */
+/* A stopped flow enqueues no more members, and those in the queues do not start. */
 static inline bool jobq__flow_is_stopped(const jobq__flow_summary *summary)
 {
     return summary->state == JOBQ_FLOW_CANCELLED || summary->state == JOBQ_FLOW_ABANDONED;
@@ -83,7 +85,7 @@ static inline bool jobq__flow_is_stopped(const jobq__flow_summary *summary)
 /* Whether any member is waiting in a queue or running. */
 static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summary)
 {
-    return summary->started > summary->done + summary->failed;
+    return summary->started > summary->done + summary->failed + summary->skipped;
 }
 
 /* ---- nodes ----------------------------------------------------------------------------------- */

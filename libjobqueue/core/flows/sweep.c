@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels the members of a stopped flow. The flow keeps no list of its jobs, so each of its queues
+ * Removes the waiting members of a stopped flow, and asks the running ones to stop. No member can
+ * start meanwhile (start_check.h). The flow keeps no list of its jobs, so each of its queues
  * runs a sweep, which derives the id of every member and cancels the job if the queue has it. A
  * sweep is stored in a timer, and continues in each round of the coordinator until it is complete.
  */
 #include "core/flows/pass.h"
 #include "core/job/cancel.h"
 #include "util/error.h"
+
+enum { LOCKED_RETRY_MS = 1000 };
 
 typedef struct {
     jobq_slice flow;
@@ -44,7 +47,7 @@ static bool decode_sweep(jobq_slice subject, sweep *s)
 void jobq__sweeps_start(jobq__flow_pass *pass, const jobq__flow_summary *summary)
 {
     /* Members run roughly in order, so the sweep begins with those that are about to start. */
-    const int64_t finished = summary->done + summary->failed;
+    const int64_t finished = summary->done + summary->failed + summary->skipped;
     const sweep s = {.flow = summary->id,
                      .created = summary->created,
                      .added = summary->added,
@@ -68,9 +71,16 @@ static void cancel_member(jobq__txn *txn, const sweep *s)
     jobq__member_id(s->flow, n < s->created ? n : JOBQ__FIRST_ADDED_INDEX + n - s->created,
                     txn->queue, id);
     /* This is not part of the commit, but repeating it after a lost commit does no harm. */
-    rc = jobq__cancel_job(txn->store, txn->queue, jobq__slice_text(id), s->is_hard,
-                          s->dead_retention_ms);
-    if (rc == JOBQ_ENOTFOUND)
+    rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), s->is_hard,
+                             s->dead_retention_ms);
+    if (rc == JOBQ_EBUSY) { /* an application's transaction may hold the lock for any time */
+        sweep later = *s;
+
+        later.end = s->position + 1;
+        jobq__timer_set(txn, (jobq__timer){txn->now_ms + LOCKED_RETRY_MS, JOBQ__OWNER_FLOWS,
+                                           encode_sweep(txn, &later)});
+    }
+    if (rc == JOBQ_ENOTFOUND || rc == JOBQ_EBUSY)
         jobq__error_clear();
     else
         jobq__txn_fail(txn, rc);
@@ -91,5 +101,5 @@ void jobq__sweep_continue(jobq__flow_pass *pass, jobq_slice subject)
     if (s.position < s.end)
         jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_FLOWS, encode_sweep(txn, &s)});
     else
-        jobq__txn_wake_by(txn, txn->now_ms); /* the journal now has entries for the dead jobs */
+        jobq__txn_wake_by(txn, txn->now_ms); /* the journal now has entries for the members */
 }

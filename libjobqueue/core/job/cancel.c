@@ -5,6 +5,7 @@
 #include "core/job/cancel.h"
 
 #include <jobqueue/control.h>
+#include <jobqueue/inspect.h>
 
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
@@ -39,7 +40,7 @@ static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena,
  * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
  * the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
 static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_retention_ms,
-                          jobq_batch *batch, jobq_cancel_params *c)
+                          bool is_sweep, jobq_batch *batch, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
     jobq__dead_job dead_job = {.reason = c->reason};
@@ -50,6 +51,10 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_ret
         return rc;
     if (jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
+    if (is_sweep && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
+        return JOBQ_ENOTFOUND;
+    c->skip_locked = is_sweep;
+    c->deletes = is_sweep && !jobq__job_was_attempted(&record->counters);
     /* Use the stored job's id. The caller's id may be an alias: the id of a push with
      * on_duplicate=replace, which refers to the existing job that the push replaced. */
     dead_job.id = c->id = record->id;
@@ -63,13 +68,13 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_ret
     return c->failure_hook ? 0 : jobq__error_nomem();
 }
 
-int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                     int64_t dead_retention_ms)
+static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                  int64_t dead_retention_ms, bool is_sweep)
 {
     jobq_cancel_params c = {.id = id, .hard = hard, .reason = JOBQ__REASON_CANCELLED};
     jobq_batch batch = {0};
     jobq__buf entry = {0};
-    int rc = prepare_cancel(store, queue, dead_retention_ms, &batch, &c);
+    int rc = prepare_cancel(store, queue, dead_retention_ms, is_sweep, &batch, &c);
 
     if (rc == 0) {
         write_history_entry(&entry);
@@ -79,7 +84,21 @@ int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool h
     }
     jobq__buf_free(&entry);
     jobq__batch_free(&batch);
-    if (rc < 0 || c.result == JOBQ_ENOTFOUND)
-        return rc < 0 ? rc : JOBQ_ENOTFOUND;
+    if (rc < 0)
+        return rc;
+    if (c.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
+        return is_sweep ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
     return c.result == JOBQ_EEXISTS /* the job is running */ ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
+}
+
+int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                     int64_t dead_retention_ms)
+{
+    return cancel(store, queue, id, hard, dead_retention_ms, /* is_sweep */ false);
+}
+
+int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                        int64_t dead_retention_ms)
+{
+    return cancel(store, queue, id, hard, dead_retention_ms, /* is_sweep */ true);
 }

@@ -11,5 +11,10 @@
  * `queue` is absent, all queues are searched. `dead_retention_ms` is the connection's option. */
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                      int64_t dead_retention_ms);
+/* The same for a member of a stopped flow, with two differences. A waiting member that was never
+ * attempted is deleted. If another transaction has locked the member, the call does not wait, and
+ * returns JOBQ_EBUSY, possibly without setting the last error. */
+int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                        int64_t dead_retention_ms);
 
 #endif

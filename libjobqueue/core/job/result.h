@@ -35,4 +35,8 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
  * false. */
 bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out);
 
+/* Takes the place of the result of a member that was deleted because its flow was stopped. It is
+ * not a valid encoding, so no handler can produce it. */
+#define JOBQ__RESULT_OF_SKIPPED "skipped"
+
 #endif

@@ -26,6 +26,11 @@ bool jobq__outcome_was_started(jobq_outcome outcome)
            outcome != JOBQ_OUTCOME_UNKNOWN_NAME && outcome != JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 }
 
+bool jobq__job_was_attempted(const jobq_counters *counters)
+{
+    return counters->failures || counters->crashes || counters->releases;
+}
+
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
     if (outcome == JOBQ_OUTCOME_DONE)
@@ -161,7 +166,7 @@ static int reached_limit(const jobq__policy *policy, const jobq_counters *c, job
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out)
 {
-    bool started = counters->failures || counters->crashes || counters->releases;
+    const bool started = jobq__job_was_attempted(counters);
     jobq_outcome last = JOBQ_OUTCOME_FAILED;
     int reason;
 
@@ -233,8 +238,7 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
 
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
 {
-    return policy->until_started &&
-           !(counters->failures || counters->crashes || counters->releases);
+    return policy->until_started && !jobq__job_was_attempted(counters);
 }
 
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)

@@ -64,6 +64,7 @@ typedef struct {
     bool keep_tombstone;    /* keep only the job's id, for deduplication */
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
+    bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
 } jobq__disposition;
 
 /* The history message of a job that was cancelled while waiting. */
@@ -94,6 +95,8 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
 /* Returns false for outcomes that are determined before the handler starts. */
 bool jobq__outcome_was_started(jobq_outcome outcome);
+/* Whether an attempt of the job has ended since it was pushed or retried manually. */
+bool jobq__job_was_attempted(const jobq_counters *counters);
 /* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
  * history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);

@@ -80,7 +80,9 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
 {
     jobq_slice result = {0};
 
-    if (disposition->op == JOBQ_OP_DEAD)
+    if (disposition->is_skipped)
+        result = jobq__slice_text(JOBQ__RESULT_OF_SKIPPED);
+    else if (disposition->op == JOBQ_OP_DEAD)
         result = ended->progress;
     else if (disposition->op == JOBQ_OP_DONE && disposition->has_result)
         result = ended->result;

@@ -126,6 +126,15 @@ static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_para
     return 0;
 }
 
+static int delete_waiting(mem_store *store, mem_job *job)
+{
+    if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
+        return jobq__error_nomem();
+    jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_CLEARED);
+    jobq__memory_remove(store, job);
+    return 0;
+}
+
 int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
 {
     mem_store *store = handle;
@@ -141,7 +150,7 @@ int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
         c->result = JOBQ_EEXISTS; /* only the job's worker can stop it */
         return 0;
     }
-    c->result = mark_cancelled(store, job, c);
+    c->result = c->deletes ? delete_waiting(store, job) : mark_cancelled(store, job, c);
     return c->result;
 }
 
@@ -160,10 +169,8 @@ int jobq__memory_clear(void *handle, jobq_clear_params *c)
         c->more = c->cleared == c->limit;
         if (c->more)
             break;
-        if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
-            return jobq__error_nomem();
-        jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_CLEARED);
-        jobq__memory_remove(store, job);
+        if (delete_waiting(store, job) < 0)
+            return JOBQ_ENOMEM;
         c->cleared++;
     }
     return 0;

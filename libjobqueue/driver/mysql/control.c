@@ -46,6 +46,16 @@ int jobq__mysql_control(void *handle, jobq_control *control)
  * job that waits for that key). */
 enum { JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_KEY, JOB_JOURNAL_COLUMNS };
 
+static int delete_waiting_job(mysql_store *store, int64_t seq, mysql_journal_job *job,
+                              jobq_slice key)
+{
+    int rc;
+
+    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_CLEARED});
+    rc = jobq__mysql_run(store, SQL_JOBS_DELETE, ARGS(int_list_arg(&seq, 1)));
+    return rc == 0 && key.p ? jobq__mysql_pass_key(store, job->queue, key, NULL) : rc;
+}
+
 static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *params,
                               const jobq__sql_rows *job)
 {
@@ -59,6 +69,8 @@ static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *para
         !job->copy(job, JOB_KEY, &store->scratch, &key) ||
         jobq__mysql_append_history(store, &history, params->history) < 0)
         return jobq__error_nomem();
+    if (params->deletes)
+        return delete_waiting_job(store, job->integer(job, JOB_SEQ), &cancelled, key);
     jobq__mysql_journal_change(
         store, &cancelled,
         (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD, .reason = params->reason});
@@ -77,8 +89,9 @@ static int cancel(mysql_store *store, void *context)
 {
     jobq_cancel_params *params = context;
     jobq__sql_rows *job;
-    int rc =
-        jobq__mysql_select_row(store, SQL_UNFINISHED_JOB_LOCK, ARGS(bytes_arg(params->id)), &job);
+    int rc = jobq__mysql_select_row(
+        store, params->skip_locked ? SQL_UNFINISHED_JOB_TRY_LOCK : SQL_UNFINISHED_JOB_LOCK,
+        ARGS(bytes_arg(params->id)), &job);
 
     params->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
     if (rc <= 0)

@@ -33,6 +33,8 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *params)
     /* The job that runs the application's `failed` callback, if there is one. */
     jobq__pgsql_add_failure_hook(&args, params->failure_hook);
     jobq__pgsql_add_int(&args, params->keep_ms);
+    jobq__pgsql_add_int(&args, params->deletes);
+    jobq__pgsql_add_int(&args, params->skip_locked);
     rc = jobq__pgsql_call_integers(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &result, 1);
     if (rc == 0)
         params->result = (int)result;

@@ -85,12 +85,13 @@ static void add_cancel_script(const rds_visit *visit)
     rds_conn *conn = &visit->store->conn;
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_CANCEL,
-                                   5 + (with_failure_hook ? RDS_ITEM_ARGS : 0));
+                                   6 + (with_failure_hook ? RDS_ITEM_ARGS : 0));
     jobq__redis_add_slice(conn, params->id);
     jobq__redis_add_int(conn, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
     jobq__redis_add_int(conn, params->reason);
     jobq__redis_add_slice(conn, params->history);
     jobq__redis_add_int(conn, params->keep_ms > 0 ? params->keep_ms : 0);
+    jobq__redis_add_int(conn, params->deletes);
     if (with_failure_hook)
         jobq__redis_add_item(visit->store, params->failure_hook, /* may_replace */ false);
 }

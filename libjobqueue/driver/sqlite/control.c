@@ -53,6 +53,8 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
 
     if (rc < 0)
         return rc;
+    if (params->deletes)
+        return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_CLEARED, NO_DATA);
     rc = jobq__sqlite_execute(store, SQL_CANCEL_WAITING_JOB,
                               ARGS(INTEGER(seq), INTEGER(now_ms), INTEGER(params->reason),
                                    INTEGER(params->history.p != NULL), INTEGER(params->keep_ms)));

@@ -105,7 +105,7 @@ typedef struct {
     jobq_flow_kind kind;
     jobq_flow_state state;
     /* The number of members, which is the sum of the next four fields. A member has failed if it is
-     * dead or was deleted. It is skipped if it was never enqueued and the flow is not running. */
+     * dead or was deleted. It is skipped if it never ran and the flow is not running. */
     int64_t total;
     int64_t pending, done, failed, skipped;
     int64_t dead; /* members and callbacks that are dead and can be retried */

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "core/flows/start_check.h"
 #include "core/job/settlement.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
@@ -127,9 +128,11 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
     const jobq__delivery *delivery = inflight->delivery;
     jobq__start_rejection rejection;
 
-    if (!jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
-                           inflight->cancel, header_error, &rejection) &&
-        !(rejection.decided && awaits_handler_limits(inflight, rejection.disposition.reason)))
+    if (!jobq__member_may_start(inflight->record->flow_check, &delivery->policy,
+                                &delivery->counters, &rejection) ||
+        (!jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
+                            inflight->cancel, header_error, &rejection) &&
+         !(rejection.decided && awaits_handler_limits(inflight, rejection.disposition.reason))))
         reject_job(scheduler, inflight, &rejection);
     else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
         jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));

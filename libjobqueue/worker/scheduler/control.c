@@ -16,6 +16,7 @@
 #include "util/str.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/job_table.h"
+#include "worker/scheduler/members.h"
 #include "worker/scheduler/outage.h"
 
 enum {
@@ -274,7 +275,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     if (!slot)
         return; /* without children, the handler reads inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
-        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
+        jobq__members_end_cancelled(scheduler, inflight);
         return;
     }
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
@@ -290,7 +291,7 @@ static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uin
         return;
     inflight->cancel = cancel;
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
-        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
+        jobq__members_end_cancelled(scheduler, inflight);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && !inflight->awaits_exit)
         cancel_assigned(scheduler, inflight);
 }

@@ -15,6 +15,7 @@
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/maintenance.h"
+#include "worker/scheduler/members.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/peers.h"
 #include "worker/scheduler/progress.h"
@@ -77,6 +78,7 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
+    jobq__members_check(scheduler, fetch);
     fetch->jobs++; /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);

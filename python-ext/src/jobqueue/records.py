@@ -112,7 +112,7 @@ class FlowInfo:
     pending: int  # running, waiting in a queue or waiting for other members
     done: int
     failed: int  # dead or deleted
-    skipped: int  # never enqueued; 0 while the flow is running
+    skipped: int  # never ran; 0 while the flow is running
     dead: int  # members and callbacks that can be retried
     progress: float  # the percentage of members that are not pending
     created_at: datetime

@@ -397,14 +397,66 @@ static void test_v6_cancellation_is_final(void **state)
     commit();
     running = reserve("default");
     assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
-    assert_status("cancelled 1 0 2 1");
+    assert_status("cancelled 1 0 0 3");
     assert_runs("");
     finish(running, NULL);
     assert_runs("finally");
     assert_error(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_ENOTFOUND, "finished");
-    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 2);
-    assert_runs("waiting remote");
-    assert_status("cancelled 0 3 0 1");
+    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 0);
+    assert_runs("");
+    assert_status("cancelled 0 1 0 3");
+}
+
+static void test_v6_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
+{
+    char member[JOBQ_FLOW_ID_SIZE];
+    jobq_job *job;
+
+    (void)state;
+    begin_with(JOBQ_FLOW_BATCH, "cancel");
+    add("x", 1);
+    commit();
+    job = reserve("default");
+    strcpy(member, jobq_job_id(job));
+    assert_ok(jobq_job_fail(job));
+    jobq_job_free(job);
+    failing = "catch";
+    assert_runs("catch finally");
+    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 1);
+    assert_runs("catch");
+    assert_int_equal(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, &(const char *){member}, 1,
+                                                 false, NULL),
+                     1);
+    assert_runs("");
+    assert_status("cancelled 0 0 0 1");
+}
+
+static int (*real_read)(void *store, jobq_kv_read *read);
+
+static int read_unless_home(void *store, jobq_kv_read *read)
+{
+    return jobq__slice_equal(read->queue, jobq__slice_text("b")) ? JOBQ_EIO
+                                                                 : real_read(store, read);
+}
+
+static void test_v6_member_waits_while_its_flow_cannot_be_read(void **state)
+{
+    const jobq_driver *real = queue->store->driver;
+    jobq_driver faulty = *real;
+
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("home@b", 1);
+    add("away@a", 1);
+    commit();
+    real_read = real->kv_read;
+    faulty.kv_read = read_unless_home;
+    queue->store->driver = &faulty;
+    assert_null(reserve("a"));
+    queue->store->driver = real;
+    advance(2000);
+    assert_int_equal(run(), 4);
+    assert_status("done 0 2 0 0");
 }
 
 static void test_v6_failure_can_cancel_the_flow(void **state)
@@ -420,7 +472,7 @@ static void test_v6_failure_can_cancel_the_flow(void **state)
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_runs("catch finally");
-    assert_status("cancelled 0 0 21 0");
+    assert_status("cancelled 0 0 1 20");
 }
 
 /* ---- growing flows --------------------------------------------------------------------------- */
@@ -459,9 +511,12 @@ static void test_v7_unfinished_batch_is_abandoned(void **state)
     add("x", 501);
     jobq_flow_free(flow);
     flow = NULL;
-    assert_true(run() >= 2);
-    assert_string_equal(trace, "catch finally");
-    assert_status("abandoned 0 0 500 0");
+    assert_runs("catch finally");
+    assert_status("abandoned 0 0 0 500");
+    assert_ok(jobq_queue_set_capacity(queue, "default", 7, 1));
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 1);
+    commit(); /* the abandoned members use no capacity */
 }
 
 static void test_v8_running_member_adds_members(void **state)
@@ -734,6 +789,8 @@ int main(void)
         TEST(test_v5_retry_resumes_a_failed_flow),
         TEST(test_v5_cleared_members_fail),
         TEST(test_v6_cancellation_is_final),
+        TEST(test_v6_no_retry_runs_a_member_of_a_cancelled_flow),
+        TEST(test_v6_member_waits_while_its_flow_cannot_be_read),
         TEST(test_v6_failure_can_cancel_the_flow),
         TEST(test_v7_large_batch_stores_nothing_per_member),
         TEST(test_v7_unfinished_batch_is_abandoned),

@@ -8,7 +8,8 @@
 --   ARGV[3]    reason code
 --   ARGV[4]    history entry, or ''
 --   ARGV[5]    retention of the dead job in milliseconds (0: unlimited)
---   ARGV[6..]  optional push item (includes/push_item.lua) of the job that runs the
+--   ARGV[6]    1 to delete a waiting job instead of making it dead
+--   ARGV[7..]  optional push item (includes/push_item.lua) of the job that runs the
 --              failure callback
 --
 -- Returns CANCELLED, REQUESTED or NOT_FOUND.
@@ -28,11 +29,22 @@
 
 local CANCELLED, REQUESTED, NOT_FOUND = 0, 1, 2
 local queue, id, request, reason = KEYS[1], ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
-local history_entry, retention_ms, failure_hook_arg = ARGV[4], tonumber(ARGV[5]), 6
+local history_entry, retention_ms, failure_hook_arg = ARGV[4], tonumber(ARGV[5]), 7
+local deletes = ARGV[6] == '1'
 
 local location = locate(queue, id)
 if not location then
     return NOT_FOUND
+end
+
+local function finish_deletion(job, admission)
+    journal_change(queue, job, admission, 0, EVENT_CLEARED)
+    release_unique_key(queue, unique_key_of(job), id)
+    delete_job_data(queue, id)
+    if has_waiters(queue) then
+        notify_finished(queue, location, id)
+    end
+    return CANCELLED
 end
 
 local function mark_dead(priority, meta, job, admission)
@@ -61,6 +73,9 @@ if location == IN_RECORDS then
     end
     delete_waiting_record(queue, id, record)
     local admission = admission_of(record.meta)
+    if deletes then
+        return finish_deletion(record.job, admission)
+    end
     return mark_dead(record.priority, decode_meta(record.meta), record.job, admission)
 end
 
@@ -85,6 +100,9 @@ local rescue_counters = call('HGET', queue .. ':rescued', location)
 local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
 local admission = admission_of(current_meta(queue, location, encoded_meta))
 delete_entry(queue, location)
+if deletes then
+    return finish_deletion(job, admission)
+end
 if progress then
     call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
 end

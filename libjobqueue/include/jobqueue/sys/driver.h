@@ -65,11 +65,12 @@ typedef struct jobq_record {
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
     uint8_t priority, state, reason;
-    bool was_rescued;  /* the job was rescued from an expired worker */
-    uint8_t cancel;    /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
-    jobq_slice group;  /* absent = none */
-    uint8_t admission; /* JOBQ_ADMISSION_* */
-    bool journaled;    /* see jobq_push */
+    bool was_rescued;   /* the job was rescued from an expired worker */
+    uint8_t cancel;     /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
+    jobq_slice group;   /* absent = none */
+    uint8_t admission;  /* JOBQ_ADMISSION_* */
+    bool journaled;     /* see jobq_push */
+    uint8_t flow_check; /* used by the core; drivers leave it 0 */
     /* Set only by find and list: */
     jobq_slice reserved_by;   /* worker id */
     jobq_slice error;         /* last error record */
@@ -146,11 +147,13 @@ enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
 typedef struct {
     jobq_slice id;
     bool hard;
+    bool deletes;     /* delete a waiting job, as `clear` does, instead of making it dead */
+    bool skip_locked; /* treat a job that another transaction has locked as not found */
     uint8_t reason;
     int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
     jobq_slice history;                   /* history entry to append, absent = none */
     const struct jobq_push *failure_hook; /* see jobq_settlement */
-    /* Output: 0 if the job is now dead, JOBQ_EEXISTS if it is reserved and the request was
+    /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved and the request was
      * recorded, JOBQ_ENOTFOUND if it is neither waiting nor reserved. */
     int result;
 } jobq_cancel_params;

@@ -45,15 +45,20 @@ END $$;
 -- the job that runs the `failed` callback, if there is one.
 CREATE OR REPLACE FUNCTION @.cancel(
     job_id text, request bigint, dead_reason bigint, history_entry bytea,
-    hook_numbers bigint[], hook_strings bytea[], keep_ms bigint
+    hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint
 ) RETURNS int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     job record;
     now_ms bigint;
 BEGIN
     -- A worker that is acknowledging the job waits for this lock and then sees the request.
-    SELECT j.seq, j.queue, j.successor INTO job FROM @.job j
-    WHERE j.id = job_id AND j.state = {LIVE} FOR NO KEY UPDATE;
+    IF skip_locked <> 0 THEN
+        SELECT j.seq, j.queue, j.successor INTO job FROM @.job j
+        WHERE j.id = job_id AND j.state = {LIVE} FOR NO KEY UPDATE SKIP LOCKED;
+    ELSE
+        SELECT j.seq, j.queue, j.successor INTO job FROM @.job j
+        WHERE j.id = job_id AND j.state = {LIVE} FOR NO KEY UPDATE;
+    END IF;
     IF NOT FOUND THEN
         -- The client may be repeating a cancel that was committed but has not reached the
         -- synchronous standbys. Do not report the job as gone until it has reached them.
@@ -63,6 +68,14 @@ BEGIN
     FOR attempt IN 1 .. 100 LOOP
         IF @.remove_entry(job.seq) THEN
             now_ms := @.now_ms();
+            IF deletes <> 0 THEN
+                IF @.journal_changes(ARRAY[job.seq], {EVENT_CLEARED}) THEN
+                    PERFORM @.notify_queue(job.queue, now_ms, now_ms);
+                END IF;
+                PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
+                PERFORM @.free_capacity(job.queue, 1);
+                RETURN 0;
+            END IF;
             IF @.journal_changes(ARRAY[job.seq], {EVENT_DEAD}, dead_reason) THEN
                 PERFORM @.notify_queue(job.queue, now_ms, now_ms);
             END IF;

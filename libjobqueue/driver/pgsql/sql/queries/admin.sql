@@ -45,8 +45,9 @@ SELECT result FROM @.retry_or_delete_dead(:ids, :is_delete, :dry_run);
 SELECT * FROM @.set_control(:action, :queue, :ttl);
 
 -- name: cancel
--- params: id, request, reason, history_entry, hook_numbers, hook_strings, keep_ms
-SELECT @.cancel(:id, :request, :reason, :history_entry, :hook_numbers, :hook_strings, :keep_ms);
+-- params: id, request, reason, history_entry, hook_numbers, hook_strings, keep_ms, deletes, skip_locked
+SELECT @.cancel(:id, :request, :reason, :history_entry, :hook_numbers, :hook_strings, :keep_ms,
+    :deletes, :skip_locked);
 
 -- name: clear
 -- params: queue, limit

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the state of the flows of fetched members, and decides what becomes of the members that
+ * must not start.
+ */
+#include "core/flows/start_check.h"
+
+#include "core/flows/format.h"
+#include "util/error.h"
+
+enum { RECHECK_MS = 1000 };
+
+typedef struct fetched_member {
+    struct fetched_member *next;
+    jobq_record *record;
+    jobq_slice flow, home;
+} fetched_member;
+
+/* Prepends the job to the list if it is a member. Returns 0 or JOBQ_ENOMEM. */
+static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_member **list)
+{
+    jobq__header header = {0};
+    const int rc = jobq__envelope_read(record->header, &fetched->arena, &header);
+    const int64_t index = rc < 0 ? -1 : jobq__member_index(header.flow.id, record->id);
+    fetched_member *member;
+
+    /* An unreadable header is reported when the job is decoded. */
+    if (rc != JOBQ_ENOMEM && (index < 0 || index >= JOBQ__FIRST_CALLBACK_INDEX))
+        return 0;
+    record->flow_check = JOBQ__FLOW_CHECK_FAILED;
+    member = rc < 0 ? NULL : jobq_batch_alloc(fetched, sizeof(*member));
+    if (!member)
+        return jobq__error_nomem();
+    *member = (fetched_member){*list, record, header.flow.id, header.flow.home};
+    *list = member;
+    return 0;
+}
+
+/* Checks the members that have the same home queue as the first, and removes them from the list. */
+static int check_home(jobq__store *store, fetched_member **list)
+{
+    const jobq_slice home = (*list)->home;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, home);
+    for (const fetched_member *member = *list; member; member = member->next)
+        if (jobq__slice_equal(member->home, home))
+            jobq__txn_prefetch(&txn, jobq__flow_summary_key(&txn, member->flow));
+    while (*list) {
+        const fetched_member *member = *list;
+        jobq__flow_summary summary;
+
+        if (!jobq__slice_equal(member->home, home)) {
+            list = &(*list)->next;
+            continue;
+        }
+        if (jobq__flow_summary_get(&txn, member->flow, &summary) && jobq__flow_is_stopped(&summary))
+            member->record->flow_check = JOBQ__FLOW_CHECK_STOPPED;
+        else if (!txn.error)
+            member->record->flow_check = JOBQ__FLOW_CHECK_PASSED;
+        *list = member->next;
+    }
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
+{
+    fetched_member *list = NULL;
+    int result = 0;
+
+    for (jobq_record *record = fetched->first; record; record = record->next)
+        if (record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED &&
+            collect_member(fetched, record, &list) < 0)
+            result = JOBQ_ENOMEM;
+    while (list) {
+        const int rc = check_home(store, &list);
+
+        result = rc < 0 ? rc : result;
+    }
+    return result;
+}
+
+bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
+                            const jobq_counters *counters, jobq__start_rejection *out)
+{
+    if (flow_check != JOBQ__FLOW_CHECK_STOPPED && flow_check != JOBQ__FLOW_CHECK_FAILED)
+        return true;
+    *out = (jobq__start_rejection){
+        .outcome = JOBQ_OUTCOME_UNSTARTED, .decided = true, .disposition = {.counters = *counters}};
+    if (flow_check == JOBQ__FLOW_CHECK_FAILED) {
+        out->disposition.op = JOBQ_OP_RETRY;
+        out->disposition.delay_ms = RECHECK_MS;
+    } else if (jobq__job_was_attempted(counters)) {
+        out->outcome = JOBQ_OUTCOME_STOPPED;
+        jobq__retry_reject(policy, counters, JOBQ__START_DEAD, JOBQ__REASON_CANCELLED,
+                           &out->disposition);
+    } else {
+        out->disposition.op = JOBQ_OP_DONE;
+        out->disposition.is_skipped = true;
+    }
+    return false;
+}
