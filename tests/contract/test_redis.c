@@ -111,6 +111,19 @@ static void run_operations_at_maxmemory(void)
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", /* dry_run */ false), 0);
 }
 
+/* rule K3: at maxmemory, a flow still passes messages to other queues. */
+static void test_k3_outbox_is_delivered_at_maxmemory(void **state)
+{
+    bool is_delivered;
+
+    (void)state;
+    assert_ok(jobq__txn_run(store, TEXT("q"), redis_add_outbox_message, NULL));
+    redis_cli("config set maxmemory 1");
+    is_delivered = redis_deliver_outbox(store);
+    redis_cli("config set maxmemory 0");
+    assert_true(is_delivered);
+}
+
 /* rule K3, case B030: at maxmemory a push stores nothing, and workers continue. */
 static void test_k3_maxmemory(void **state)
 {
@@ -1747,6 +1760,7 @@ int main(void)
     };
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_k3_maxmemory),
+        cmocka_unit_test(test_k3_outbox_is_delivered_at_maxmemory),
         cmocka_unit_test(test_l3_cancelled_is_not_ready),
         cmocka_unit_test(test_clear_leaves_no_keys),
         cmocka_unit_test(test_b091_scripts_are_loaded_again),

@@ -21,6 +21,7 @@ int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
     int rc;
 
     jobq__txn_init(&txn, store, event->to);
+    txn.commit.helps_to_drain = true; /* a flow may be abandoned because the store is full */
     jobq__flow_event_encode(&list.events, event);
     jobq__event_list_append(&list, &txn);
     rc = jobq__txn_commit(&txn);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "util/error.h"
+#include "util/str.h"
 
 enum {
     ROUNDS_PER_DESTINATION = 4,
@@ -33,7 +34,8 @@ static int compare_keys(const void *a, const void *b)
 
 /* Returns the number of messages that were appended to the journal. The result is negative if the
  * sender must keep them, because the append failed or a failover could undo it. */
-static int append_messages(jobq__store *store, const jobq_kv *items, size_t count)
+static int append_messages(jobq__store *store, jobq__round_params *round, const jobq_kv *items,
+                           size_t count)
 {
     jobq__txn txn;
     int rc = 0;
@@ -43,8 +45,15 @@ static int append_messages(jobq__store *store, const jobq_kv *items, size_t coun
         if (items[i].value.n > 0)
             jobq__txn_append(&txn, items[i].value);
     txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
+    txn.commit.helps_to_drain = true;
     if (txn.commit.message_count > 0)
         rc = jobq__txn_commit(&txn);
+    if (rc < 0)
+        jobq__format(
+            round->warning, sizeof(round->warning),
+            "cannot advance the flows of queue \"%.*s\" into queue \"%s\", will try again: %s",
+            (int)round->queue.n, (const char *)round->queue.p, (const char *)txn.queue.p,
+            jobq_error_message(jobq_error_last()));
     jobq__txn_free(&txn);
     return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
 }
@@ -79,7 +88,7 @@ static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slic
 static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq_kv *items,
                        size_t count)
 {
-    const int appended = append_messages(cleanup->store, items, count);
+    const int appended = append_messages(cleanup->store, round, items, count);
     const jobq_kv *last = &items[count - 1];
 
     if (appended < 0) {
@@ -121,6 +130,7 @@ void jobq__outbox_deliver(jobq__outbox *outbox, jobq__round_params *round)
     /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
     cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    cleanup.commit.helps_to_drain = true;
     for (size_t start = 0, end = 0; start < count; start = end) {
         while (end < count &&
                jobq__slice_equal(destination_of(&items[start]), destination_of(&items[end])))

@@ -112,7 +112,7 @@ int jobq__redis_kv_read(void *handle, jobq_kv_read *params)
 
 enum { COMMITTED, CLAIM_LOST, DOES_NOT_FIT }; /* the results of kv_commit.lua */
 enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in its reply */
-enum { FIXED_ARGS = 5, LIST_COUNT = 7, PUSH_ARGS = RDS_ITEM_ARGS + 1, ADMISSION_ARGS = 4 };
+enum { FIXED_ARGS = 6, LIST_COUNT = 7, PUSH_ARGS = RDS_ITEM_ARGS + 1, ADMISSION_ARGS = 4 };
 
 static size_t count_deletions(const jobq_kv_commit *commit)
 {
@@ -161,6 +161,7 @@ static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bo
     jobq__redis_add_int(conn, commit->flags);
     jobq__redis_add_int(conn, commit->must_fit);
     jobq__redis_add_int(conn, registered);
+    jobq__redis_add_int(conn, commit->claim != 0 || commit->helps_to_drain);
     add_writes(conn, commit, deletions);
     jobq__redis_add_journal_deletions(conn, commit);
     jobq__redis_add_int(conn, (int64_t)commit->message_count);

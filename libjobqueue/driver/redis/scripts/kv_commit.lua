@@ -10,7 +10,8 @@
 --   ARGV[3]    the queue's flags
 --   ARGV[4]    1 if the pushes must fit into the queue's capacity
 --   ARGV[5]    1 if the client has registered the queue (routes.c); ignored on a single server
---   ARGV[6..]  seven lists, each preceded by its number of arguments:
+--   ARGV[6]    1 if the commit helps to drain the queues, and is allowed at maxmemory
+--   ARGV[7..]  seven lists, each preceded by its number of arguments:
 --                - keys to write: key, value
 --                - keys to delete
 --                - journal entries to delete: stream entry id
@@ -39,7 +40,8 @@
 
 local COMMITTED, CLAIM_LOST, DOES_NOT_FIT = 0, 1, 2
 local queue, token, wake_at, flags = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
-local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 6
+local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 7
+local helps_to_drain = ARGV[6] == '1'
 local state_key, has_claim, now = queue .. ':coordinator', token ~= '0', current_time()
 
 -- Returns the positions in ARGV at which the next list starts and ends.
@@ -96,8 +98,8 @@ if is_new_queue and IS_CLUSTER and not is_registered then
     return nil
 end
 
-if has_claim then
-    allow_writes_at_maxmemory(queue) -- otherwise blocked jobs could not be drained
+if helps_to_drain then
+    allow_writes_at_maxmemory(queue)
 else
     fail_at_maxmemory(queue)
 end

@@ -604,6 +604,9 @@ typedef struct {
     jobq_push *pushes;
     size_t push_count;
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
+    /* The commit advances work that is already stored, so a store that is out of memory should
+     * accept it. A claim implies this. */
+    bool helps_to_drain;
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
     uint8_t replicas; /* JOBQ_REPLICAS_* */
