@@ -11,6 +11,7 @@
 
 #include "core/admin/blocked.h"
 #include "core/admin/list.h"
+#include "core/flows/format.h"
 #include "core/txn/outbox.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -309,6 +310,26 @@ static void check_flow_messages(doctor *d, const char *name)
                        health.undelivered_ms / 1000);
 }
 
+static void check_damaged_flows(doctor *d, const char *name)
+{
+    enum { MAX_REPORTED = 20 };
+    jobq_kv_range range;
+    jobq__txn txn;
+
+    jobq__txn_init(&txn, d->queue->store, jobq__slice_text(name));
+    range = jobq__txn_prefix_range(&txn, jobq__flow_damage_key(&txn, jobq__slice(NULL, 0)),
+                                   MAX_REPORTED);
+    jobq__txn_prefetch_range(&txn, &range);
+    jobq__txn_fetch(&txn); /* the other checks report a store that cannot be read */
+    for (const jobq_kv *item = range.items; range.count > 0; range.count--, item++)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "flows",
+            "push the jobs that did not run again, and find out what changed the store's data",
+            "flow \"%.*s\" in queue \"%s\" cannot complete: %.*s is damaged", (int)item->key.n - 1,
+            (const char *)item->key.p + 1, name, (int)item->value.n, (const char *)item->value.p);
+    jobq__txn_free(&txn);
+}
+
 static int check_queue(doctor *d, const char *name)
 {
     int64_t stats[JOBQ_STATS], age, waiting;
@@ -325,6 +346,7 @@ static int check_queue(doctor *d, const char *name)
                        jobq__plural(waiting));
     check_capacity(d, name, stats);
     check_flow_messages(d, name);
+    check_damaged_flows(d, name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
         !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",

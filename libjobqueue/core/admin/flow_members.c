@@ -150,7 +150,8 @@ static void read_state(listing *list, jobq_flow_member *member, int64_t position
     const jobq_slice result = jobq__txn_get(&list->txn, result_key(list, member, index));
     const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     const bool is_done = result.p && !has_failed;
-    const bool is_held = jobq__node_get(&list->txn, summary->id, index).push.n > 0;
+    const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
+    const bool is_held = node.push.n > 0;
 
     if (jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED))) {
         member->state = "skipped";
@@ -161,7 +162,7 @@ static void read_state(listing *list, jobq_flow_member *member, int64_t position
         return;
     if (has_failed)
         member->state = "deleted";
-    else if (is_done || (!is_held && was_started(summary, position)))
+    else if (is_done || (!is_held && !node.is_damaged && was_started(summary, position)))
         member->state = "done";
     else
         member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";

@@ -78,6 +78,8 @@ static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slic
         if (jobq__coordinator_run_round(store, &round) < 0 || !round.committed ||
             round.unreplicated)
             return false;
+        if (round.warning[0])
+            memcpy(sender->warning, round.warning, sizeof(round.warning));
         if (!round.unfinished)
             return true;
     }

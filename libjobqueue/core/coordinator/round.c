@@ -129,7 +129,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     rc = begin_round(&round, params);
     if (rc > 0) {
         jobq__limits_run(&round, &next_groups); /* first, because it cannot postpone its writes */
-        jobq__flows_run(&round, &outbox);
+        jobq__flows_run(&round, &outbox, params->warning, sizeof(params->warning));
         jobq__outbox_store(&outbox);
         ticks = jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
         rc = commit_round(&outbox, params);

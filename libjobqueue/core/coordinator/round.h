@@ -28,7 +28,7 @@ typedef struct jobq__round_params {
     size_t added;      /* jobs that were admitted or pushed, and messages that were sent */
     int64_t now_ms;    /* the store's clock */
     jobq_queue_status status; /* set if the round was committed */
-    char warning[512];        /* a problem of this host that should be logged, or "" */
+    char warning[512];        /* a problem that should be logged, or "" */
 } jobq__round_params;
 
 /* Runs one round, which does a bounded amount of work. `status` says when the next one is due.

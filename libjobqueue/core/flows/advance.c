@@ -12,8 +12,10 @@
 #include "core/job/result.h"
 #include "payload/envelope.h"
 #include "util/error.h"
+#include "util/str.h"
 
 enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
+enum { KEEP_DAMAGED_MS = 7 * 24 * 3600 * 1000 };
 
 typedef struct pending_event {
     struct pending_event *next;
@@ -107,6 +109,49 @@ void jobq__pass_abandon(jobq__flow_pass *pass, jobq__live_flow *flow)
         return;
     trigger_callback(pass, flow, JOBQ_FLOW_CATCH);
     stop_flow(pass, flow, JOBQ_FLOW_ABANDONED);
+}
+
+/* ---- damaged records ------------------------------------------------------------------------- */
+
+static void report_damage(jobq__flow_pass *pass, const jobq__live_flow *flow, const char *record)
+{
+    jobq__txn *txn = pass->txn;
+
+    jobq__txn_put(txn, jobq__flow_damage_key(txn, flow->id),
+                  jobq__txn_copy(txn, jobq__slice_text(record)));
+    jobq__format(pass->warning, pass->warning_size,
+                 "flow \"%.*s\" in queue \"%.*s\" cannot complete: %s is damaged", (int)flow->id.n,
+                 (const char *)flow->id.p, (int)txn->queue.n, (const char *)txn->queue.p, record);
+}
+
+void jobq__pass_set_aside(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
+{
+    char record[64];
+
+    if (index >= JOBQ__FIRST_CALLBACK_INDEX) {
+        report_damage(pass, flow, "the record of a callback");
+        return;
+    }
+    jobq__format(record, sizeof(record), "the record of the member at position %lld",
+                 (long long)index);
+    report_damage(pass, flow, record);
+    if (!jobq__flow_is_stopped(&flow->summary))
+        trigger_callback(pass, flow, JOBQ_FLOW_CATCH);
+}
+
+/* A flow with a damaged summary can never finish, so a timer deletes it. */
+static void load_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+
+    flow->exists = jobq__flow_summary_get(txn, flow->id, &flow->summary);
+    if (flow->exists || !jobq__txn_get(txn, jobq__flow_summary_key(txn, flow->id)).p ||
+        jobq__slice_equal(jobq__txn_get(txn, jobq__flow_damage_key(txn, flow->id)),
+                          jobq__slice_text("its summary")))
+        return;
+    report_damage(pass, flow, "its summary");
+    jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = flow},
+                     txn->now_ms + KEEP_DAMAGED_MS);
 }
 
 /* ---- events of jobs -------------------------------------------------------------------------- */
@@ -300,6 +345,12 @@ static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
     if (summary->state == JOBQ_FLOW_DONE)
         trigger_callback(pass, flow, JOBQ_FLOW_THEN);
     trigger_callback(pass, flow, JOBQ_FLOW_FINALLY);
+}
+
+static void schedule_expiry(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__flow_summary *summary = &flow->summary;
+
     if (summary->expires_at_ms == 0 && jobq__flow_may_expire(summary)) {
         summary->expires_at_ms = pass->txn->now_ms + summary->keep_for_ms;
         jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = flow},
@@ -365,6 +416,11 @@ static pending_event *collect_events(jobq__flow_pass *pass, const jobq__round *r
             if (!in.failed)
                 end = queue_event(pass, end, &event);
         }
+        if (in.failed)
+            jobq__format(
+                pass->warning, pass->warning_size,
+                "dropped a damaged message for the flows of queue \"%.*s\"; run \"jobqueue flows\" and look for flows that do not finish",
+                (int)pass->txn->queue.n, (const char *)pass->txn->queue.p);
     }
     return first;
 }
@@ -382,17 +438,19 @@ static void visit_timers(jobq__flow_pass *pass, const jobq__round *round, bool s
     }
 }
 
-void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox)
+void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;
     jobq__flow_pass pass = {.txn = txn, .outbox = outbox, .has_backlog = round->has_backlog};
     const pending_event *events;
 
+    pass.warning = warning;
+    pass.warning_size = size;
     pass.tasks_end = &pass.tasks;
     visit_timers(&pass, round, /* sweeps */ false, jobq__task_resume);
     events = collect_events(&pass, round);
     for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
-        flow->exists = jobq__flow_summary_get(txn, flow->id, &flow->summary);
+        load_flow(&pass, flow);
     for (; events; events = events->next) {
         if (!events->flow)
             jobq__pass_send(&pass, &events->event);
@@ -404,8 +462,11 @@ void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox)
         if (flow->exists)
             update_state(&pass, flow);
     jobq__tasks_run(&pass); /* the callbacks of the flows that have just finished */
-    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
-        if (flow->exists)
-            jobq__flow_summary_put(txn, &flow->summary);
+    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next) {
+        if (!flow->exists)
+            continue;
+        schedule_expiry(&pass, flow);
+        jobq__flow_summary_put(txn, &flow->summary);
+    }
     visit_timers(&pass, round, /* sweeps */ true, jobq__sweep_continue);
 }

@@ -12,7 +12,7 @@
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count,
                                  bool *is_full_out);
 /* Handles the entries and timers that concern flows. Call it before the other modules, because the
- * events may need half of the commit's pushes. */
-void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox);
+ * events may need half of the commit's pushes. Damaged records are reported in `warning`. */
+void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size);
 
 #endif

@@ -32,8 +32,11 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 
 /* Summaries sort from the newest flow to the oldest. */
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
+/* A key that names a damaged record of the flow, for `doctor`. An absent `flow` gives the common
+ * prefix of these keys. */
+jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
 
-/* All keys of a flow other than its summary start with this prefix. */
+/* All other keys of a flow start with this prefix. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
 /* The key of a jobq__node, which exists until the node's successors have been notified. */
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
@@ -68,7 +71,7 @@ typedef struct {
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
 } jobq__flow_summary;
 
-/* Returns false if the flow does not exist. The slices live as long as the transaction. */
+/* Returns false if the flow does not exist or its summary is damaged. The slices live as long as the transaction. */
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
 bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out);
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
@@ -94,6 +97,7 @@ static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summa
 typedef struct {
     jobq_slice successors; /* the encoded jobq__successor entries */
     jobq_slice push;       /* the encoded job; empty once it has been enqueued */
+    bool is_damaged;       /* the slices are then empty */
 } jobq__node;
 
 /* A member that depends on the node. `bytes` is the size of that member's node, which lets a round

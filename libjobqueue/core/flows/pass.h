@@ -39,6 +39,8 @@ typedef struct jobq__task {
 typedef struct {
     jobq__txn *txn;
     jobq__outbox *outbox;
+    char *warning; /* for the log */
+    size_t warning_size;
     bool has_backlog; /* the journal may have entries that this round has not read */
     jobq__live_flow *flows;
     jobq__task *tasks, **tasks_end;
@@ -55,6 +57,9 @@ jobq__live_flow *jobq__pass_flow(jobq__flow_pass *pass, jobq_slice id);
 void jobq__pass_send(jobq__flow_pass *pass, const jobq__flow_event *event);
 /* Stops a flow whose creator has given up. Does nothing if the flow is sealed. */
 void jobq__pass_abandon(jobq__flow_pass *pass, jobq__live_flow *flow);
+/* Reports a damaged node, and triggers the flow's `catch`. The caller must leave the node as it is
+ * and continue without it. */
+void jobq__pass_set_aside(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index);
 
 /* ---- tasks.c --------------------------------------------------------------------------------- */
 

@@ -46,7 +46,11 @@ void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
     task.flow = jobq__pass_flow(pass, jobq__decode_bytes(&in));
     task.index = jobq__decode_int(&in);
     task.position = jobq__decode_int(&in);
-    if (task.flow && !in.failed)
+    if (task.type == JOBQ__TASK_CALLBACK &&
+        (task.index < JOBQ__FIRST_CALLBACK_INDEX ||
+         task.index >= JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS))
+        return;
+    if (task.flow && !in.failed && task.position >= 0 && task.position < JOBQ__FIRST_ADDED_INDEX)
         jobq__task_add(pass, task);
 }
 
@@ -75,12 +79,14 @@ static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jo
 }
 
 /* Returns false if there is no job to enqueue. */
-static bool enqueue_node(jobq__flow_pass *pass, const jobq__live_flow *flow, int64_t index)
+static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
 {
     const jobq__node node = jobq__node_get(pass->txn, flow->id, index);
     jobq__decoder in = jobq__decoder_of(node.push);
     jobq_push push;
 
+    if (node.is_damaged)
+        jobq__pass_set_aside(pass, flow, index);
     jobq__decode_push(&in, &push);
     if (in.failed)
         return false;
@@ -153,7 +159,10 @@ static bool notify_successors(jobq__flow_pass *pass, jobq__task *task)
         if (meet_dependency(pass->txn, flow, index))
             flow->summary.started += enqueue_node(pass, flow, index);
     }
-    jobq__node_put(pass->txn, flow->id, task->index, (jobq__node){0});
+    if (successors.n == 0 && jobq__node_get(pass->txn, flow->id, task->index).is_damaged)
+        jobq__pass_set_aside(pass, flow, task->index);
+    else
+        jobq__node_put(pass->txn, flow->id, task->index, (jobq__node){0});
     flow->summary.notifying--;
     return true;
 }
@@ -162,7 +171,8 @@ static bool enqueue_callback(jobq__flow_pass *pass, const jobq__task *task)
 {
     if (task->end == task->position)
         return false;
-    enqueue_node(pass, task->flow, task->index);
+    if (!enqueue_node(pass, task->flow, task->index))
+        task->flow->summary.open_callbacks--;
     return true;
 }
 
@@ -194,6 +204,7 @@ static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
     }
     flow->exists = false;
     jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
+    jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id));
     if (pass->read_bytes >= MAX_READ_BYTES || !jobq__pass_has_time(pass))
         return false;
     range = jobq__txn_prefix_range(txn, jobq__flow_data_prefix(txn, flow->id), DELETE_PAGE);

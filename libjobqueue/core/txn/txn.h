@@ -34,6 +34,7 @@ typedef enum {
     /* flows/ */
     JOBQ__KEY_FLOW = 'f',
     JOBQ__KEY_FLOW_DATA = 'F',
+    JOBQ__KEY_DAMAGED_FLOW = 'D',
     /* txn/outbox.c */
     JOBQ__KEY_OUTBOX = 'o',
     JOBQ__KEY_LAST_SENT = 'O',

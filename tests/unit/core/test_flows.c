@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/flows/format.h"
 #include "core/queue.h"
 #include "core/txn/outbox.h"
 #include "driver/store.h"
@@ -686,6 +687,65 @@ static void test_doctor_reports_lost_messages(void **state)
     assert_int_equal(findings, 1);
 }
 
+/* ---- damaged records ------------------------------------------------------------------------- */
+
+typedef struct {
+    int64_t index; /* of a node, or -1 for the summary */
+    size_t offset;
+    bool is_past_end;
+} damage;
+
+static void damage_byte(jobq__txn *txn, void *user_data)
+{
+    damage *d = user_data;
+    const jobq_slice key = d->index < 0
+                               ? jobq__flow_summary_key(txn, jobq__slice_text(id))
+                               : jobq__member_node_key(txn, jobq__slice_text(id), d->index);
+    const jobq_slice value = jobq__txn_get(txn, key);
+    char *copy = jobq__txn_alloc(txn, value.n);
+
+    memcpy(copy, value.p, value.n);
+    copy[d->offset] ^= 10;
+    d->is_past_end = ++d->offset == value.n;
+    jobq__txn_put(txn, key, jobq__slice(copy, value.n));
+}
+
+/* Damages each byte of the record in turn. `status` is NULL if the flow cannot be read. */
+static void assert_damage_is_confined(int64_t index, const char *runs, const char *status)
+{
+    for (damage d = {.index = index}; !d.is_past_end;) {
+        int findings = 0;
+
+        begin(JOBQ_FLOW_CHAIN);
+        add("one", 1);
+        add("two", 1);
+        commit();
+        assert_ok(jobq__txn_run(queue->store, jobq__slice_text("default"), damage_byte, &d));
+        assert_runs(runs);
+        if (status)
+            assert_status(status);
+        jobq_queue_doctor(queue, count_flow_findings, &findings);
+        assert_int_equal(findings, 1);
+        begin(JOBQ_FLOW_CHAIN);
+        add("healthy", 2);
+        commit();
+        assert_runs("healthy healthy then finally");
+        advance(8 * DAY_MS);
+        assert_runs("");
+        assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), 0);
+    }
+}
+
+static void test_v5_damaged_record_affects_only_its_flow(void **state)
+{
+    (void)state;
+    assert_damage_is_confined(1, "one catch finally", "failed 0 1 0 1");
+    assert_damage_is_confined(0, "one catch finally", "failed 0 1 0 1");
+    assert_damage_is_confined(JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_FINALLY, "one two then",
+                              "done 0 2 0 0");
+    assert_damage_is_confined(-1, "one", NULL);
+}
+
 /* ---- listing members ------------------------------------------------------------------------- */
 
 /* A member is written as key=name@queue:state, followed by <key for each dependency. */
@@ -800,6 +860,7 @@ int main(void)
         TEST(test_v4_sender_may_die_at_any_commit),
         TEST(test_v4_allocation_failure_loses_nothing),
         TEST(test_doctor_reports_lost_messages),
+        TEST(test_v5_damaged_record_affects_only_its_flow),
         TEST(test_members_of_a_graph_keep_their_dependencies),
         TEST(test_members_are_listed_in_pages),
         TEST(test_members_of_a_batch_are_found_by_their_jobs),
