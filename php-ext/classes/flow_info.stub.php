@@ -36,6 +36,8 @@ final class FlowInfo
     public readonly \DateTimeImmutable $createdAt;
     /** Null while any member can still run. */
     public readonly ?\DateTimeImmutable $finishedAt;
+    /** The job of the first member that failed, until it is retried. Queue::find() gives its error. */
+    public readonly ?string $failedJobId;
 
     private function __construct() {}
 }

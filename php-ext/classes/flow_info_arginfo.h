@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 60a3651e7ed4555d786e6e822184c7443d6ab9b2 */
+ * Stub hash: 66acf6045b9a40072ce0d74c7bc89269d24eaadc */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_FlowInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -106,6 +106,12 @@ static zend_class_entry *register_class_JobQueue_FlowInfo(void)
 	zend_string *property_finishedAt_name = zend_string_init("finishedAt", sizeof("finishedAt") - 1, 1);
 	zend_declare_typed_property(class_entry, property_finishedAt_name, &property_finishedAt_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_CLASS(property_finishedAt_class_DateTimeImmutable, 0, MAY_BE_NULL));
 	zend_string_release(property_finishedAt_name);
+
+	zval property_failedJobId_default_value;
+	ZVAL_UNDEF(&property_failedJobId_default_value);
+	zend_string *property_failedJobId_name = zend_string_init("failedJobId", sizeof("failedJobId") - 1, 1);
+	zend_declare_typed_property(class_entry, property_failedJobId_name, &property_failedJobId_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_failedJobId_name);
 
 	return class_entry;
 }

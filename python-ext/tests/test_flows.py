@@ -94,6 +94,23 @@ def test_failed_chain_runs_the_failure_hook_and_can_be_retried(store: Queue) -> 
     assert store.flows()[0].state == "cancelled"
 
 
+def test_catch_finds_the_failed_member_and_its_error(store: Queue) -> None:
+    """Rule V5: the status names the first failure, until that job is retried."""
+    id = store.batch([note, bad, bad], catch="alert")
+
+    def alert(job: Job, payload: Any) -> None:
+        flow = store.find_flow(id)
+        assert flow and flow.failed_job_id
+        seen.append(store.find(flow.failed_job_id))
+
+    worker = Worker(store, tasks=[note, bad], processes=0, output="quiet").handle("alert", alert)
+    assert worker.run(stop_when_empty=True) == 0
+    (failed,) = [item for item in seen if not isinstance(item, str)]
+    assert (failed.id, failed.last_error["message"]) == (min(job.id for job in store.dead()), "no")
+    store.retry(id)
+    assert store.flows()[0].failed_job_id is None
+
+
 def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:
     id = asyncio.run(store.abatch([split, odd]))
     work(store)

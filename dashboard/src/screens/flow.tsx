@@ -94,6 +94,11 @@ function Body({ flow }: { flow: FlowDetails }) {
     return (
         <>
             <Stats stats={flowStats(flow)} />
+            {flow.failed_job_id && (
+                <Notice tone="info">
+                    A member has failed. <a href={jobLink(flow.failed_job_id)}>View its error</a>
+                </Notice>
+            )}
             {!flow.members_complete && (
                 <Notice tone="info">
                     Only {number(members.length)} of {plural(flow.total, "member")} are shown.

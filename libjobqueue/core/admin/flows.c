@@ -56,6 +56,8 @@ void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *visit
         {"created_at", JOBQ_FIELD_TIME, .integer = s->created_at_ms},
         {"finished_at", s->finished_at_ms ? JOBQ_FIELD_TIME : JOBQ_FIELD_NULL,
          .integer = s->finished_at_ms},
+        {"failed_job_id", s->failed_job_id[0] ? JOBQ_FIELD_STRING : JOBQ_FIELD_NULL,
+         .string = s->failed_job_id, .length = strlen(s->failed_job_id)},
     };
 
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
@@ -81,6 +83,7 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
     copy_string(s.id, sizeof(s.id), summary->id);
     copy_string(s.queue, sizeof(s.queue), home);
     copy_string(s.name, sizeof(s.name), summary->name);
+    copy_string(s.failed_job_id, sizeof(s.failed_job_id), summary->failed_job_id);
     s.skipped = s.state == JOBQ_FLOW_RUNNING ? 0 : s.total - summary->started + summary->skipped;
     s.pending = s.total - s.done - s.failed - s.skipped;
     return s;

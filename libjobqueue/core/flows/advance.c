@@ -196,6 +196,8 @@ static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
                   jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     if (jobq__flow_is_stopped(&flow->summary))
         return;
+    if (!flow->summary.failed_job_id.p)
+        flow->summary.failed_job_id = event->job_id;
     trigger_callback(pass, flow, JOBQ_FLOW_CATCH);
     if (flow->summary.cancels_on_failure)
         stop_flow(pass, flow, JOBQ_FLOW_CANCELLED);
@@ -240,6 +242,8 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
         fail_member(pass, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
         flow->summary.failed--;
+        if (jobq__slice_equal(flow->summary.failed_job_id, event->job_id))
+            flow->summary.failed_job_id = jobq__slice(NULL, 0);
         flow->summary.finished_at_ms = 0;
         jobq__txn_delete(pass->txn, result_key(pass->txn, event));
     }

@@ -180,6 +180,7 @@ bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
     out->id = jobq__decode_bytes(&in);
     out->name = jobq__decode_bytes(&in);
     out->queues = jobq__decode_bytes(&in);
+    out->failed_job_id = jobq__decode_bytes(&in);
     for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*out); offset += sizeof(int64_t)) {
         const int64_t number = jobq__decode_int(&in);
 
@@ -200,6 +201,7 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
     jobq__encode_bytes(value, summary->id);
     jobq__encode_bytes(value, summary->name);
     jobq__encode_bytes(value, summary->queues);
+    jobq__encode_bytes(value, summary->failed_job_id);
     for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*summary); offset += sizeof(int64_t)) {
         int64_t number;
 

@@ -55,7 +55,8 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice k
 
 typedef struct {
     jobq_slice id, name;
-    jobq_slice queues; /* the queues of all members, each followed by a newline */
+    jobq_slice queues;        /* the queues of all members, each followed by a newline */
+    jobq_slice failed_job_id; /* see jobq_flow_status; absent = none */
     int64_t kind, state;
     int64_t cancels_on_failure, keep_for_ms;
     int64_t dead_retention_ms, cancels_hard; /* for cancelling the members */

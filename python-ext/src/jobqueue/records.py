@@ -117,6 +117,7 @@ class FlowInfo:
     progress: float  # the percentage of members that are not pending
     created_at: datetime
     finished_at: datetime | None  # None while any member can still run
+    failed_job_id: str | None  # the first member that failed, until it is retried; see Queue.find()
 
 
 @dataclass(frozen=True, slots=True)
