@@ -14,8 +14,8 @@
 
 /* ---- checksums ------------------------------------------------------------------------------- */
 
-/* Summaries, nodes and events end with a checksum. A damaged value that still decoded would make the
- * store reject the commit of every round, or would change the counters. */
+/* Summaries, nodes and events end with a checksum. A damaged value that still decoded would make
+ * the store reject the commit of every round, or would change the counters. */
 
 /* FNV-1a, 64 bits. */
 static int64_t checksum_of(const void *p, size_t n)

@@ -45,7 +45,8 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
 /* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
- * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED or one of these strings. */
+ * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED
+ * or one of these strings. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
 #define JOBQ__RESULT_UNKNOWN "unknown" /* the settlement had no stored_result */
@@ -72,7 +73,8 @@ typedef struct {
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
 } jobq__flow_summary;
 
-/* Returns false if the flow does not exist or its summary is damaged. The slices live as long as the transaction. */
+/* Returns false if the flow does not exist or its summary is damaged. The slices live as long as
+ * the transaction. */
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
 bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out);
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);

@@ -111,8 +111,8 @@ typedef struct {
     int64_t dead; /* members and callbacks that are dead and can be retried */
     int64_t created_at_ms;
     int64_t finished_at_ms; /* 0 while any member can still run */
-    /* The job of the first member that failed, or "". jobq_queue_find gives its error. Retrying that
-     * job empties this field until the next failure. */
+    /* The job of the first member that failed, or "". jobq_queue_find gives its error. Retrying
+     * that job empties this field until the next failure. */
     char failed_job_id[37];
 } jobq_flow_status;
 

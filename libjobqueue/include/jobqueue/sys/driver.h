@@ -153,8 +153,8 @@ typedef struct {
     int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
     jobq_slice history;                   /* history entry to append, absent = none */
     const struct jobq_push *failure_hook; /* see jobq_settlement */
-    /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved and the request was
-     * recorded, JOBQ_ENOTFOUND if it is neither waiting nor reserved. */
+    /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved and the request
+     * was recorded, JOBQ_ENOTFOUND if it is neither waiting nor reserved. */
     int result;
 } jobq_cancel_params;
 
