@@ -273,7 +273,7 @@ static const char *const operations[] = {
      "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}')"),
     "push('q', 'n', '1', '{\"group\": \"g\"}')",
     "job_info(find_seq('b', 'q'), false, 0)",
-    "cancel('b', 1, 11, NULL, NULL, NULL, 0)",
+    "cancel('b', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };
 

@@ -313,7 +313,7 @@ static const char add_unrelated_jobs[] =
 static const char *const operations[] = {
     "job_info(find_seq('later', 'q'), false, 0)",
     "has_ended('later')",
-    "cancel('later', 1, 11, NULL, NULL, NULL, 0)",
+    "cancel('later', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
     "retry_or_delete_dead('{dead}', false, false)",
     "push('q', 'n', '1', '{\"unique\": \"k\", \"on_duplicate\": \"replace\"}')",
     "clear('q', 100)",
