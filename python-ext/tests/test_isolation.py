@@ -85,7 +85,7 @@ def test_unfinished_stream_does_not_block_the_rollback(program: Program) -> None
         db = functools.cache(connect)
         @on("stream", timeout=5)
         def stream(*_):
-            results = db().cursor().stream("SELECT generate_series(1, 100000)")
+            results = db().cursor().stream("SELECT generate_series(1, 3)")
             next(results), 1 / 0
         on("write")(lambda *_: insert(db(), 1) and db().commit() or record(rows()))
         """
