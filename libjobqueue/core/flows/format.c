@@ -12,40 +12,6 @@
 #include "driver/queue_tag.h"
 #include "util/str.h"
 
-/* ---- checksums ------------------------------------------------------------------------------- */
-
-/* Summaries, nodes and events end with a checksum. A damaged value that still decoded would make
- * the store reject the commit of every round, or would change the counters. */
-
-/* FNV-1a, 64 bits. */
-static int64_t checksum_of(const void *p, size_t n)
-{
-    uint64_t hash = UINT64_C(14695981039346656037);
-
-    for (size_t i = 0; i < n; i++)
-        hash = (hash ^ ((const unsigned char *)p)[i]) * UINT64_C(1099511628211);
-    return (int64_t)(hash >> 1);
-}
-
-/* Appends the checksum of the bytes from `start` on. */
-static void add_checksum(jobq__buf *out, size_t start)
-{
-    if (!out->failed)
-        jobq__encode_int(out, checksum_of(out->p + start, out->n - start));
-}
-
-/* Returns the value without its checksum, or an absent slice if that is wrong. */
-static jobq_slice verify_checksum(jobq_slice value)
-{
-    jobq__decoder in;
-
-    if (value.n < sizeof(int64_t))
-        return jobq__slice(NULL, 0);
-    value.n -= sizeof(int64_t);
-    in = jobq__decoder_of(jobq__slice((const char *)value.p + value.n, sizeof(int64_t)));
-    return jobq__decode_int(&in) == checksum_of(value.p, value.n) ? value : jobq__slice(NULL, 0);
-}
-
 /* ---- ids ------------------------------------------------------------------------------------- */
 
 /* A flow id contains a generated job id with the tag (a hash) of the home queue. A member's id is
@@ -175,7 +141,7 @@ enum { NUMBERS_OFFSET = offsetof(jobq__flow_summary, kind) };
 
 bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
 {
-    jobq__decoder in = jobq__decoder_of(verify_checksum(value));
+    jobq__decoder in = jobq__record_open(value);
 
     out->id = jobq__decode_bytes(&in);
     out->name = jobq__decode_bytes(&in);
@@ -186,7 +152,8 @@ bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
 
         memcpy((char *)out + offset, &number, sizeof(number));
     }
-    return !in.failed && jobq_id_is_flow(out->id.p, out->id.n);
+    return jobq__record_close(&in) == JOBQ__RECORD_READABLE &&
+           jobq_id_is_flow(out->id.p, out->id.n);
 }
 
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out)
@@ -208,8 +175,7 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
         memcpy(&number, (const char *)summary + offset, sizeof(number));
         jobq__encode_int(value, number);
     }
-    add_checksum(value, /* start */ 0);
-    jobq__txn_put(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_encoded(txn));
+    jobq__txn_put(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
 }
 
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
@@ -228,7 +194,7 @@ bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
 jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     const jobq_slice value = jobq__txn_get(txn, jobq__member_node_key(txn, flow, index));
-    jobq__decoder in = jobq__decoder_of(verify_checksum(value));
+    jobq__decoder in = jobq__record_open(value);
     jobq__node node;
 
     node.successors = jobq__decode_bytes(&in);
@@ -249,8 +215,7 @@ void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node n
     jobq__encode_bytes(value, node.successors);
     if (node.push.n > 0)
         jobq__buf_add(value, node.push.p, node.push.n);
-    add_checksum(value, /* start */ 0);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 void jobq__successor_encode(jobq__buf *out, jobq__successor successor)
@@ -312,7 +277,7 @@ void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
     jobq__encode_int(out, event->count);
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
         jobq__encode_bytes(out, strings[i]);
-    add_checksum(out, start);
+    jobq__record_seal(out, start);
 }
 
 void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
@@ -325,7 +290,8 @@ void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
     out->count = jobq__decode_int(in);
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
         *strings[i] = jobq__decode_bytes(in);
-    jobq__decode_int(in);
-    if (!in->failed && !verify_checksum(jobq__slice(start.p, start.n - in->n)).p)
+    for (int i = 0; i < JOBQ__SEAL_SIZE; i++)
+        jobq__decode_byte(in);
+    if (!in->failed && jobq__record_open(jobq__slice(start.p, start.n - in->n)).failed)
         in->failed = true;
 }

@@ -15,9 +15,6 @@
 #include "util/error.h"
 #include "util/sha256.h"
 
-/* A record starts with its format version and ends with a checksum of all other bytes. */
-enum { FORMAT_VERSION = 1, CHECKSUM_SIZE = 8 };
-
 static int64_t hash_bytes(const void *p, size_t n)
 {
     unsigned char digest[JOBQ__SHA256_SIZE];
@@ -36,7 +33,6 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
                              schedule->is_paused, schedule->held};
     const size_t start = out->n;
 
-    jobq__buf_addc(out, FORMAT_VERSION);
     jobq__encode_bytes(out, schedule->name);
     jobq__encode_push(out, &schedule->job);
     jobq__encode_bytes(out, schedule->timing.cron);
@@ -46,8 +42,7 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
     jobq__encode_int(out, schedule->next_ms);
     jobq__encode_int(out, schedule->last_ms);
     jobq__encode_int(out, schedule->skipped);
-    if (!out->failed)
-        jobq__encode_int(out, hash_bytes(out->p + start, out->n - start));
+    jobq__record_seal(out, start);
 }
 
 static bool is_valid(const jobq__schedule *schedule)
@@ -65,12 +60,9 @@ static bool is_valid(const jobq__schedule *schedule)
 
 bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
 {
-    jobq__decoder in = jobq__decoder_of(value);
+    jobq__decoder in = jobq__record_open(value);
     jobq__schedule schedule = {0};
-    int64_t checksum;
 
-    if (jobq__decode_byte(&in) != FORMAT_VERSION)
-        return false;
     schedule.name = jobq__decode_bytes(&in);
     jobq__decode_push(&in, &schedule.job);
     schedule.timing.cron = jobq__decode_bytes(&in);
@@ -84,9 +76,7 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
     schedule.next_ms = jobq__decode_int(&in);
     schedule.last_ms = jobq__decode_int(&in);
     schedule.skipped = jobq__decode_int(&in);
-    checksum = jobq__decode_int(&in);
-    if (in.failed || in.n > 0 || checksum != hash_bytes(value.p, value.n - CHECKSUM_SIZE) ||
-        !is_valid(&schedule))
+    if (jobq__record_close(&in) != JOBQ__RECORD_READABLE || !is_valid(&schedule))
         return false;
     *schedule_out = schedule;
     return true;

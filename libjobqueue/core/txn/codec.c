@@ -68,6 +68,14 @@ int64_t jobq__decode_int(jobq__decoder *in)
     return (int64_t)value;
 }
 
+int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max)
+{
+    const int64_t value = jobq__decode_int(in);
+
+    in->failed |= value < min || value > max;
+    return in->failed ? 0 : value;
+}
+
 jobq_slice jobq__decode_bytes(jobq__decoder *in)
 {
     const int64_t length = jobq__decode_int(in);
@@ -99,4 +107,41 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out)
     push_out->priority = jobq__decode_byte(in);
     push_out->journaled = jobq__decode_byte(in);
     push_out->ignore_capacity = jobq__decode_byte(in);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+/* FNV-1a, 64 bits. */
+static int64_t checksum_of(const void *p, size_t n)
+{
+    uint64_t hash = UINT64_C(14695981039346656037);
+
+    for (size_t i = 0; i < n; i++)
+        hash = (hash ^ ((const unsigned char *)p)[i]) * UINT64_C(1099511628211);
+    return (int64_t)hash;
+}
+
+void jobq__record_seal(jobq__buf *out, size_t start)
+{
+    jobq__buf_addc(out, JOBQ__RECORD_VERSION);
+    if (!out->failed)
+        jobq__encode_int(out, checksum_of(out->p + start, out->n - start));
+}
+
+jobq__decoder jobq__record_open(jobq_slice stored)
+{
+    jobq__decoder in = jobq__decoder_of(stored);
+
+    if (stored.n < JOBQ__SEAL_SIZE || !consume(&in, stored.n - JOBQ__SEAL_SIZE) ||
+        jobq__decode_byte(&in) != JOBQ__RECORD_VERSION ||
+        jobq__decode_int(&in) != checksum_of(stored.p, stored.n - INT_SIZE))
+        return (jobq__decoder){.failed = true, .is_absent = !stored.p};
+    return jobq__decoder_of(jobq__slice(stored.p, stored.n - JOBQ__SEAL_SIZE));
+}
+
+jobq__record_state jobq__record_close(const jobq__decoder *in)
+{
+    if (in->is_absent)
+        return JOBQ__RECORD_ABSENT;
+    return in->failed || in->n > 0 ? JOBQ__RECORD_UNREADABLE : JOBQ__RECORD_READABLE;
 }

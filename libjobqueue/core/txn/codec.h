@@ -3,6 +3,9 @@
  * Encodes the keys, values and messages that the coordinator stores. Each is a sequence of integers
  * and byte strings without field names. Integers have eight bytes and are big-endian, so that keys
  * which contain non-negative integers sort by them.
+ *
+ * A record is a value or message that ends with a seal: the format version (one byte) and a
+ * checksum of everything before the checksum.
  */
 #ifndef JOBQ_CORE_TXN_CODEC_H
 #define JOBQ_CORE_TXN_CODEC_H
@@ -19,7 +22,8 @@ void jobq__encode_push(jobq__buf *out, const jobq_push *push);
 typedef struct {
     const unsigned char *p;
     size_t n;
-    bool failed; /* a read went past the end and returned 0 or an absent slice */
+    bool failed;    /* a read was past the end or out of range; later ones return 0 or absent */
+    bool is_absent; /* jobq__record_open was given an absent slice */
 } jobq__decoder;
 
 static inline jobq__decoder jobq__decoder_of(jobq_slice encoded)
@@ -30,8 +34,29 @@ static inline jobq__decoder jobq__decoder_of(jobq_slice encoded)
 /* The returned slices point into the decoder's input. */
 uint8_t jobq__decode_byte(jobq__decoder *in);
 int64_t jobq__decode_int(jobq__decoder *in);
+/* Fails and returns 0 unless the integer is between `min` and `max`, inclusive. */
+int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max);
 jobq_slice jobq__decode_bytes(jobq__decoder *in);
 jobq_slice jobq__decode_rest(jobq__decoder *in); /* everything that has not been read */
 void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+/* Increment the version whenever the format of any record changes. */
+enum { JOBQ__RECORD_VERSION = 1, JOBQ__SEAL_SIZE = 9 };
+
+typedef enum {
+    JOBQ__RECORD_ABSENT,
+    JOBQ__RECORD_READABLE,
+    JOBQ__RECORD_UNREADABLE /* damaged, or of another format version; it must not be changed */
+} jobq__record_state;
+
+/* Makes a record of the bytes from offset `start` on. See also jobq__txn_sealed. */
+void jobq__record_seal(jobq__buf *out, size_t start);
+/* Returns a decoder for the record's fields. It has failed already if the record is absent or its
+ * seal is wrong. */
+jobq__decoder jobq__record_open(jobq_slice stored);
+/* Call after the last field. A record is also unreadable if a read has failed or bytes remain. */
+jobq__record_state jobq__record_close(const jobq__decoder *in);
 
 #endif

@@ -88,6 +88,12 @@ jobq_slice jobq__txn_encoded(jobq__txn *txn)
     return jobq__txn_copy(txn, jobq__slice(txn->scratch.p ? txn->scratch.p : "", txn->scratch.n));
 }
 
+jobq_slice jobq__txn_sealed(jobq__txn *txn)
+{
+    jobq__record_seal(&txn->scratch, /* start */ 0);
+    return jobq__txn_encoded(txn);
+}
+
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name)
 {
     char *key = jobq__txn_alloc(txn, name.n + 1);

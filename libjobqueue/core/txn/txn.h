@@ -77,6 +77,8 @@ jobq_slice jobq__txn_copy(jobq__txn *txn, jobq_slice bytes); /* absent stays abs
  * returns a lasting copy of it. Only one value can be under construction at a time. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
 jobq_slice jobq__txn_encoded(jobq__txn *txn);
+/* Like jobq__txn_encoded, but makes the value a record (codec.h). */
+jobq_slice jobq__txn_sealed(jobq__txn *txn);
 /* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
 /* Returns the range of up to `limit` keys that start with `prefix`, which has a byte below 0xff. */
