@@ -140,7 +140,11 @@ class Application:
         queue, number = Queue(self.dsn + self.option("read_timeout=60")), 0
         while not (self.directory / "stop").exists():
             number += 1
-            for limit in (random.choice(SHOPS), "capped", random.choice(["ordered", "api"])):
+            # The rate limit must always have more jobs than one period allows.
+            blocked = [job.group for job in queue.jobs("groups", "blocked", limit=1000)]
+            for _ in range(2 * RATE - blocked.count("api")):
+                self.push(queue, number, "api")
+            for limit in (random.choice(SHOPS), "capped", "ordered"):
                 if (
                     len(
                         queue.jobs("capped" if limit == "capped" else "groups", "blocked", limit=60)
@@ -148,7 +152,7 @@ class Application:
                     == 60
                 ):
                     continue
-                for i in range(2 if limit in ("ordered", "api") else 5):
+                for i in range(2 if limit == "ordered" else 5):
                     job_id = self.push(queue, 10 * number + i, limit)
                 if random.random() < 0.2:
                     self.cancel(queue, job_id)

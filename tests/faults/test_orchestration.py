@@ -80,13 +80,26 @@ def check_limits(ledger: Ledger) -> None:
     # No slot has leaked: at the end, each limit let all of its probes run at once.
     assert Counter(probe["limit"] for probe in ledger.events["probed"]) >= Counter(slots)
 
-    # A freeze can delay a handler for any time after its start was counted. The count must have
-    # been made between the moment when the job became ready and the handler's first statement.
-    started = sorted(by_limit["api"], key=lambda attempt: attempt["ready"])
-    assert len(started) > application.RATE
-    for i in range(len(started) - application.RATE):
-        window = started[i : i + application.RATE + 1]
-        assert max(a["started"] for a in window) - window[0]["ready"] >= application.RATE_SECONDS
+
+def check_rate(ledger: Ledger) -> None:
+    attempts = [attempt for attempt in ledger.completed_attempts() if attempt.get("limit") == "api"]
+    attempts.sort(key=lambda attempt: attempt["ready"])
+    last_fault = max(fault["time"] for fault in ledger.events["kill"] + ledger.events["freeze"])
+    held_back = 0
+    for i in range(len(attempts) - application.RATE):
+        *allowed, following = window = attempts[i : i + application.RATE + 1]
+        begin = allowed[0]["ready"]
+        # A freeze can delay a handler for any time after its start was counted. The count must have
+        # been made between the moment when the job became ready and the handler's first statement.
+        assert max(a["started"] for a in window) - begin >= application.RATE_SECONDS
+        held_back += (
+            allowed[0]["time"] < last_fault
+            and max(a["started"] for a in allowed) - begin < application.RATE_SECONDS
+            and following["enqueued"] < begin
+        )
+    # During the faults, a period used all of its starts while another job was waiting.
+    print("jobs held back by the rate limit:", held_back)
+    assert held_back > 0, "the workload did not reach the rate limit"
 
 
 def count_enqueues(starts: list[Entry]) -> int:
@@ -141,5 +154,6 @@ def test_guarantees_hold_under_kills_and_freezes(dsn: str, tmp_path: Path) -> No
     pushed = {entry["id"] for entry in ledger.events["pushed"]}
     assert pushed - ledger.cancelled <= {end["id"] for end in ledger.events["end"]}
     check_limits(ledger)
+    check_rate(ledger)
     check_ticks(ledger)
     check_flows(ledger)
