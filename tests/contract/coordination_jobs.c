@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { HOUR_MS = 3600000 };
+
 #define expect_job(id, job_state, job_group, job_admission)                               \
     do {                                                                                  \
         const jobq_record *expected_job = find_job(id);                                   \
@@ -178,13 +180,116 @@ static void test_coordination_admission(void **state)
     assert_in_range(find_job("a")->available_at_ms, store_now() - 50000, store_now());
     assert_true(count_jobs("q").ready == 3 && count_jobs("q").blocked == 3);
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
-    expect_ids("urgent plain a");
+    expect_ids("urgent a plain");
     job = got.first;
     assert_true(jobq__slice_equal(job->group, TEXT("g")) && job->journaled);
     assert_int_equal(job->admission, ADMITTED | RATE_LIMITED);
-    assert_true(!job->next->group.p && !job->next->next->journaled);
+    assert_true(!job->next->journaled && !job->next->next->group.p);
     expect_job("a", JOB_RESERVED, "g", ADMITTED | RATE_LIMITED);
     contract_check();
+}
+
+/* rule U2 */
+static void test_coordination_admitted_job_goes_before_plain_jobs(void **state)
+{
+    static char ids[200][16];
+    static jobq_push items[200];
+    jobq_list_params list = {.queue = TEXT("q"), .state = JOB_READY, .limit = 1, .out = &got};
+    jobq_push urgent = job_item("urgent", "q");
+    int64_t pushed_at_ms, admitted_at_ms;
+
+    (void)state;
+    push_grouped("a", "g");
+    push_grouped("b", "g");
+    for (int i = 0; i < 200; i++) {
+        snprintf(ids[i], sizeof(ids[i]), "%d", i);
+        items[i] = job_item(ids[i], "q");
+    }
+    assert_ok(jobq__store_push(store, items, 200));
+    pushed_at_ms = find_job("100")->available_at_ms;
+    pass_time(5000, 5000);
+    /* A large reservation of old jobs makes drivers save the position of their scan. */
+    assert_int_equal(reserve_jobs("w", "q", 100), 100);
+    admitted_at_ms = store_now();
+    admit("g", 2, ADMITTED);
+    assert_in_range(find_job("a")->available_at_ms, admitted_at_ms, store_now());
+    assert_int_equal(count_jobs("q").oldest_ready_at_ms, pushed_at_ms);
+    assert_int_equal(reserve_jobs("w", "q", 1), 1);
+    expect_ids("a");
+    assert_in_range(got.first->available_at_ms, admitted_at_ms, store_now());
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+    urgent.priority = 1;
+    push_item(&urgent);
+    jobq__batch_reset(&got);
+    for (int i = 0; i < 4; i++, list.after = list.next)
+        assert_ok(jobq__store_list(store, &list));
+    expect_ids("urgent a b 100");
+    contract_check();
+    assert_int_equal(reserve_jobs("w", "q", 4), 4);
+    expect_ids("urgent a b 100");
+}
+
+/* rule U7 */
+static void test_coordination_ready_age_counts_from_the_admission(void **state)
+{
+    int64_t admitted_at_ms;
+
+    (void)state;
+    push_grouped("a", "g");
+    pass_time(5000, 5000);
+    admit("g", 1, ADMITTED);
+    admitted_at_ms = find_job("a")->available_at_ms;
+    pass_time(10, 10);
+    push_job("plain", "q");
+    assert_int_equal(count_jobs("q").oldest_ready_at_ms, admitted_at_ms);
+}
+
+/* rules U2 and C12 */
+static void test_coordination_group_keeps_its_order_when_the_clock_steps_back(void **state)
+{
+    jobq_push batch[] = {grouped_item("b", "g", false), grouped_item("c", "g", false)};
+    jobq_push delayed = grouped_item("delayed", "g", false), keyed = replacing_item("d", "g");
+
+    (void)state;
+    pass_time(HOUR_MS, HOUR_MS);
+    push_job("plain", "q");
+    push_grouped("first", "g");
+    push_grouped("a", "g");
+    pass_time(-HOUR_MS, -HOUR_MS);
+    assert_ok(jobq__store_push(store, batch, 2));
+    push_item(&keyed);
+    keyed.id = TEXT("replacement");
+    push_item(&keyed);
+    push_grouped("e", "g");
+    delayed.delay_ms = 1000;
+    push_item(&delayed);
+    make_due(2000);
+    list_blocked("g", 2);
+    expect_ids("first a b c d e delayed");
+    contract_check();
+    admit("g", 1, ADMITTED | ORDERED);
+    retry_after(reserve_one("w", "q", "first"), 0);
+    /* Jobs that were ready before the step do not wait for the clock to catch up. */
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "plain"), JOBQ_OP_REQUEUE), 0);
+    admit("g", 7, ADMITTED);
+    assert_int_equal(reserve_jobs("w", "q", 9), 8);
+    expect_ids("first a b c d e delayed plain");
+}
+
+static void test_coordination_admission_of_no_jobs_finds_empty_groups(void **state)
+{
+    (void)state;
+    push_grouped("cancelled", "g");
+    push_grouped("a", "h");
+    assert_int_equal(cancel_job("cancelled", 0), 0);
+    discard_journal();
+    admit("h", 0, ADMITTED);
+    expect_job("a", JOB_BLOCKED, "h", 0);
+    assert_int_equal(take_claim().entry_count, 0);
+    admit("g", 0, ADMITTED);
+    assert_int_equal(take_claim().entry_count, 1);
+    assert_int_equal(take_claim().entries[0].kind, JOBQ_JOURNAL_SHORTFALL);
+    assert_int_equal(take_claim().entries[0].count, 0);
 }
 
 static void test_coordination_shortfall(void **state)
@@ -672,6 +777,23 @@ static void test_coordination_push_statement(void **state)
     contract_check();
 }
 
+/* rule U2 */
+static void test_coordination_statements_keep_the_order_when_the_clock_steps_back(void **state)
+{
+    (void)state;
+    need_feature(JOBQ_FEATURE_TX_STATEMENT, "statements for the application's transaction");
+    pass_time(HOUR_MS, HOUR_MS);
+    push_grouped("a", "g");
+    pass_time(-HOUR_MS, -HOUR_MS);
+    push_by_statement(grouped_item("b", "g", false), /* commit */ true);
+    push_by_statement(replacing_item("c", "g"), /* commit */ true);
+    push_by_statement(replacing_item("replacement", "g"), /* commit */ true);
+    list_blocked("g", 10);
+    expect_ids("a b c");
+    expect_journal("g:4", "", "");
+    contract_check();
+}
+
 static void test_coordination_done_statement(void **state)
 {
     (void)state;
@@ -786,6 +908,10 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_push_blocks),
     cmocka_unit_test(test_coordination_batch_has_one_arrival_per_group),
     cmocka_unit_test(test_coordination_admission),
+    cmocka_unit_test(test_coordination_admitted_job_goes_before_plain_jobs),
+    cmocka_unit_test(test_coordination_ready_age_counts_from_the_admission),
+    cmocka_unit_test(test_coordination_group_keeps_its_order_when_the_clock_steps_back),
+    cmocka_unit_test(test_coordination_admission_of_no_jobs_finds_empty_groups),
     cmocka_unit_test(test_coordination_shortfall),
     cmocka_unit_test(test_coordination_admission_survives_redelivery),
     cmocka_unit_test(test_coordination_changes_of_a_job_are_ordered),
@@ -804,6 +930,7 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_successor),
     cmocka_unit_test(test_coordination_list_and_audit),
     cmocka_unit_test(test_coordination_push_statement),
+    cmocka_unit_test(test_coordination_statements_keep_the_order_when_the_clock_steps_back),
     cmocka_unit_test(test_coordination_done_statement),
     cmocka_unit_test(test_coordination_open_transaction_blocks_nothing),
     cmocka_unit_test(test_coordination_round_does_not_wait_for_a_key_owner),

@@ -21,6 +21,7 @@ enum {
 typedef struct {
     jobq__group_state state;
     int64_t admitting; /* jobs that this round admits */
+    bool is_probed;    /* the commit checks whether the group still has blocked jobs */
 } loaded_group;
 
 typedef struct {
@@ -148,10 +149,15 @@ static int compare_name_with_group(const void *name, const void *group)
     return compare_names(name, &((const loaded_group *)group)->state.name);
 }
 
+static loaded_group *find_loaded(const admitter *self, jobq_slice name)
+{
+    return bsearch(&name, self->groups, self->group_count, sizeof(*self->groups),
+                   compare_name_with_group);
+}
+
 static jobq__group_state *find_group(const admitter *self, jobq_slice name)
 {
-    loaded_group *found = bsearch(&name, self->groups, self->group_count, sizeof(*self->groups),
-                                  compare_name_with_group);
+    loaded_group *found = find_loaded(self, name);
 
     return found ? &found->state : NULL;
 }
@@ -279,6 +285,29 @@ static void grant_turns(admitter *self, const jobq_kv_range *next_groups, size_t
     }
 }
 
+/* ---- groups whose jobs were removed ---------------------------------------------------------- */
+
+/* Blocked jobs are cancelled and cleared without notice, often in many groups at once. Finding that
+ * out by admissions would take a round per group if the queue has one slot. After a failed
+ * admission, a round therefore probes a whole page of the next groups. */
+static bool should_probe(const jobq__round *round)
+{
+    for (size_t i = 0; i < round->entry_count; i++)
+        if (round->entries[i].kind == JOBQ_JOURNAL_SHORTFALL && round->entries[i].count > 0)
+            return true;
+    return false;
+}
+
+static void probe_groups(admitter *self, const jobq_kv_range *page)
+{
+    for (size_t i = 0; i < page->count; i++) {
+        loaded_group *group = find_loaded(self, jobq__runnable_key_group(page->items[i].key));
+
+        if (group)
+            group->is_probed = jobq__group_is_runnable(&group->state);
+    }
+}
+
 /* ---- the round ------------------------------------------------------------------------------- */
 
 static void save_groups(admitter *self)
@@ -290,7 +319,7 @@ static void save_groups(admitter *self)
                                           .mark = group->arrived,
                                           .flags = admission_flags(self, group)};
 
-        if (admission.count > 0)
+        if (admission.count > 0 || self->groups[i].is_probed)
             jobq__txn_admit(self->txn, &admission);
         jobq__group_state_save(self->txn, &self->queue, group);
     }
@@ -300,7 +329,14 @@ void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups
 {
     jobq__txn *txn = round->txn;
     admitter self = {.txn = txn};
+    jobq_kv_range probed = {0};
 
+    if (should_probe(round)) {
+        probed = jobq__runnable_range(txn, MAX_NEXT_GROUPS);
+        jobq__txn_prefetch_range(txn, &probed);
+        jobq__txn_fetch(txn);
+        next_groups = &probed;
+    }
     jobq__queue_state_load(txn, &self.queue);
     load_groups(&self, round, next_groups);
     if (txn->error || !self.groups)
@@ -313,6 +349,7 @@ void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups
         catch_up_with_clock(&self.groups[i].state, self.queue.clock);
     grant_turns(&self, next_groups,
                 round->demand < JOBQ_KV_MAX_ITEMS ? round->demand : JOBQ_KV_MAX_ITEMS);
+    probe_groups(&self, &probed);
     save_groups(&self);
     jobq__queue_state_save(txn, &self.queue);
     txn->flags &= (uint8_t)~JOBQ_QUEUE_HAS_RUNNABLE;

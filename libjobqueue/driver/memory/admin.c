@@ -74,6 +74,8 @@ static void get_sort_key(const mem_job *job, uint8_t state, int64_t part[3])
     part[2] = job->seq;
     if (state == MEM_READY || state == MEM_BLOCKED)
         part[0] = JOBQ__TOP_PRIORITY - job->priority;
+    if (state == MEM_READY)
+        part[0] = 2 * part[0] + !(job->admission & JOBQ_ADMISSION_ADMITTED);
     if (state == MEM_BLOCKED && job->goes_first)
         part[0] -= JOBQ__TOP_PRIORITY + 1;
     if (state == MEM_READY || state == MEM_DELAYED || state == MEM_BLOCKED)
@@ -220,7 +222,7 @@ static void retry_job(const mem_store *store, mem_job *job)
     job->key_released = false;
     job->reason = 0;
     jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_RETRIED);
-    jobq__memory_make_available(job, 0);
+    jobq__memory_make_available(store, job, 0);
 }
 
 static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, jobq_slice id)

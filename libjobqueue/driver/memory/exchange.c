@@ -43,7 +43,8 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
     job->keep_until_ms = now_ms + s->keep_ms;
 }
 
-static void settle_retry(mem_job *job, const jobq_settlement *s, int64_t now_ms)
+static void settle_retry(const mem_store *store, mem_job *job, const jobq_settlement *s,
+                         int64_t now_ms)
 {
     const uint8_t admission = job->admission & JOBQ_ADMISSION_ORDERED;
     /* A job with a pending cancel request skips the delay, so that it is cancelled promptly. */
@@ -56,7 +57,7 @@ static void settle_retry(mem_job *job, const jobq_settlement *s, int64_t now_ms)
         job->state = MEM_DELAYED;
         jobq__memory_record_change(job, admission, JOBQ_JOB_EVENT_NONE);
     } else {
-        jobq__memory_make_available(job, admission);
+        jobq__memory_make_available(store, job, admission);
     }
 }
 
@@ -117,11 +118,11 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (s->op == JOBQ_OP_DONE)
         settle_done(store, job, s, now_ms);
     else if (s->op == JOBQ_OP_RETRY)
-        settle_retry(job, s, now_ms);
+        settle_retry(store, job, s, now_ms);
     else if (s->op == JOBQ_OP_DEAD)
         settle_dead(store, job, s, now_ms);
     else if (s->op == JOBQ_OP_BLOCK && job->group.p)
-        jobq__memory_block(job, /* goes_first */ job->admission != 0);
+        jobq__memory_block(store, job, /* goes_first */ job->admission != 0);
     else
         job->state = MEM_READY;
     return 0;
@@ -133,6 +134,8 @@ bool jobq__memory_runs_before(const mem_job *a, const mem_job *b)
 {
     if (a->priority != b->priority)
         return a->priority > b->priority;
+    if ((a->admission ^ b->admission) & JOBQ_ADMISSION_ADMITTED)
+        return a->admission & JOBQ_ADMISSION_ADMITTED;
     if (a->available_at_ms != b->available_at_ms)
         return a->available_at_ms < b->available_at_ms;
     return a->seq < b->seq;

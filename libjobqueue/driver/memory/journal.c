@@ -214,16 +214,29 @@ void jobq__memory_record_change(mem_job *job, uint8_t admission, jobq_job_event 
     job->spare_change = NULL;
 }
 
-void jobq__memory_make_available(mem_job *job, uint8_t admission)
+/* A blocked job is in the future only if the clock has stepped back. */
+static void keep_group_order(const mem_store *store, mem_job *job)
+{
+    const int64_t now_ms = jobq__memory_now_ms(store);
+
+    for (const mem_job *other = store->first; other; other = other->next)
+        if (other->state == MEM_BLOCKED && other->available_at_ms > now_ms &&
+            other->available_at_ms > job->available_at_ms && other->home == job->home &&
+            other->priority == job->priority && jobq__slice_equal(other->group, job->group))
+            job->available_at_ms = other->available_at_ms;
+}
+
+void jobq__memory_make_available(const mem_store *store, mem_job *job, uint8_t admission)
 {
     if (!job->group.p || admission & JOBQ_ADMISSION_ADMITTED)
         job->state = MEM_READY;
     else
-        jobq__memory_block(job, /* goes_first */ admission != 0);
+        jobq__memory_block(store, job, /* goes_first */ admission != 0);
 }
 
-void jobq__memory_block(mem_job *job, bool goes_first)
+void jobq__memory_block(const mem_store *store, mem_job *job, bool goes_first)
 {
+    keep_group_order(store, job);
     jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_NONE);
     job->state = MEM_BLOCKED;
     job->goes_first = goes_first;
@@ -248,6 +261,11 @@ static mem_job *first_blocked(const mem_store *store, const mem_queue *queue, jo
             (!best || is_admitted_before(job, best)) && jobq__slice_equal(job->group, group))
             best = job;
     return best;
+}
+
+bool jobq__memory_has_blocked(const mem_store *store, const mem_queue *queue, jobq_slice group)
+{
+    return first_blocked(store, queue, group) != NULL;
 }
 
 int64_t jobq__memory_admit(mem_store *store, const mem_queue *queue,

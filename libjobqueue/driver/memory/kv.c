@@ -193,7 +193,8 @@ static void apply_admission(mem_store *store, mem_queue *queue, const jobq_admis
     shortfall->value.count = admission->count - jobq__memory_admit(store, queue, admission, now_ms);
     shortfall->value.old_admission = admission->flags;
     shortfall->value.mark = admission->mark;
-    if (shortfall->value.count > 0)
+    if (shortfall->value.count > 0 ||
+        (admission->count == 0 && !jobq__memory_has_blocked(store, queue, admission->group)))
         jobq__memory_append_entry(queue, shortfall);
     else
         jobq__memory_free_entries(shortfall);

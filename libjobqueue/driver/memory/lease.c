@@ -300,7 +300,7 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
     while (m->handled < m->limit && (job = first_due(store, m->now_ms)) != NULL) {
         if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
             return jobq__error_nomem();
-        jobq__memory_make_available(job, job->admission);
+        jobq__memory_make_available(store, job, job->admission);
         m->handled++;
     }
     if (m->allow_rescue)

@@ -152,12 +152,13 @@ bool jobq__memory_prepare_group(mem_job *job, jobq_slice group);
 /* Sets the admission flags. Writes an entry if they change, or if a journaled job has an event. */
 void jobq__memory_record_change(mem_job *job, uint8_t admission, jobq_job_event event);
 /* Makes the job ready, or blocks it if it has a group and `admission` lacks the flag ADMITTED. */
-void jobq__memory_make_available(mem_job *job, uint8_t admission);
-void jobq__memory_block(mem_job *job, bool goes_first);
+void jobq__memory_make_available(const mem_store *store, mem_job *job, uint8_t admission);
+void jobq__memory_block(const mem_store *store, mem_job *job, bool goes_first);
 void jobq__memory_free_spares(mem_job *job);
 /* Returns the number of jobs that became ready. */
 int64_t jobq__memory_admit(mem_store *store, const mem_queue *queue,
                            const jobq_admission *admission, int64_t now_ms);
+bool jobq__memory_has_blocked(const mem_store *store, const mem_queue *queue, jobq_slice group);
 /* kv.c */
 int jobq__memory_kv_read(void *handle, jobq_kv_read *r);
 int jobq__memory_kv_commit(void *handle, jobq_kv_commit *c);

@@ -273,7 +273,7 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     if (job->is_successor || due_ms > now_ms)
         job->state = MEM_DELAYED;
     else
-        jobq__memory_make_available(job, 0);
+        jobq__memory_make_available(store, job, 0);
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
     item->result = PUSH_REPLACED;
     return add_alias(store, job, item);
@@ -347,7 +347,7 @@ int jobq__memory_push_all(mem_store *store, jobq_push *items, size_t n, bool mus
     /* New jobs are blocked only now, so that a failed push leaves nothing in the journal. */
     for (mem_job *job = before ? before->next : store->first; job; job = job->next)
         if (job->state == MEM_READY)
-            jobq__memory_make_available(job, 0);
+            jobq__memory_make_available(store, job, 0);
     return 0;
 }
 

@@ -16,7 +16,8 @@
 typedef struct {
     jobq_slice queue;
     jobq_journal_entry entry;
-    size_t number; /* the order in which the entries were added */
+    size_t number;         /* the order in which the entries were added */
+    jobq_slice blocked_id; /* the job, if the entry reports one that has just become blocked */
 } pending_entry;
 
 /* ---- adding entries -------------------------------------------------------------------------- */
@@ -41,12 +42,16 @@ static size_t count_pending(const mysql_store *store)
     return store->journal.n / sizeof(pending_entry);
 }
 
-void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry)
+static void add_pending(mysql_store *store, pending_entry pending)
 {
-    const pending_entry pending = {queue, entry, count_pending(store)};
-
+    pending.number = count_pending(store);
     jobq__buf_add(&store->journal, &pending, sizeof(pending));
     store->found_empty.at_us = 0; /* the next wait must poll, because a round is due */
+}
+
+void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry)
+{
+    add_pending(store, (pending_entry){.queue = queue, .entry = entry});
 }
 
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
@@ -67,11 +72,15 @@ void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
     jobq__mysql_journal_add(store, job->queue, change);
 }
 
-void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group)
+void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
+                                 jobq_slice id)
 {
-    jobq__mysql_journal_add(
-        store, queue,
-        (jobq_journal_entry){.kind = JOBQ_JOURNAL_ARRIVAL, .group = group, .count = 1});
+    const pending_entry pending = {
+        .queue = queue,
+        .entry = {.kind = JOBQ_JOURNAL_ARRIVAL, .group = group, .count = 1},
+        .blocked_id = id};
+
+    add_pending(store, pending);
 }
 
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
@@ -79,7 +88,7 @@ void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
     if (!job->group.p)
         return;
     jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
-    jobq__mysql_journal_arrival(store, job->queue, job->group);
+    jobq__mysql_journal_arrival(store, job->queue, job->group, job->id);
 }
 
 static void journal_dead_deleted(mysql_store *store, mysql_journal_job *job)
@@ -130,6 +139,49 @@ bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
         if (jobq__slice_equal(pending[i].queue, queue))
             return true;
     return false;
+}
+
+/* ---- the order of blocked jobs --------------------------------------------------------------- */
+
+static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count)
+{
+    enum { SEQ, LATEST };
+    int64_t seqs[MYSQL_MAX_BATCH], times[MYSQL_MAX_BATCH];
+    size_t count = 0;
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, SQL_OVERTAKING_JOBS_GET, ARGS(bytes_list_arg(ids, id_count)),
+                                &rows);
+
+    for (; rc == 0 && count < id_count && rows->next(rows); count++) {
+        seqs[count] = rows->integer(rows, SEQ);
+        times[count] = rows->integer(rows, LATEST);
+    }
+    for (size_t first = 0, end = 0; first < count && rc == 0; first = end) {
+        while (end < count && times[end] == times[first])
+            end++;
+        rc = jobq__mysql_run(store, SQL_AVAILABLE_AT_SET,
+                             ARGS(int_list_arg(seqs + first, end - first), int_arg(times[first])));
+    }
+    return rc;
+}
+
+/* If the clock has stepped back, raises available_at of the jobs that this transaction has blocked,
+ * so that they do not overtake the earlier jobs of their groups. */
+static int keep_group_order(mysql_store *store, const pending_entry *pending, size_t total)
+{
+    jobq_slice ids[MYSQL_MAX_BATCH];
+    size_t count = 0;
+    int rc = 0;
+
+    for (size_t i = 0; i < total && rc == 0; i++) {
+        if (pending[i].blocked_id.p)
+            ids[count++] = pending[i].blocked_id;
+        if (count == MYSQL_MAX_BATCH || (count > 0 && i + 1 == total)) {
+            rc = move_behind_groups(store, ids, count);
+            count = 0;
+        }
+    }
+    return rc;
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -189,11 +241,15 @@ int jobq__mysql_flush_journal(mysql_store *store)
     pending_entry *pending = (void *)store->journal.p;
     size_t count = count_pending(store);
     mysql_arg *args;
+    int rc;
 
     if (store->journal.failed)
         return jobq__error_nomem();
     if (count == 0)
         return 0;
+    rc = keep_group_order(store, pending, count);
+    if (rc < 0)
+        return rc;
     count = merge_arrivals(pending, count);
     args = jobq_batch_alloc(&store->scratch, count * ENTRY_ARG_COUNT * sizeof(*args));
     if (!args)

@@ -250,7 +250,8 @@ void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_
  * coordinator does not need to know about the change. Updates job->admission. */
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change);
-void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group);
+void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
+                                 jobq_slice id);
 /* Reports that the fragment make_available was applied to the job and did not delay it. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job);
 /* Reports the arrival of those jobs that are blocked now. This costs a query, and is for changes

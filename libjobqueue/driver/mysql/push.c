@@ -134,7 +134,7 @@ static int journal_arrivals(mysql_store *store, const jobq_push *items, size_t c
         if (items[i].group.p && items[i].at_ms > 0)
             timed_ids[timed_count++] = items[i].id;
         else if (items[i].group.p && items[i].delay_ms <= 0)
-            jobq__mysql_journal_arrival(store, items[i].queue, items[i].group);
+            jobq__mysql_journal_arrival(store, items[i].queue, items[i].group, items[i].id);
     }
     return timed_count ? jobq__mysql_journal_if_blocked(store, timed_ids, timed_count) : 0;
 }

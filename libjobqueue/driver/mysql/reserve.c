@@ -61,7 +61,7 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->was_rescued = was_rescued;
     job->state = JOBQ__SQL_RESERVED;
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - row->integer(row, JOB_RANKING));
-    job->available_at_ms = row->integer(row, JOB_AVAILABLE_AT);
+    job->available_at_ms = jobq__sql_available_time(row->integer(row, JOB_AVAILABLE_AT));
     job->version = (int32_t)row->integer(row, JOB_VERSION);
     job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
     job->admission = (uint8_t)row->integer(row, JOB_ADMISSION);
@@ -163,7 +163,8 @@ static int merge_scans(reservation *r, chosen_jobs *chosen, jobq_slice queue, jo
         if (!is_rescued) {
             ready_count++;
             start->after = (jobq__sql_sort_key){JOBQ__TOP_PRIORITY - job->priority,
-                                                job->available_at_ms, chosen->seqs[r->count - 1]};
+                                                scan->rows->integer(scan->rows, JOB_AVAILABLE_AT),
+                                                chosen->seqs[r->count - 1]};
             /* The coordinator may admit older jobs of a group in the same millisecond. */
             if (job->admission)
                 start->after.seq = 0;

@@ -22,7 +22,8 @@
 
 enum {
     PG_RANKS = JOBQ__TOP_PRIORITY + 1,
-    PG_QUEUE_MAX = 129, /* bytes in a queue name, including the prefix of an internal queue */
+    PG_MARKS = 2 * PG_RANKS, /* per rank, one for admitted jobs and then one for the others */
+    PG_QUEUE_MAX = 129,      /* bytes in a queue name, including the prefix of an internal queue */
     PG_SCHEMA_MAX = 63,
     PG_CACHED_QUEUES = 64,
     PG_MAX_STATEMENTS = 64, /* more than the number of queries */
@@ -93,7 +94,7 @@ typedef struct {
     int64_t epoch;             /* the queue's row in scan_epoch when the marks were set */
     int64_t full_scan_us;      /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
-    int64_t available_at[PG_RANKS], seq[PG_RANKS];
+    int64_t available_at[PG_MARKS], seq[PG_MARKS];
 } pgsql_marks;
 
 typedef struct {
@@ -323,10 +324,10 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue);
 /* Records a scan's epoch, a counter whose change invalidates the marks. `cost_us` is the duration
  * of a full scan, or -1 for a partial one. */
 void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us);
-void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int index, int64_t available_at, int64_t seq,
                               int64_t now_ms);
-/* Resets the marks of the ranks after `rank`, which the scan did not reach. */
-void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank);
+/* Resets the marks after `index`, which the scan did not reach. */
+void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int index);
 void jobq__pgsql_reset_marks(pgsql_store *store);
 /* Returns the due time at which the scan of delayed jobs starts, or -1 for a full scan. */
 int64_t jobq__pgsql_due_mark(pgsql_store *store);

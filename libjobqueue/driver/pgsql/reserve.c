@@ -38,7 +38,8 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - jobq__pgsql_integer(res, row, COLUMN_RANK));
     if (job->priority > JOBQ__TOP_PRIORITY) /* a corrupt row; the rank is used as an array index */
         job->priority = 0;
-    job->available_at_ms = jobq__pgsql_integer(res, row, COLUMN_AVAILABLE_AT);
+    job->available_at_ms =
+        jobq__sql_available_time(jobq__pgsql_integer(res, row, COLUMN_AVAILABLE_AT));
     job->version = (int32_t)jobq__pgsql_integer(res, row, COLUMN_VERSION);
     jobq__sql_read_counters(&rows->base, COLUMN_COUNTERS, job);
     if (job->deadline_base_ms == 0)
@@ -56,9 +57,9 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
            jobq__pgsql_copy(res, row, COLUMN_BODY, out, &job->body);
 }
 
-/* Reads the jobs of one queue, starting at the current row. *last_rank is set if there are any. */
+/* Reads the jobs of one queue, starting at the current row. *last_mark is set if there are any. */
 static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t index, int64_t nonce,
-                      pgsql_marks *marks, int *last_rank)
+                      pgsql_marks *marks, int *last_mark)
 {
     jobq_slice queue = {0};
 
@@ -73,9 +74,9 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
         if (!job || !queue.p || !read_job(rows, nonce, exchange->out, job))
             return jobq__error_nomem();
         job->queue = queue;
-        *last_rank = JOBQ__TOP_PRIORITY - job->priority;
+        *last_mark = 2 * (JOBQ__TOP_PRIORITY - job->priority) + !job->admission;
         if (marks && !job->was_rescued)
-            jobq__pgsql_advance_mark(marks, *last_rank, job->available_at_ms,
+            jobq__pgsql_advance_mark(marks, *last_mark, job->available_at_ms,
                                      jobq__sql_token_seq(job->token), exchange->now_ms);
     }
     return 0;
@@ -110,15 +111,15 @@ int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *su
         const int64_t epoch = jobq__pgsql_array_int(summary); /* scan_start.c; -1: not scanned */
         const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary); /* -1: a partial scan */
         pgsql_marks *marks = NULL;
-        int last_rank = -1;
+        int last_mark = -1;
 
         if (epoch >= 0 && queue_count <= PG_CACHED_QUEUES)
             marks = jobq__pgsql_get_marks(store, exchange->queues[i]);
         if (marks)
             jobq__pgsql_record_scan(marks, epoch, full_scan_cost_us);
-        rc = read_queue(&rows, exchange, i, nonce, marks, &last_rank);
-        if (marks && full_scan_cost_us >= 0 && may_have_stopped && last_rank >= 0)
-            jobq__pgsql_reset_marks_after(marks, last_rank);
+        rc = read_queue(&rows, exchange, i, nonce, marks, &last_mark);
+        if (marks && full_scan_cost_us >= 0 && may_have_stopped && last_mark >= 0)
+            jobq__pgsql_reset_marks_after(marks, last_mark);
     }
     return rc;
 }

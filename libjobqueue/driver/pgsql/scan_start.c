@@ -3,8 +3,9 @@
  * Low-water marks: the positions at which scans of the `ready` and `delayed` indexes start. A
  * deleted entry stays in the index until vacuum removes it, and vacuum cannot do so while an older
  * transaction is still open. To avoid scanning these dead entries, a reservation starts after the
- * last job that it took, per queue and rank (9 minus the priority). A mark is a pair of
- * available_at and seq (the primary key); -1 is the beginning.
+ * last job that it took, per queue and rank (9 minus the priority). Admitted jobs sort before the
+ * others of their rank, so they have a mark of their own. A mark is a pair of a time and seq (the
+ * primary key); -1 is the beginning.
  *
  * A transaction that inserts an entry below the marks (a job that returns to its old position, or a
  * delayed job that becomes ready late) increments a counter, the queue's scan epoch, which
@@ -43,7 +44,7 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
     memset(marks, 0, sizeof(*marks));
     memcpy(marks->name, queue.p, queue.n);
     marks->name_length = queue.n;
-    for (int i = 0; i < PG_RANKS; i++)
+    for (int i = 0; i < PG_MARKS; i++)
         marks->available_at[i] = marks->seq[i] = -1;
     return marks;
 }
@@ -62,11 +63,11 @@ static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
 static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count,
                           bool send_seqs)
 {
-    jobq__pgsql_add_array(args, PG_INT8, count * PG_RANKS);
+    jobq__pgsql_add_array(args, PG_INT8, count * PG_MARKS);
     for (size_t i = 0; i < count; i++)
-        for (int rank = 0; rank < PG_RANKS; rank++)
-            jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[rank]
-                                                   : queue_marks[i].available_at[rank]);
+        for (int index = 0; index < PG_MARKS; index++)
+            jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[index]
+                                                   : queue_marks[i].available_at[index]);
 }
 
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
@@ -103,18 +104,18 @@ void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us)
     marks->epoch = epoch;
 }
 
-void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int index, int64_t available_at, int64_t seq,
                               int64_t now_ms)
 {
     bool recent = available_at > now_ms - LAG_MS;
 
-    marks->available_at[rank] = recent ? now_ms - LAG_MS : available_at;
-    marks->seq[rank] = recent ? -1 : seq;
+    marks->available_at[index] = recent ? now_ms - LAG_MS : available_at;
+    marks->seq[index] = recent ? -1 : seq;
 }
 
-void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
+void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int index)
 {
-    for (int i = rank + 1; i < PG_RANKS; i++)
+    for (int i = index + 1; i < PG_MARKS; i++)
         marks->available_at[i] = marks->seq[i] = -1;
 }
 

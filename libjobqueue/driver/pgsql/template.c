@@ -73,6 +73,8 @@ static const struct {
     {"{AUDIT_RESERVED}", PG_AUDIT_RESERVED},
     {"{AUDIT_BLOCKED}", PG_AUDIT_BLOCKED},
     {"{RANKS}", PG_RANKS},
+    {"{MARKS}", PG_MARKS},
+    {"{ADMITTED_OFFSET}", JOBQ__SQL_ADMITTED_OFFSET},
     {"{TOP_PRIORITY}", JOBQ__TOP_PRIORITY},
     {"{HISTORY_MAX}", JOBQ__HISTORY_MAX},
     {"{KEY_RELEASED}", 0}, /* job.predecessor of a job that has released its unique key */

@@ -3,12 +3,12 @@
  * Implements the exchange: one call that settles jobs (records their outcomes) and reserves new
  * ones, normally in one round trip.
  *
- * Jobs are in one stream per queue and priority. A stream has higher precedence if its queue is
- * listed earlier or, within a queue, if its priority is higher. The pipeline holds the settle
- * scripts, reserve.lua (for requeued jobs and streams of higher precedence), and a plain XREADGROUP
- * on the stream that last supplied jobs. That "direct read" avoids passing the job bodies through
- * Lua. A second round trip follows only if more jobs are needed and streams of lower precedence
- * exist.
+ * Each queue and priority has a stream for admitted jobs and one for the others. Precedence goes by
+ * the order of the queues, then by priority, and then to the admitted jobs. The pipeline holds the
+ * settle scripts, reserve.lua (for requeued jobs and streams of higher precedence), and a plain
+ * XREADGROUP on the stream that last supplied jobs. That "direct read" avoids passing the job
+ * bodies through Lua. A second round trip follows only if more jobs are needed and streams of lower
+ * precedence exist.
  *
  * On a Cluster a script can access only one queue, so each further queue costs another round trip.
  */
@@ -93,6 +93,20 @@ static bool use_direct_read(const rds_fetch *fetch)
            direct->queue < fetch->range_end;
 }
 
+/* Returns the stream for a character of the key :priorities, or -1. */
+static int stream_of(char digit)
+{
+    if (digit >= 'A' && digit < 'A' + RDS_PRIORITIES)
+        return RDS_PRIORITIES + digit - 'A';
+    return digit >= '0' && digit <= '9' ? digit - '0' : -1;
+}
+
+/* Must match includes/streams.lua. */
+static int precedence(int stream)
+{
+    return 2 * (stream % RDS_PRIORITIES) + stream / RDS_PRIORITIES;
+}
+
 /* Whether any stream has lower precedence than the one that was read directly. */
 static bool has_lower_stream(const rds_fetch *fetch)
 {
@@ -102,7 +116,7 @@ static bool has_lower_stream(const rds_fetch *fetch)
         const char *p = fetch->priorities[i].p;
 
         for (size_t k = 0; k < fetch->priorities[i].n; k++)
-            if (i > direct->queue || p[k] - '0' < direct->priority)
+            if (i > direct->queue || precedence(stream_of(p[k])) < precedence(direct->priority))
                 return true;
     }
     return false;
@@ -130,10 +144,10 @@ static void choose_direct_stream(rds_fetch *fetch)
     }
     for (size_t i = fetch->x->queue_count; i-- > 0 && !direct->known;)
         for (size_t k = 0; k < fetch->priorities[i].n; k++) {
-            int priority = ((const char *)fetch->priorities[i].p)[k] - '0';
+            int priority = stream_of(((const char *)fetch->priorities[i].p)[k]);
 
-            if (priority >= 0 && priority < RDS_PRIORITIES &&
-                (!direct->known || priority < direct->priority)) {
+            if (priority >= 0 &&
+                (!direct->known || precedence(priority) < precedence(direct->priority))) {
                 direct->known = true;
                 direct->queue = i;
                 direct->priority = (uint8_t)priority;

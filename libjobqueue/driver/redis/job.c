@@ -175,7 +175,7 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
     if (!read_strings(stored, keys_only, out, record, &flags))
         return jobq__error_nomem();
     read_metadata(stored, record);
-    record->priority = stored->priority;
+    record->priority = stored->priority % RDS_PRIORITIES;
     if (stored->cancel_request > record->cancel)
         record->cancel = stored->cancel_request;
     if (stored->meta.n == METADATA_SIZE)
@@ -229,6 +229,6 @@ rds_token jobq__redis_token_parts(jobq_lease_token token)
 
 bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue)
 {
-    return token->priority < RDS_PRIORITIES && token->deliveries > 0 &&
+    return token->priority < RDS_STREAMS && token->deliveries > 0 &&
            token->queue_hash == jobq__redis_queue_hash(queue);
 }

@@ -63,7 +63,9 @@ jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char 
 
 void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t priority)
 {
-    const char suffix[] = {':', 'p', (char)('0' + priority), '\0'};
+    const char digit = (char)('0' + priority % RDS_PRIORITIES);
+    const char plain[] = {':', 'p', digit, '\0'}, admitted[] = {':', 'p', '1', digit, '\0'};
+    const char *suffix = priority < RDS_PRIORITIES ? plain : admitted;
 
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, suffix));
 }

@@ -31,6 +31,8 @@ enum {
     RDS_BATCH = 1000,        /* maximum number of jobs per script call */
     RDS_DEFAULT_PORT = 6379,
     RDS_PRIORITIES = 10,
+    /* Where a `priority` identifies a stream, admitted jobs have theirs plus RDS_PRIORITIES. */
+    RDS_STREAMS = 2 * RDS_PRIORITIES,
 };
 
 /* The ACL rules that an account needs. */

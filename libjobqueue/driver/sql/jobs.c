@@ -65,7 +65,7 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
         return jobq__error_nomem();
     job->state = (uint8_t)rows->integer(rows, JOB_STATE);
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - rows->integer(rows, JOB_RANK));
-    job->available_at_ms = rows->integer(rows, JOB_AVAILABLE_AT);
+    job->available_at_ms = jobq__sql_available_time(rows->integer(rows, JOB_AVAILABLE_AT));
     job->version = (int32_t)rows->integer(rows, JOB_VERSION);
     jobq__sql_read_counters(rows, JOB_COUNTERS, job);
     job->died_at_ms = rows->integer(rows, JOB_DIED_AT);

@@ -7,6 +7,7 @@
  */
 #include "driver/sqlite/sql/queries/journal.sql.inc"
 #include "driver/sqlite/sqlite.h"
+#include "util/clock.h"
 
 _Static_assert(SQL_JOURNAL_ARRIVAL == JOBQ_JOURNAL_ARRIVAL &&
                    SQL_JOURNAL_CHANGE == JOBQ_JOURNAL_CHANGE &&
@@ -15,6 +16,7 @@ _Static_assert(SQL_JOURNAL_ARRIVAL == JOBQ_JOURNAL_ARRIVAL &&
                    SQL_EVENT_DONE == JOBQ_JOB_EVENT_DONE && SQL_EVENT_DEAD == JOBQ_JOB_EVENT_DEAD &&
                    SQL_EVENT_DEAD_DELETED == JOBQ_JOB_EVENT_DEAD_DELETED &&
                    SQL_ADMITTED == JOBQ_ADMISSION_ADMITTED &&
+                   SQL_ADMITTED_OFFSET == JOBQ__SQL_ADMITTED_OFFSET &&
                    SQL_HAS_RUNNABLE == JOBQ_QUEUE_HAS_RUNNABLE,
                "sql/queries/common.sql repeats these constants");
 
@@ -32,10 +34,18 @@ int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change chan
     return jobq__sqlite_execute(store, SQL_SET_ADMISSION, args);
 }
 
+int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq)
+{
+    return jobq__sqlite_execute(
+        store, SQL_KEEP_GROUP_ORDER,
+        ARGS(INTEGER(first_seq), INTEGER(last_seq), INTEGER(jobq__clock_wall_ms())));
+}
+
 int jobq__sqlite_block(sqlite_store *store, int64_t seq)
 {
-    const int rc = jobq__sqlite_execute(store, SQL_BLOCK_JOB, ARGS(INTEGER(seq)));
+    int rc = jobq__sqlite_keep_group_order(store, seq, seq);
 
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_BLOCK_JOB, ARGS(INTEGER(seq)));
     return rc ? rc : jobq__sqlite_change_job(store, seq, (sqlite_change){0});
 }
 
@@ -67,9 +77,12 @@ static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission 
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms)
 {
-    int64_t admitted = 0;
+    int64_t admitted = 0, rank;
     int rc = 1;
 
+    if (admission->count == 0)
+        rc = jobq__sqlite_select(store, SQL_FIRST_BLOCKED,
+                                 ARGS(INTEGER(queue), STRING(admission->group)), &rank, 1);
     while (rc > 0 && admitted < admission->count)
         rc = admit_first(store, queue, admission, now_ms, &admitted);
     if (rc != 0)

@@ -78,9 +78,14 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
         return 0;
     if (range.first_seq == range.last_seq)
         sql = range.delayed ? SQL_INSERT_DELAYED_ENTRY : SQL_INSERT_READY_ENTRY;
-    if (range.has_group && !range.delayed)
-        sql = SQL_INSERT_BLOCKED_RANGE;
     pending->first_seq = 0;
+    if (range.has_group && !range.delayed) {
+        const int rc = jobq__sqlite_keep_group_order(store, range.first_seq, range.last_seq);
+
+        if (rc < 0)
+            return rc;
+        sql = SQL_INSERT_BLOCKED_RANGE;
+    }
     return jobq__sqlite_execute(store, sql,
                                 ARGS(INTEGER(range.queue), INTEGER(range.rank),
                                      INTEGER(range.due_ms), INTEGER(range.first_seq),

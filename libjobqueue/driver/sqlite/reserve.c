@@ -109,7 +109,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     job->queue = queue;
     job->state = SQL_RESERVED;
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - (int)scan->last.rank);
-    job->available_at_ms = scan->last.time;
+    job->available_at_ms = jobq__sql_available_time(scan->last.time);
     job->version = sqlite3_column_int(stmt, COLUMN_VERSION);
     job->was_rescued = scan->is_rescued;
     job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);

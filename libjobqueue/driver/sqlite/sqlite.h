@@ -231,6 +231,9 @@ typedef struct {
 /* Updates the admission flags and writes the journal entry, if there is anything to report. Call it
  * before a job is marked as done, and after it is marked as dead. */
 int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change change);
+/* If the clock has stepped back, raises available_at of jobs that are about to be blocked, so that
+ * they do not overtake the blocked jobs of their group. */
+int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_t last_seq);
 int jobq__sqlite_block(sqlite_store *store, int64_t seq); /* the job must have a group */
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms);

@@ -100,6 +100,18 @@ static void test_u2_groups_take_turns(void **state)
     assert_string_equal(run_jobs(*state, 100), "ababaaaa");
 }
 
+/* rule U2 */
+static void test_grouped_and_plain_jobs_alternate(void **state)
+{
+    limit(*state, "a", "ordered=true");
+    push_jobs(*state, "a", 3);
+    push_jobs(*state, "-", 6);
+    assert_string_equal(run_jobs(*state, 100), "nananannn");
+    push_jobs(*state, "-", 3);
+    push_jobs(*state, "b", 100);
+    assert_int_equal(count_letter(run_jobs(*state, 8), 'n'), 3);
+}
+
 static void test_u2_weights_set_the_shares(void **state)
 {
     const char *letters;
@@ -216,6 +228,43 @@ static void test_u3_cleared_jobs_leave_no_slot_in_use(void **state)
     assert_null(reserve(*state));
     push_jobs(*state, "a", 5);
     assert_int_equal(run_at_once(*state), 2);
+}
+
+static const jobq_driver *real_driver;
+static int commit_count;
+
+static int count_commit(void *handle, jobq_kv_commit *commit)
+{
+    commit_count++;
+    return real_driver->kv_commit(handle, commit);
+}
+
+/* rule U2 */
+static void test_cleared_groups_do_not_take_a_round_each(void **state)
+{
+    static jobq_driver counting;
+    jobq_queue *queue = *state;
+    jobq_job *job;
+    char group[16];
+
+    limit(queue, NULL, "concurrency=1");
+    push_jobs(queue, "a", 1);
+    job = reserve(queue);
+    for (int i = 0; i < 400; i++) {
+        snprintf(group, sizeof(group), "b%d", i);
+        push_jobs(queue, group, 1);
+    }
+    assert_null(reserve(queue));
+    assert_int_equal(jobq_queue_clear(queue, "q", 1, NULL, NULL), 400);
+    push_jobs(queue, "b200", 2);
+    push_jobs(queue, "z", 1);
+    finish(job);
+    real_driver = queue->store->driver;
+    counting = *real_driver;
+    counting.kv_commit = count_commit;
+    queue->store->driver = &counting;
+    assert_string_equal(run_jobs(queue, 3), "bzb");
+    assert_in_range(commit_count, 3, 20);
 }
 
 static void test_u1_longest_match_wins_per_option(void **state)
@@ -529,6 +578,8 @@ int main(void)
         on_memory(test_u1_bounds_prefixes_but_not_single_groups),
         on_memory(test_u2_groups_take_turns),
         on_memory(test_u2_weights_set_the_shares),
+        on_memory(test_grouped_and_plain_jobs_alternate),
+        on_memory(test_cleared_groups_do_not_take_a_round_each),
         on_memory(test_u2_late_group_neither_waits_nor_catches_up),
         on_memory(test_u2_new_groups_do_not_starve_a_backlog),
         on_memory(test_u2_every_group_runs_before_any_runs_twice),

@@ -44,6 +44,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- How often, and since when, the job was postponed because a worker had no handler for it.
     snoozes         BIGINT NOT NULL DEFAULT 0,
     snoozed_since   BIGINT NOT NULL DEFAULT 0,
+    -- Negative after an admission: see ADMITTED_OFFSET in queries/common.sql.
     available_at    BIGINT NOT NULL,
     enqueued_at     BIGINT NOT NULL,
     -- The time that relative deadlines are measured from.

@@ -23,7 +23,9 @@ SELECT
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.fence,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.enqueued_at * 1000 MICROSECOND AS enqueued_at,
-    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.available_at * 1000 MICROSECOND AS available_at,
+    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL
+        (j.available_at + (j.available_at < 0) * CAST(1 << 50 AS SIGNED)) * 1000 MICROSECOND
+        AS available_at,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL NULLIF(j.died_at, 0) * 1000 MICROSECOND AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL

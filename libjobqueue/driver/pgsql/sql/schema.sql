@@ -17,6 +17,8 @@ CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 1);
 
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    -- An admission stores its time minus ADMITTED_OFFSET. The result is negative, so the job sorts
+    -- before the other ready jobs of its rank.
     available_at bigint NOT NULL,
     enqueued_at bigint NOT NULL,
     version int NOT NULL,

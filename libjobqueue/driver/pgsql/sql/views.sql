@@ -48,7 +48,7 @@ SELECT j.id, j.queue, j.name,
     coalesce(j.stalls, 0) AS stalls,
     @.increment(j.fence) - (r.seq IS NULL)::int AS fence,
     to_timestamp(j.enqueued_at / 1000.0) AS enqueued_at,
-    to_timestamp(j.available_at / 1000.0) AS available_at,
+    to_timestamp(@.available_time(j.available_at) / 1000.0) AS available_at,
     to_timestamp(j.died_at / 1000.0) AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL

@@ -24,7 +24,7 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
-local SECTIONS = '9876543210rdoxbin' -- must match audit.c
+local SECTIONS = 'JIHGFEDCBA9876543210rdoxbin' -- must match audit.c
 local MAX_BYTES, PAGE_SIZE, NO_STATE = 16777216, 50, 0
 local queue, remaining, bytes_read = KEYS[1], tonumber(ARGV[1]), 0
 local counts, inconsistent = {0, 0, 0, 0, 0, 0}, {}
@@ -208,7 +208,7 @@ while section ~= '' and has_budget() do
     if SCANS[section] then
         position = run_scan(SCANS[section], position)
     else
-        position = check_stream(section, position)
+        position = check_stream(tonumber(section, STREAMS), position)
     end
     if position == '' then
         section = SECTIONS:match(section .. '(.?)')

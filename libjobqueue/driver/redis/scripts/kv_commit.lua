@@ -151,16 +151,21 @@ end
 local admitted_ids, ids_and_locations = {}, {}
 
 local function admit_job(id, record, admission)
-    ensure_stream(queue, record.priority)
+    local priority = PRIORITIES + record.priority -- the stream for admitted jobs
+    ensure_stream(queue, priority)
     admitted_ids[#admitted_ids + 1] = id
-    append_all(ids_and_locations, {id, append_entry(queue, record.priority, record.job, 'm',
-        admitted_meta(record.meta, admission, now))})
+    append_all(ids_and_locations, {id, append_entry(queue, priority, record.job, 'm',
+        with_admission(with_available_time(record.meta, now), admission))})
 end
 
 -- The loop repeats only if the index has members whose records were deleted manually. These must
 -- count neither as admitted nor as a shortfall, which would tell that the group is empty.
 local function admit(group, count, admission, mark)
     local from, to = group_bounds(group)
+    if count == 0 and
+        not call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, 1)[1] then
+        journal_shortfall(queue, group, admission, 0, mark)
+    end
     while count > 0 do
         local members = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, count)
         local ids = {}

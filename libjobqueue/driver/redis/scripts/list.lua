@@ -22,8 +22,8 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
--- Ready jobs are ordered by rank (9 minus the priority), and within a rank by section: jobs that
--- were delivered before, jobs that were never delivered, and delayed jobs that are due. Other
+-- Ready jobs are ordered by rank (the position of their stream), and within a rank by section: jobs
+-- that were delivered before, jobs that were never delivered, and delayed jobs that are due. Other
 -- states use only rank 0 and section 0.
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
 local SCAN_SIZE, RESERVED, NOT_RESERVED = 500, true, false
@@ -129,7 +129,9 @@ local function list_records(record_state, min_time, max_time, after, rank, secti
 end
 
 local function list_due(rank, priority, after)
-    list_records(STATE_DELAYED, nil, now, after, rank, SECTION_DUE, priority)
+    if priority < PRIORITIES then
+        list_records(STATE_DELAYED, nil, now, after, rank, SECTION_DUE, priority)
+    end
 end
 
 local function list_ready()
@@ -138,7 +140,7 @@ local function list_ready()
     }
     local first_rank, first_section = tonumber(after_rank or 0), tonumber(after_section or 0)
     for _, priority in ipairs(priorities(queue)) do
-        local rank = 9 - priority
+        local rank = STREAMS - 1 - precedence(priority)
         for section = SECTION_RETURNED, SECTION_DUE do
             if rank == first_rank and section == first_section then
                 list_section[section](rank, priority, after_position)

@@ -89,7 +89,7 @@ local function restore_unique_keys()
 end
 
 allow_writes_at_maxmemory(queue)
-for priority = 0, 9 do
+for priority = 0, STREAMS - 1 do
     if call('EXISTS', queue .. ':p' .. priority) == 1 then
         ensure_stream(queue, priority)
         restore_leases(queue .. ':p' .. priority)

@@ -183,7 +183,7 @@ local function reserve_until_direct_stream()
     for index = 1, queue_count do
         local is_direct = index == direct_index
         for _, priority in ipairs(priorities(KEYS[index])) do
-            if is_full() or (is_direct and priority < direct_priority) then
+            if is_full() or (is_direct and precedence(priority) < precedence(direct_priority)) then
                 return
             end
             reserve_returned(index, priority)

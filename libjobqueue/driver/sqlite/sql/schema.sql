@@ -55,6 +55,7 @@ CREATE TABLE jobqueue_job(
     snoozed_since INTEGER NOT NULL DEFAULT 0,
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason INTEGER NOT NULL DEFAULT 0,
+    -- Negative after an admission: see ADMITTED_OFFSET in queries/common.sql.
     available_at INTEGER NOT NULL,
     enqueued_at INTEGER NOT NULL,
     -- Relative deadlines count from the last push, manual retry or replacement.

@@ -38,7 +38,9 @@ SELECT j.id, q.name AS queue, j.name,
     j.failures, j.crashes, j.releases, j.stalls,
     j.fence + (r.seq IS NOT NULL) AS fence,
     strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
-    strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
+    strftime('%Y-%m-%d %H:%M:%f',
+        (j.available_at + (j.available_at < 0) * {ADMITTED_OFFSET}) / 1000.0, 'unixepoch')
+        AS available_at,
     strftime('%Y-%m-%d %H:%M:%f', j.died_at / 1000.0, 'unixepoch') AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
@@ -228,11 +230,22 @@ BEGIN
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
         AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock)
         AND group_name IS NULL;
+    -- A blocked job is in the future only if the clock has stepped back. This job must not overtake
+    -- it. From here on, `due` is the time at which the job is blocked, or NULL.
+    UPDATE jobqueue_push_result SET due = (
+        SELECT max(j.available_at, ifnull((
+            SELECT max(b.available_at) FROM jobqueue_blocked b
+            WHERE b.queue = j.queue AND b.group_name = j.group_name AND b.rank = j.rank), 0))
+        FROM jobqueue_job j
+        WHERE j.seq = jobqueue_push_result.seq AND key_state = {KEY_OWNED}
+            AND available_at <= (SELECT now FROM jobqueue_clock) AND group_name IS NOT NULL);
+    UPDATE jobqueue_job SET available_at = (SELECT due FROM jobqueue_push_result)
+    WHERE seq = (SELECT seq FROM jobqueue_push_result
+        WHERE result IN ('stored', 'replaced') AND due IS NOT NULL);
     INSERT INTO jobqueue_blocked(queue, group_name, rank, available_at, seq)
     SELECT queue, group_name, rank, available_at, seq FROM jobqueue_job
-    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
-        AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock)
-        AND group_name IS NOT NULL;
+    WHERE seq = (SELECT seq FROM jobqueue_push_result
+        WHERE result IN ('stored', 'replaced') AND due IS NOT NULL);
 
     -- 'successor' is only used within this trigger. The application sees it as 'replaced'.
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';

@@ -564,7 +564,8 @@ typedef struct {
 } jobq_kv_read;
 
 /* Makes the first `count` blocked jobs of a group ready. If there are fewer, the driver admits
- * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. */
+ * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. With a count of 0, it writes that
+ * entry if the group has no blocked jobs. */
 typedef struct {
     jobq_slice group;
     int64_t count;

@@ -29,6 +29,10 @@
 -- constant: DUE_DONE = 2305843009213693952
 -- constant: DUE_DEAD = 4611686018427387904
 
+-- An admission stores its time minus this offset (2^50) in available_at. The result is negative, so
+-- the job sorts before the other ready jobs of its priority.
+-- constant: ADMITTED_OFFSET = 1125899906842624
+
 -- The job states of the public API (jobq_state).
 -- constant: API_READY = 0
 -- constant: API_DELAYED = 1
@@ -52,6 +56,10 @@
 -- fragment: now
 -- The server's clock in milliseconds, whatever the session's time zone is.
 (TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)
+
+-- fragment: available_time(stored)
+-- The time that a value of available_at stands for.
+({stored} + ({stored} < 0) * {ADMITTED_OFFSET})
 
 -- fragment: is_read_only
 -- Detects that a failover has made the server a replica. Waiting for a write to fail is not enough:

@@ -124,6 +124,7 @@ FOR UPDATE SKIP LOCKED
 -- higher priority is ready, and the caller then scans from the beginning. :earlier_rankings lists
 -- the higher priorities one by one, because the range `ranking < :ranking` would make the scan run
 -- through deleted index entries.
+-- Admitted jobs count as having a higher priority than the others of their ranking.
 -- params: queue, limit, ranking, available_at, seq, earlier_rankings
 {lock_jobs(
     state_or_worker = {STATE_READY} AND ranking = :ranking
@@ -132,6 +133,10 @@ FOR UPDATE SKIP LOCKED
          WHERE e.state_or_worker = {STATE_READY} AND e.queue = :queue
              AND e.block_key = X'' AND e.ranking IN (:earlier_rankings)
          LIMIT 1) IS NULL
+    AND (:available_at < 0 OR (SELECT 1 FROM jobqueue_job e FORCE INDEX (jobqueue_job_state)
+         WHERE e.state_or_worker = {STATE_READY} AND e.queue = :queue
+             AND e.block_key = X'' AND e.ranking = :ranking AND e.available_at < 0
+         LIMIT 1) IS NULL)
 )};
 
 -- name: bodies_get

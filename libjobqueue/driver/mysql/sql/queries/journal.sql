@@ -29,6 +29,26 @@ FOR UPDATE;
 SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
 
+-- name: overtaking_jobs_get
+-- Returns those of the new blocked jobs that sort before a job of their group whose available_at is
+-- in the future, and that time. The subquery reads one index entry.
+-- params: ids
+SELECT j.seq, (
+    SELECT b.available_at FROM jobqueue_job b FORCE INDEX (jobqueue_job_state)
+    WHERE b.state_or_worker = {STATE_BLOCKED} AND b.queue = j.queue AND b.block_key = j.block_key
+        AND b.ranking = j.ranking
+    ORDER BY b.state_or_worker DESC, b.queue DESC, b.block_key DESC, b.ranking DESC,
+        b.available_at DESC
+    LIMIT 1) AS latest, j.available_at
+FROM jobqueue_job j FORCE INDEX (jobqueue_job_id)
+WHERE j.id IN (:ids) AND j.state_or_worker = {STATE_BLOCKED}
+HAVING latest > GREATEST(available_at, {now})
+ORDER BY latest;
+
+-- name: available_at_set
+-- params: seqs, available_at
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET available_at = :available_at WHERE seq IN (:seqs);
+
 -- fragment: entries(group)
 -- Large data is left out, because the entry may not fit into the caller's limit.
 SELECT seq, kind, {group} AS entry_group, old_admission, new_admission, event, reason, job_count,

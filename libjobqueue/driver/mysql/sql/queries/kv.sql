@@ -71,7 +71,8 @@ FOR UPDATE SKIP LOCKED;
 -- name: blocked_admit
 -- params: seqs, flags
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = {STATE_READY}, block_key = X'', admission = :flags, available_at = {now}
+SET state_or_worker = {STATE_READY}, block_key = X'', admission = :flags,
+    available_at = {now} - {ADMITTED_OFFSET}
 WHERE seq IN (:seqs);
 
 -- name: blocked_count

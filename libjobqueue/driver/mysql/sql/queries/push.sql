@@ -99,7 +99,7 @@ WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER} FOR UPDAT
 -- The owner and the successor of a key. The last column is how long the job has been ready.
 -- params: queue, key
 SELECT seq, key_state, state_or_worker, id, enqueued_at, group_name IS NOT NULL,
-    IF(state_or_worker < {STATE_SUCCESSOR}, {now} - available_at, 0)
+    IF(state_or_worker < {STATE_SUCCESSOR}, {now} - {available_time(available_at)}, 0)
 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
 WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
 ORDER BY key_state;

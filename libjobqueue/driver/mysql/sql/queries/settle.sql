@@ -54,7 +54,8 @@ SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (
 -- name: jobs_block
 -- params: seqs, group
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET group_name = IFNULL(group_name, :group), rescued = 0, nonce = 0, {make_available(FALSE)}
+SET group_name = IFNULL(group_name, :group), rescued = 0, nonce = 0,
+    available_at = {available_time(available_at)}, {make_available(FALSE)}
 WHERE seq IN (:seqs);
 
 -- name: job_release_key

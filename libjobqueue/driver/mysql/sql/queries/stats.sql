@@ -39,11 +39,14 @@ WHERE {in_queue(:queue)} AND {condition}
 
 -- name: oldest_ready
 -- params: server_start, queue
-SELECT MIN(ready_at) FROM (
-    {for_each_ranking(oldest, state_or_worker = {STATE_READY})} UNION ALL
-    {for_each_ranking(oldest, state_or_worker = {STATE_RESCUED})} UNION ALL
+SELECT MIN({available_time(ready_at)}) FROM (
+    {for_each_ranking(oldest, state_or_worker = {STATE_READY} AND available_at < 0)} UNION ALL
+    {for_each_ranking(oldest, state_or_worker = {STATE_READY} AND available_at >= 0)} UNION ALL
+    {for_each_ranking(oldest, state_or_worker = {STATE_RESCUED} AND available_at < 0)} UNION ALL
+    {for_each_ranking(oldest, state_or_worker = {STATE_RESCUED} AND available_at >= 0)} UNION ALL
     {for_each_ranking(oldest, state_or_worker = {STATE_DELAYED} AND available_at <= {now})}
-    UNION ALL SELECT MIN(j.available_at) FROM {reserved_jobs} WHERE {lease_expiry(w)} <= {now}
+    UNION ALL SELECT MIN({available_time(j.available_at)}) FROM {reserved_jobs}
+    WHERE {lease_expiry(w)} <= {now}
 ) candidates;
 
 -- fragment: queues_after(distinct, limit)

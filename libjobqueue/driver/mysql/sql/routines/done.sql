@@ -36,7 +36,8 @@ BEGIN
     DECLARE v_own_transaction, v_has_successor, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
     DECLARE v_id, v_group, v_successor_group VARBINARY(128);
-    DECLARE v_admission, v_successor_state INT;
+    DECLARE v_admission, v_successor_state, v_successor_ranking INT;
+    DECLARE v_successor_time BIGINT;
     DECLARE v_history, v_header LONGBLOB;
     DECLARE v_entries INT DEFAULT 0;
     DECLARE v_offset, v_second_entry BIGINT DEFAULT 1;
@@ -86,16 +87,28 @@ BEGIN
 
     -- Pass the unique key to the job that waits for it (the successor).
     IF v_has_successor THEN
-        SELECT group_name, CASE WHEN available_at > v_now THEN STATE_DELAYED
-                                WHEN group_name IS NULL THEN STATE_READY ELSE STATE_BLOCKED END
-        INTO v_successor_group, v_successor_state
+        SELECT group_name, ranking, available_at,
+            CASE WHEN available_at > v_now THEN STATE_DELAYED
+                 WHEN group_name IS NULL THEN STATE_READY ELSE STATE_BLOCKED END
+        INTO v_successor_group, v_successor_ranking, v_successor_time, v_successor_state
         FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
         WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR
         FOR UPDATE;
     END IF;
+    -- Keep the group's order if the clock has stepped back, as store_job.sql does.
+    IF v_successor_state = STATE_BLOCKED AND
+        /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
+    THEN
+        SELECT IFNULL(MAX(available_at), v_successor_time) INTO v_successor_time
+        FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+        WHERE state_or_worker = STATE_BLOCKED AND queue = v_queue
+            AND block_key = CONCAT(v_successor_group, X'00') AND ranking = v_successor_ranking
+            AND available_at > v_now;
+    END IF;
     IF v_successor_state IS NOT NULL THEN
         UPDATE jobqueue_job FORCE INDEX (jobqueue_job_unique)
         SET key_state = KEY_OWNER, state_or_worker = v_successor_state,
+            available_at = v_successor_time,
             due = IF(v_successor_state = STATE_DELAYED, available_at, NULL),
             block_key = IF(v_successor_state = STATE_BLOCKED, CONCAT(group_name, X'00'), X'')
         WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR;

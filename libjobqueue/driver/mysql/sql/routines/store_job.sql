@@ -205,6 +205,16 @@ BEGIN
                 WHEN v_job_group IS NULL THEN STATE_READY
                 ELSE STATE_BLOCKED END,
             v_block_key = IF(v_job_state = STATE_BLOCKED, CONCAT(v_job_group, X'00'), X'');
+        -- A blocked job is in the future only if the clock has stepped back. This job must not
+        -- overtake it. In a serializable transaction the read would lock the end of the group.
+        IF v_job_state = STATE_BLOCKED AND
+            /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
+        THEN
+            SELECT IFNULL(MAX(available_at), v_available_at) INTO v_available_at
+            FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+            WHERE state_or_worker = STATE_BLOCKED AND queue = p_queue AND block_key = v_block_key
+                AND ranking = p_ranking AND available_at > v_now;
+        END IF;
         IF v_overwrite THEN
             SET v_state = STATE_DONE, v_key_state = NULL, v_enqueued_at = v_other_enqueued_at,
                 v_due = v_available_at + v_window_ms + DUE_DONE;

@@ -24,6 +24,13 @@ CREATE OR REPLACE FUNCTION @.increment(counter bigint) RETURNS bigint LANGUAGE s
     SELECT least(coalesce(counter, 0), {MAX_COUNTER}) OPERATOR(pg_catalog.+) 1
 $$;
 
+-- Returns the time that a value of job.available_at stands for.
+CREATE OR REPLACE FUNCTION @.available_time(stored bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN stored OPERATOR(pg_catalog.<) 0
+        THEN stored OPERATOR(pg_catalog.+) {ADMITTED_OFFSET} ELSE stored END
+$$;
+
 -- Returns the value of delayed.due for a job.
 CREATE OR REPLACE FUNCTION @.due_of(available_at bigint, predecessor bigint) RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$
@@ -72,6 +79,16 @@ BEGIN
         ON CONFLICT DO NOTHING;
     END IF;
 END $$;
+
+-- Returns the ranges of `ready` that follow a queue's low-water marks (scan_start.c), in delivery
+-- order. mark_at is NULL to start at the beginning. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.ready_ranges(mark_at bigint[], mark_seq bigint[])
+RETURNS TABLE (rank int, after_at bigint, after_seq bigint, last_at bigint)
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (n - 1) / 2, coalesce(mark_at[n], -1) - n % 2 * {ADMITTED_OFFSET},
+        coalesce(mark_seq[n], -1), CASE WHEN n % 2 = 1 THEN -2 ELSE 9223372036854775807 END
+    FROM generate_series(1, {MARKS}) n
+$$;
 
 -- Finds a job's row in `blocked`, which is in one of two places. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.blocked_entry(

@@ -58,13 +58,32 @@ BEGIN
     FROM merged m GROUP BY m.group_name;
 END $$;
 
+-- Returns the latest available_at of a group's blocked jobs of one rank, if it is after now_ms.
+CREATE OR REPLACE FUNCTION @.future_of_group(
+    queue_name text, job_group bytea, job_rank smallint, now_ms bigint
+) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT e.available_at FROM @.blocked e
+        WHERE e.queue = queue_name AND e.group_name = job_group AND e.place = job_rank
+            AND e.available_at > now_ms
+        ORDER BY e.available_at DESC LIMIT 1);
+END $$;
+
 -- Blocks jobs that have a group and no row in ready, rescued, delayed, blocked or reserved. A job
 -- that has admission flags loses them and goes to the front of its group. The caller has locked or
 -- inserted the jobs' rows.
 CREATE OR REPLACE FUNCTION @.block_jobs(seqs bigint[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
+    now_ms bigint := @.now_ms();
     admitted bigint[];
 BEGIN
+    -- A blocked job is in the future only if the clock has stepped back. These jobs must not
+    -- overtake it. In a serializable transaction the read would make concurrent pushes fail.
+    IF current_setting('transaction_isolation') <> 'serializable' THEN
+        UPDATE @.job j SET available_at = @.future_of_group(j.queue, j.group_name, j.rank, now_ms)
+        WHERE j.seq = ANY (seqs)
+            AND j.available_at < @.future_of_group(j.queue, j.group_name, j.rank, now_ms);
+    END IF;
     WITH jobs AS MATERIALIZED (
         SELECT j.queue, j.group_name, j.rank, j.available_at, j.seq, j.admission
         FROM @.job j WHERE j.seq = ANY (seqs)

@@ -112,7 +112,8 @@ BEGIN
         ), shortfalls AS (
             INSERT INTO @.journal (queue, kind, group_name, job_count, mark, old_admission)
             SELECT queue_name, {JOURNAL_SHORTFALL}, c.group_name, c.missing, c.mark, c.flags
-            FROM chosen c WHERE c.missing > 0
+            FROM chosen c WHERE c.missing > 0 OR (c.wanted = 0
+                AND (SELECT e.seq FROM @.scan_blocked(queue_name, c.group_name, 1) e) IS NULL)
         )
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
@@ -125,7 +126,7 @@ BEGIN
         GROUP BY c.flags
     LOOP
         WITH updated AS (
-            UPDATE @.job j SET admission = batch.flags, available_at = now_ms
+            UPDATE @.job j SET admission = batch.flags, available_at = now_ms - {ADMITTED_OFFSET}
             WHERE j.seq = ANY (batch.seqs)
             RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0))
         INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE updated

@@ -80,10 +80,10 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns the low-water marks of one queue, one per priority, out of the marks of all queues.
+-- Returns the low-water marks of one queue, two per priority, out of the marks of all queues.
 CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT marks[(queue_index - 1) * {RANKS} + 1 : queue_index * {RANKS}]
+    SELECT marks[(queue_index - 1) * {MARKS} + 1 : queue_index * {MARKS}]
 $$;
 
 -- Checks for a ready job, locked or not. The marks are ignored unless `known_epoch` is current.
@@ -97,10 +97,11 @@ BEGIN
         mark_at := NULL;
     END IF;
     RETURN EXISTS (SELECT FROM @.rescued e WHERE e.queue = queue_name) OR EXISTS (
-        SELECT FROM generate_series(1, {RANKS}) n, LATERAL (
+        SELECT FROM @.ready_ranges(mark_at, mark_seq) r, LATERAL (
             SELECT FROM @.ready e
-            WHERE e.queue = queue_name AND e.rank = n - 1
-                AND (e.available_at, e.seq) > (coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1))
+            WHERE e.queue = queue_name AND e.rank = r.rank
+                AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
+                AND e.available_at <= r.last_at
             LIMIT 1) head);
 END $$;
 

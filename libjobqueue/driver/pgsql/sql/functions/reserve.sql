@@ -17,11 +17,12 @@ CREATE OR REPLACE FUNCTION @.reserve(
 ) LANGUAGE plpgsql AS $$
 BEGIN
     WITH from_ready AS MATERIALIZED (
-        SELECT head.* FROM generate_series(1, {RANKS}) n, LATERAL (
+        SELECT head.* FROM @.ready_ranges(mark_at, mark_seq) r, LATERAL (
             SELECT e.ctid AS row_id, false AS rescued, e.rank, e.available_at, e.seq, e.size
             FROM @.ready e
-            WHERE e.queue = queue_name AND e.rank = n - 1
-                AND (e.available_at, e.seq) > (coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1))
+            WHERE e.queue = queue_name AND e.rank = r.rank
+                AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
+                AND e.available_at <= r.last_at
             ORDER BY e.available_at, e.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED) head
         LIMIT max_jobs
     ), from_rescued AS MATERIALIZED (

@@ -77,6 +77,7 @@ BEGIN
     WHEN {OP_BLOCK} THEN
         UPDATE @.job j SET
             group_name = coalesce(j.group_name, new_group), rescued = false,
+            available_at = @.available_time(j.available_at),
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq;
@@ -128,8 +129,7 @@ BEGIN
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq
-        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size,
-            false AS needs_admission INTO job;
+        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size INTO job;
     END CASE;
     IF NOT FOUND THEN
         -- The job's row was deleted manually.
@@ -149,6 +149,12 @@ BEGIN
         VALUES (queue_name, job.rank, job.available_at, job_seq, coalesce(job.size, 0))
         ON CONFLICT DO NOTHING;
         PERFORM @.notify_queue(queue_name, now_ms, now_ms, job_count => NULL);
+    ELSIF op = {OP_REQUEUE} THEN
+        -- add_entry() would delay the job if the clock has stepped back.
+        INSERT INTO @.ready (queue, rank, available_at, seq, size)
+        VALUES (queue_name, job.rank, job.available_at, job_seq, coalesce(job.size, 0))
+        ON CONFLICT DO NOTHING;
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     ELSE
         PERFORM @.add_entry(
             job_seq, queue_name, job.rank, job.available_at, job.size, now_ms, job.needs_admission);

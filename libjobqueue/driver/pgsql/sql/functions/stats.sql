@@ -15,7 +15,7 @@ BEGIN
     SELECT count(*) FILTER (WHERE live.state = {READY}),
         count(*) FILTER (WHERE live.state = {DELAYED}),
         count(*) FILTER (WHERE live.state = {RESERVED}),
-        min(live.available_at) FILTER (WHERE live.state = {READY})
+        min(@.available_time(live.available_at)) FILTER (WHERE live.state = {READY})
     INTO ready, delayed, reserved, oldest_ready_at
     FROM (
         SELECT {READY} AS state, e.available_at FROM @.ready e WHERE e.queue = queue_name

@@ -5,7 +5,7 @@
 -- so Redis orders the members by their bytes. A member consists of:
 --
 --   group, a NUL byte, 0 for a job that goes first or else 1, 9 minus the priority (1 byte each),
---   available time, enqueue time, sequence number (8 bytes each, big-endian), job id
+--   available time, sequence number (8 bytes each, big-endian), job id
 --
 -- A member can be computed from the job's record.
 
@@ -15,13 +15,12 @@
 --- @include "includes/metadata"
 --- @include "includes/records"
 
-local ORDER_FIELDS, ORDER_SIZE = '>BBBi8i8i8', 27
+local ORDER_FIELDS, ORDER_SIZE = '>BBBi8i8', 19
 
 local function blocked_member(id, record)
-    local _, _, _, enqueued_at, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
+    local _, _, _, _, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
     return (group_of(record.job) or '') .. struct.pack(ORDER_FIELDS, 0,
-        record.time == GOES_FIRST and 0 or 1, 9 - record.priority, available_at, enqueued_at,
-        sequence) .. id
+        record.time == GOES_FIRST and 0 or 1, 9 - record.priority, available_at, sequence) .. id
 end
 
 local function id_of_member(member)
@@ -38,12 +37,27 @@ local function group_bounds(group)
     return '[' .. group .. '\0', '(' .. group .. '\1'
 end
 
+-- Returns the latest available time of a group's blocked jobs of one priority if that is in the
+-- future, which means that the clock has stepped back. Otherwise returns 0.
+local function future_of_group(queue, group, priority)
+    local prefix = group .. struct.pack('BBB', 0, 1, 9 - priority)
+    local last = call('ZRANGE', queue .. ':blocked', '(' .. prefix .. '\127',
+        '[' .. prefix .. struct.pack('>i8', current_time() + 1), 'BYLEX', 'REV', 'LIMIT', 0, 1)[1]
+    return last and #last >= #prefix + 8 and struct.unpack('>i8', last, #prefix + 1) or 0
+end
+
 -- Blocks up to 1000 jobs, each a table with the fields `id`, `priority`, `meta` (encoded) and
 -- `job`. A job that still has admission flags loses them and goes to the front of its group.
 local function block_jobs(queue, records)
-    local ids, fields, members, arrivals = {}, {}, {}, {}
+    local ids, fields, members, arrivals, futures = {}, {}, {}, {}, {}
     for i, record in ipairs(records) do
         local id, group, admission = record.id, group_of(record.job), admission_of(record.meta)
+        record.priority = record.priority % PRIORITIES
+        local key = record.priority .. group
+        futures[key] = futures[key] or future_of_group(queue, group, record.priority)
+        if futures[key] > available_time_of(record.meta) then
+            record.meta = with_available_time(record.meta, futures[key])
+        end
         record.time = admission > 0 and GOES_FIRST or 0
         if admission > 0 then
             journal_change(queue, record.job, admission, 0)

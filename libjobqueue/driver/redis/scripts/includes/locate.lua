@@ -17,7 +17,7 @@ local function locate(queue, id)
     end
     -- A malformed entry written by another program is not in :ids. It is given the id
     -- "malformed-PRIORITY-ENTRY_ID", which contains its location.
-    local priority, entry_id = id:match('^malformed%-(%d)%-(%d+%-%d+)$')
+    local priority, entry_id = id:match('^malformed%-(%d%d?)%-(%d+%-%d+)$')
     return priority and read_entry(queue .. ':p' .. priority, entry_id) and
         priority .. ':' .. entry_id
 end

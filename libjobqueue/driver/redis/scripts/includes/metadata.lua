@@ -10,7 +10,7 @@
 -- The fence is a delivery number that is never reset. Relative deadlines count from the deadline
 -- base. A stall is a delivery whose lease expired before the job started. A snooze is a
 -- postponement because the worker had no handler for the job. The sequence number orders the jobs
--- of a group that have the same enqueue time. The admission flags (JOBQ_ADMISSION_*) record that
+-- of a group that have the same available time. The admission flags (JOBQ_ADMISSION_*) record that
 -- the coordinator has allowed such a job to run.
 --
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
@@ -62,10 +62,13 @@ local function with_admission(encoded, admission)
     return string.char(encoded:byte(1) % 8 + 8 * admission) .. encoded:sub(2)
 end
 
-local function admitted_meta(encoded, admission, now)
-    -- The available time is in bytes 34 to 41.
-    return with_admission(encoded:sub(1, 33), admission) .. struct.pack('<i8', now) ..
-        encoded:sub(42)
+-- The available time is in bytes 34 to 41.
+local function available_time_of(encoded)
+    return (struct.unpack('<i8', encoded, 34))
+end
+
+local function with_available_time(encoded, time)
+    return encoded:sub(1, 33) .. struct.pack('<i8', time) .. encoded:sub(42)
 end
 
 -- Gives a job a fresh set of attempts. The fence is kept, because it must never decrease.

@@ -24,7 +24,8 @@ local INDEX_OF_STATE = {
 }
 
 local function encode_record(encoded_meta, priority, state, reason, time, job)
-    return encoded_meta .. struct.pack(RECORD_FIELDS, priority, state, reason, time) .. job
+    return encoded_meta ..
+        struct.pack(RECORD_FIELDS, priority % PRIORITIES, state, reason, time) .. job
 end
 
 -- A corrupt record is decoded as a delayed job that consists of the whole record. It is then

@@ -33,9 +33,9 @@ local function ensure_stream(queue, priority)
     end
     checked_streams[stream] = true
     local digits = call('GET', queue .. ':priorities') or ''
-    if not digits:find(priority, 1, true) then
+    if not digits:find(digit_of(priority), 1, true) then
         try_call('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
-        store_priorities(queue, digits .. priority)
+        store_priorities(queue, digits .. digit_of(priority))
     end
 end
 

@@ -3,6 +3,10 @@
 -- Reads the streams :p0 to :p9, which hold a queue's ready and reserved jobs by priority. An entry
 -- has the field j (the job) and, unless the job is new, the field m (its metadata).
 --
+-- Admitted jobs go before the others of their priority, but a stream can only be appended to. They
+-- are therefore in the streams :p10 to :p19. Wherever a `priority` identifies a stream, it is the
+-- number in the stream's name.
+--
 -- Each stream has one consumer group. A reserved job is a pending entry of the consumer named
 -- 'w' .. worker id. Jobs that a worker has returned (requeued) or that were recovered from an
 -- expired lease (rescued) are ready, but stay pending for the pseudo-consumers REQUEUED and
@@ -37,7 +41,8 @@ end
 
 -- Returns the priority and the entry id in a location, which has the form "priority:entry id".
 local function split_location(location)
-    return location:sub(1, 1), location:sub(3)
+    local colon = location:find(':', 1, true) or 2
+    return location:sub(1, colon - 1), location:sub(colon + 1)
 end
 
 local function entry_precedes(a, b)
@@ -103,13 +108,26 @@ local function entries_after(stream, entry_id, count)
     return call('XRANGE', stream, '(' .. entry_id, '+', 'COUNT', count)
 end
 
--- Returns the priorities in use, highest first.
+-- Streams with a higher result are served first.
+local function precedence(priority)
+    return 2 * (priority % PRIORITIES) + math.floor(priority / PRIORITIES)
+end
+
+-- Returns the character that stands for a stream in the key :priorities.
+local function digit_of(priority)
+    return ('0123456789ABCDEFGHIJ'):sub(priority + 1, priority + 1)
+end
+
+-- Returns the streams in use, in the order in which they are served.
 local function priorities(queue)
     local digits, list = call('GET', queue .. ':priorities') or '', {}
-    for priority = 9, 0, -1 do
-        if digits:find(priority, 1, true) then
-            list[#list + 1] = priority
-        end
+    for digit in digits:gmatch('[0-9A-J]') do
+        list[#list + 1] = tonumber(digit, STREAMS)
+    end
+    if #list > 1 then
+        table.sort(list, function(a, b)
+            return precedence(a) > precedence(b)
+        end)
     end
     return list
 end

@@ -28,6 +28,10 @@
 -- Subtracted from the rank in jobqueue_blocked to put a job ahead of all priorities.
 -- constant: FRONT_OF_GROUP = 10
 
+-- An admission stores its time minus this offset (2^50) in available_at. The result is negative, so
+-- the job sorts before the other ready jobs of its priority.
+-- constant: ADMITTED_OFFSET = 1125899906842624
+
 -- Values from <jobqueue/sys/driver.h>.
 -- constant: ADMITTED = 1
 -- constant: HAS_RUNNABLE = 1
@@ -80,6 +84,17 @@ EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq 
 -- fragment: has_blocked_entry
 -- Whether the job j is in jobqueue_blocked.
 EXISTS (SELECT 1 FROM jobqueue_blocked b WHERE {is_blocked_entry(b, j)})
+
+-- fragment: available_time(stored)
+-- The time that a value of available_at stands for.
+({stored} + ({stored} < 0) * {ADMITTED_OFFSET})
+
+-- fragment: future_of_group(job, now)
+-- The latest available_at of the blocked jobs with the job's group and rank, or NULL unless that is
+-- in the future, which means that the clock has stepped back.
+(SELECT max(b.available_at) FROM jobqueue_blocked b
+WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {job}.rank
+    AND b.available_at > {now})
 
 -- fragment: has_journal(queue)
 (EXISTS (SELECT 1 FROM jobqueue_journal WHERE queue = {queue}.id)

@@ -25,6 +25,11 @@ WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (jou
 -- params: seq, kept_flags, added_flags
 UPDATE jobqueue_job SET admission = {new_admission} WHERE seq = :seq AND admission <> 0;
 
+-- name: keep_group_order
+-- params: first_seq, last_seq, now
+UPDATE jobqueue_job SET available_at = {future_of_group(jobqueue_job, :now)}
+WHERE seq BETWEEN :first_seq AND :last_seq AND available_at < {future_of_group(jobqueue_job, :now)};
+
 -- name: block_job
 -- params: seq
 INSERT OR IGNORE INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
@@ -46,7 +51,7 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
 -- name: admit_job
 -- Changes nothing if the entry in jobqueue_blocked belongs to a job that was deleted by hand.
 -- params: queue, group_name, rank, available_at, seq, flags, now
-UPDATE jobqueue_job SET admission = :flags, available_at = :now
+UPDATE jobqueue_job SET admission = :flags, available_at = :now - {ADMITTED_OFFSET}
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
     AND state = {LIVE} AND admission = 0;
 

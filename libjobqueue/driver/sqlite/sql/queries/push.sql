@@ -36,7 +36,7 @@ SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq A
 -- name: insert_blocked_range
 -- params: queue, rank, due, first_seq, last_seq
 INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
-SELECT :queue, group_name, :rank, :due, seq FROM jobqueue_job
+SELECT :queue, group_name, :rank, available_at, seq FROM jobqueue_job
 WHERE seq BETWEEN :first_seq AND :last_seq;
 
 -- name: find_id

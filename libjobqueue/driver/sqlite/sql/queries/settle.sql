@@ -49,7 +49,9 @@ UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
 
 -- name: return_to_group
 -- params: seq, adds_detail, group_name
-UPDATE jobqueue_job SET group_name = ifnull(group_name, :group_name), rescued = 0, {end_delivery}
+UPDATE jobqueue_job
+SET group_name = ifnull(group_name, :group_name), rescued = 0,
+    available_at = {available_time(available_at)}, {end_delivery}
 WHERE seq = :seq
 RETURNING group_name IS NOT NULL;
 

@@ -21,13 +21,16 @@ SELECT :now,
         AS delayed,
     (SELECT count(*) FROM {queue_reservations} WHERE {is_alive(w)}) AS reserved,
     (SELECT count(*) FROM jobqueue_job WHERE queue = :queue AND state = {DEAD}) AS dead,
-    (SELECT min(available_at) FROM (
-        -- jobqueue_ready is sorted by rank (9 minus the priority), so take the first job of each.
+    (SELECT min({available_time(available_at)}) FROM (
+        -- jobqueue_ready is sorted by rank (9 minus the priority), so take the first job of each,
+        -- and the first one that was not admitted.
         SELECT (
-            SELECT available_at FROM jobqueue_ready WHERE queue = :queue AND rank = ranks.column1
+            SELECT available_at FROM jobqueue_ready
+            WHERE queue = :queue AND rank = ranks.column1 AND available_at >= starts.column1
             ORDER BY available_at LIMIT 1
         ) AS available_at
-        FROM (VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)) ranks
+        FROM (VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)) ranks,
+            (VALUES (-{ADMITTED_OFFSET}), (0)) starts
         UNION ALL
         SELECT available_at FROM jobqueue_rescued WHERE queue = :queue
         UNION ALL
