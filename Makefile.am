@@ -160,10 +160,6 @@ LOG_COMPILER = $(srcdir)/tests/run-test
 BATS_LOG_COMPILER = $(LOG_COMPILER)
 PY_LOG_COMPILER = $(LOG_COMPILER)
 STORE_LOG_COMPILER = $(LOG_COMPILER)
-# An empty file such as phpt/redis.store stands for a run of the phpt tests on that store.
-phpt/%.store:
-	@$(MKDIR_P) phpt && touch $@
-.PRECIOUS: phpt/%.store
 
 CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(EMBEDDED_ASSETS) $(GENERATED_HELP)
 DISTCLEANFILES = .srcdir

@@ -61,6 +61,7 @@ def work(store: Queue) -> None:
     assert worker.run(["default", "other"], stop_when_empty=True) == 0
 
 
+@pytest.mark.smoke
 def test_graph_passes_results_and_runs_its_callback(store: Queue) -> None:
     id = store.flow(
         {

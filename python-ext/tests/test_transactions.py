@@ -44,6 +44,7 @@ def push(db: Database, queue: Queue, /, *args: Any, **options: Any) -> tuple[str
     return row[0], row[1]
 
 
+@pytest.mark.smoke
 def test_a_push_is_part_of_the_transaction(db: Database, queue: Queue) -> None:
     """A rollback leaves no job. A commit stores the job with all its options."""
     db.insert(1)

@@ -79,6 +79,7 @@ check_sql_login_errors() {
     assert_dsn_error 2 'not an SQLite database' "sqlite:$TEST_DIR/text.db"
 }
 
+# bats test_tags=redis
 @test "redis: an unreachable server exits with 1 and an invalid DSN with 2" {
     assert_driver_error redis 1 '127.0.0.1' "redis://u:$PASSWORD@127.0.0.1:1"
     assert_driver_error redis 1 'no-such-host.invalid' "redis://u:$PASSWORD@no-such-host.invalid"
@@ -87,6 +88,7 @@ check_sql_login_errors() {
     assert_driver_error redis 2 'no option "schema"' 'redis://127.0.0.1?schema=x'
 }
 
+# bats test_tags=postgres
 @test "postgresql: an unreachable server exits with 1 and an invalid DSN with 2" {
     prefix=postgresql://u:$PASSWORD
     assert_driver_error postgresql 1 '127.0.0.1' "$prefix@127.0.0.1:1/d"
@@ -97,6 +99,7 @@ check_sql_login_errors() {
     assert_driver_error postgresql 2 'schema' "$prefix@127.0.0.1/d?schema=pg_x"
 }
 
+# bats test_tags=mariadb
 @test "mysql: an unreachable server exits with 1 and an invalid DSN with 2" {
     prefix=mysql://u:$PASSWORD
     assert_driver_error mysql 1 '127.0.0.1' "$prefix@127.0.0.1:1/d"
@@ -105,6 +108,7 @@ check_sql_login_errors() {
     assert_driver_error mysql 2 'no option "listen"' "$prefix@127.0.0.1/d?listen=false"
 }
 
+# bats test_tags=redis
 @test "redis: a wrong database, user or CA file exits with 2" {
     use_store redis
     [[ $JOBQUEUE_DSN =~ ^([a-z]+)://([^@]*@)?([^/?]*) ]]
@@ -114,9 +118,12 @@ check_sql_login_errors() {
     assert_dsn_error 2 '/no/such/file.pem' "rediss://$address?ca=/no/such/file.pem"
 }
 
+# bats test_tags=postgres
 @test "postgresql: a wrong user or database exits with 2" { check_sql_login_errors postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a wrong user or database exits with 2" { check_sql_login_errors mysql; }
 
+# bats test_tags=redis
 @test "redis: the password is checked and never printed (rule P2)" {
     start_server redis --durable -- --requirepass "$PASSWORD"
     address=${JOBQUEUE_DSN#*://}
@@ -130,6 +137,7 @@ check_sql_login_errors() {
     refute_stdout_contains "$PASSWORD"
 }
 
+# bats test_tags=redis
 @test "redis: an unresponsive server times out (rule J1)" {
     start_server redis -- --requirepass "$PASSWORD"
     "$SERVER" freeze "$SERVER_DIR"

@@ -114,16 +114,19 @@ END
     assert_stderr_contains 'NFS'
 }
 
+# bats test_tags=redis
 @test "redis: an eviction policy that can delete jobs is a problem" {
     start_server redis --durable -- --maxmemory 100mb --maxmemory-policy allkeys-lru
     assert_problem eviction 'allkeys-lru'
 }
 
+# bats test_tags=redis
 @test "redis: a disabled append-only file is a problem" {
     start_server redis
     assert_problem durability 'append-only'
 }
 
+# bats test_tags=redis
 @test "redis: clock skew is a note or a problem, depending on its size" {
     start_server redis --durable --clock
     assert_healthy
@@ -135,6 +138,7 @@ END
     assert_stdout_contains 'note     clock' "ms behind this host's"
 }
 
+# bats test_tags=redis
 @test "redis: a lease shorter than ten round trips is a problem" {
     require_command python3
     start_server redis --durable
@@ -146,11 +150,13 @@ END
     assert_problem lease 'round trip took' --dsn="redis://127.0.0.1:$proxy_port"
 }
 
+# bats test_tags=postgres
 @test "postgresql: fsync=off is a problem" {
     start_server postgres --durable -- -c fsync=off
     assert_problem durability 'fsync is off'
 }
 
+# bats test_tags=postgres
 @test "postgresql: a missing index is a problem" {
     require_command psql
     start_server postgres --durable
@@ -164,6 +170,7 @@ END
     assert_problem schema 'has no valid index on'
 }
 
+# bats test_tags=postgres
 @test "postgresql: a schema newer than the library is a problem" {
     require_command psql
     start_server postgres --durable

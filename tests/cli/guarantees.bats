@@ -44,9 +44,13 @@ check_capacity() {
     assert_error 1 'capacity 1' push a --queue="$QUEUE-3"
 }
 
+# bats test_tags=sqlite
 @test "sqlite: a full queue rejects pushes (rule B4)" { check_capacity sqlite; }
+# bats test_tags=redis
 @test "redis: a full queue rejects pushes (rule B4)" { check_capacity redis; }
+# bats test_tags=postgres
 @test "postgresql: a full queue rejects pushes (rule B4)" { check_capacity postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a full queue rejects pushes (rule B4)" { check_capacity mysql; }
 
 check_unique_keys() {
@@ -71,9 +75,13 @@ check_unique_keys() {
     assert_stderr ''
 }
 
+# bats test_tags=sqlite
 @test "sqlite: a duplicate unique key is rejected or replaces the job (rule B6)" { check_unique_keys sqlite; }
+# bats test_tags=redis
 @test "redis: a duplicate unique key is rejected or replaces the job (rule B6)" { check_unique_keys redis; }
+# bats test_tags=postgres
 @test "postgresql: a duplicate unique key is rejected or replaces the job (rule B6)" { check_unique_keys postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a duplicate unique key is rejected or replaces the job (rule B6)" { check_unique_keys mysql; }
 
 check_idempotency() {
@@ -90,9 +98,13 @@ check_idempotency() {
     assert_stdout "{\"id\":\"$QUEUE\",\"stored\":false,\"replaced\":false}"
 }
 
+# bats test_tags=sqlite
 @test "sqlite: an idempotent job is stored once, even after it is done (rule B5)" { check_idempotency sqlite; }
+# bats test_tags=redis
 @test "redis: an idempotent job is stored once, even after it is done (rule B5)" { check_idempotency redis; }
+# bats test_tags=postgres
 @test "postgresql: an idempotent job is stored once, even after it is done (rule B5)" { check_idempotency postgresql; }
+# bats test_tags=mariadb
 @test "mysql: an idempotent job is stored once, even after it is done (rule B5)" { check_idempotency mysql; }
 
 check_guards() {
@@ -114,9 +126,13 @@ check_guards() {
     assert_stats "$QUEUE" '"ready":2,'
 }
 
+# bats test_tags=sqlite
 @test "sqlite: a job is only stored if its guard is true (rule B7)" { check_guards sqlite; }
+# bats test_tags=redis
 @test "redis: a job is only stored if its guard is true (rule B7)" { check_guards redis; }
+# bats test_tags=postgres
 @test "postgresql: a job is only stored if its guard is true (rule B7)" { check_guards postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a job is only stored if its guard is true (rule B7)" { check_guards mysql; }
 
 check_wait() {
@@ -142,9 +158,13 @@ check_wait() {
     assert_error 1 "no job has the id \"$id\"" wait "$id" --timeout=5
 }
 
+# bats test_tags=sqlite
 @test "sqlite: wait returns the result of a tracked job (rule N7)" { check_wait sqlite; }
+# bats test_tags=redis
 @test "redis: wait returns the result of a tracked job (rule N7)" { check_wait redis; }
+# bats test_tags=postgres
 @test "postgresql: wait returns the result of a tracked job (rule N7)" { check_wait postgresql; }
+# bats test_tags=mariadb
 @test "mysql: wait returns the result of a tracked job (rule N7)" { check_wait mysql; }
 
 # cannot_retry ID: whether retry rejects the job because it has expired or has been purged.
@@ -164,9 +184,13 @@ check_dead_retention() {
     grep -q 'retention\|no dead job' stderr.txt
 }
 
+# bats test_tags=sqlite
 @test "sqlite: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention sqlite; }
+# bats test_tags=redis
 @test "redis: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention redis; }
+# bats test_tags=postgres
 @test "postgresql: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention mysql; }
 
 check_metrics() {
@@ -183,9 +207,13 @@ check_metrics() {
     [ "$pushed $succeeded $failed" = '3 2 1' ]
 }
 
+# bats test_tags=sqlite
 @test "sqlite: stats --minutes shows metrics (rule N1)" { check_metrics sqlite; }
+# bats test_tags=redis
 @test "redis: stats --minutes shows metrics (rule N1)" { check_metrics redis; }
+# bats test_tags=postgres
 @test "postgresql: stats --minutes shows metrics (rule N1)" { check_metrics postgresql; }
+# bats test_tags=mariadb
 @test "mysql: stats --minutes shows metrics (rule N1)" { check_metrics mysql; }
 
 check_audit() {
@@ -208,7 +236,11 @@ check_audit() {
     refute_stdout_contains '"severity":"problem","check":"audit"'
 }
 
+# bats test_tags=sqlite
 @test "sqlite: doctor --audit finds no inconsistency under load (rule N5)" { check_audit sqlite; }
+# bats test_tags=redis
 @test "redis: doctor --audit finds no inconsistency under load (rule N5)" { check_audit redis; }
+# bats test_tags=postgres
 @test "postgresql: doctor --audit finds no inconsistency under load (rule N5)" { check_audit postgresql; }
+# bats test_tags=mariadb
 @test "mysql: doctor --audit finds no inconsistency under load (rule N5)" { check_audit mysql; }

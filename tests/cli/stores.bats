@@ -23,9 +23,13 @@ check_setup() {
     refute_stdout_contains 'problem '
 }
 
+# bats test_tags=sqlite
 @test "sqlite: migrate, ping, config and doctor succeed" { check_setup sqlite; }
+# bats test_tags=redis
 @test "redis: migrate, ping, config and doctor succeed" { check_setup redis; }
+# bats test_tags=postgres
 @test "postgresql: migrate, ping, config and doctor succeed" { check_setup postgresql; }
+# bats test_tags=mariadb
 @test "mysql: migrate, ping, config and doctor succeed" { check_setup mysql; }
 
 PAYLOAD='{"x":[1,"ü",{"$bytes":"AAE="}]}'
@@ -67,9 +71,13 @@ check_inspection() {
     assert_stats "$QUEUE" '"ready":5,'
 }
 
+# bats test_tags=sqlite, smoke
 @test "sqlite: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection sqlite; }
+# bats test_tags=redis, smoke
 @test "redis: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection redis; }
+# bats test_tags=postgres, smoke
 @test "postgresql: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection postgresql; }
+# bats test_tags=mariadb, smoke
 @test "mysql: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection mysql; }
 
 check_dead_jobs() {
@@ -115,9 +123,13 @@ check_dead_jobs() {
     assert_stats "$QUEUE" '"ready":1,"delayed":2,"blocked":0,"reserved":0,"dead":0'
 }
 
+# bats test_tags=sqlite
 @test "sqlite: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs sqlite; }
+# bats test_tags=redis
 @test "redis: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs redis; }
+# bats test_tags=postgres
 @test "postgresql: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs postgresql; }
+# bats test_tags=mariadb
 @test "mysql: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs mysql; }
 
 check_control() {
@@ -150,9 +162,13 @@ check_control() {
     assert_stdout '1 pruned'
 }
 
+# bats test_tags=sqlite
 @test "sqlite: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control sqlite; }
+# bats test_tags=redis
 @test "redis: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control redis; }
+# bats test_tags=postgres
 @test "postgresql: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control postgresql; }
+# bats test_tags=mariadb
 @test "mysql: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control mysql; }
 
 check_worker_list() {
@@ -173,9 +189,13 @@ check_worker_list() {
     refute_stdout_contains "\"pid\":$PID,"
 }
 
+# bats test_tags=sqlite
 @test "sqlite: a worker is listed until it exits (rule N4)" { check_worker_list sqlite; }
+# bats test_tags=redis
 @test "redis: a worker is listed until it exits (rule N4)" { check_worker_list redis; }
+# bats test_tags=postgres
 @test "postgresql: a worker is listed until it exits (rule N4)" { check_worker_list postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a worker is listed until it exits (rule N4)" { check_worker_list mysql; }
 
 check_worker_control() {
@@ -203,7 +223,11 @@ check_worker_control() {
     jobqueue forget "a-$QUEUE"
 }
 
+# bats test_tags=sqlite
 @test "sqlite: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control sqlite; }
+# bats test_tags=redis
 @test "redis: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control redis; }
+# bats test_tags=postgres
 @test "postgresql: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control postgresql; }
+# bats test_tags=mariadb
 @test "mysql: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control mysql; }

@@ -1546,7 +1546,10 @@ int contract_main(const contract_driver *tested_driver, const struct CMUnitTest 
 
     driver = tested_driver;
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: test_c1_* */
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+    /* A server's own tests restart it, wait for timeouts and load large data sets. */
+    if (!jobq_test_is_selected(/* slow */ driver->shift != NULL))
+        own_count = 0;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && jobq_test_is_selected(false); i++)
         for (const struct CMUnitTest *test = lists[i]; test->name; test++)
             all[count++] = *test;
     if (count + own_count > sizeof(all) / sizeof(all[0]))

@@ -3,9 +3,11 @@
 import re
 import subprocess
 
+import pytest
 from samples import ROOT, pages
 
 
+@pytest.mark.slow
 def test_site_builds():
     subprocess.run([ROOT / "dev", "docs"], check=True)
 

@@ -2,6 +2,7 @@
 # Tests the deployment files in examples/deploy. Each test extracts the commands from a file and runs them, with the
 # system paths redirected to a temporary directory.
 # Rule numbers refer to doc/reference/behaviour.md.
+# bats file_tags=slow
 load ../helpers
 
 DEPLOY=$ROOT/examples/deploy

@@ -6,7 +6,3 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "python-ext" / "tests"))
-
-
-def pytest_configure(config):
-    config.addinivalue_line("markers", "slow: omitted by plain `./dev test`")

@@ -61,6 +61,13 @@ static void remove_tmpdir(void)
         nftw(tmpdir, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
 }
 
+bool jobq_test_is_selected(bool slow)
+{
+    const char *speed = getenv("TEST_SPEED");
+
+    return !speed || strcmp(speed, slow ? "fast" : "slow") != 0;
+}
+
 const char *jobq_test_tmpdir(void)
 {
     if (tmpdir_owner != getpid()) {

@@ -25,6 +25,9 @@ int64_t jobq_test_ok(int64_t rc, const char *expr, const char *file, int line);
 void jobq_test_code(int64_t rc, int code, const char *expr, const char *file, int line);
 void jobq_test_error_contains(const char *text, const char *file, int line);
 
+/* Whether TEST_SPEED selects a test that is, or is not, slow. */
+bool jobq_test_is_selected(bool slow);
+
 /* Returns the borrowed path of this process's temporary directory, which is removed on normal
  * exit. */
 const char *jobq_test_tmpdir(void);

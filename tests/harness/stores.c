@@ -158,7 +158,8 @@ static int run_on_store(store_kind kind, const char *group, const store_test *te
 
     memset(all, 0, sizeof(all));
     for (size_t i = 0; i < n && count < MAX_TESTS; i++) {
-        if (tests[i].skipped_stores & 1u << kind)
+        if (tests[i].skipped_stores & 1u << kind ||
+            !jobq_test_is_selected((int)kind != STORE_SQLITE && !tests[i].smoke))
             continue;
         snprintf(names[count], sizeof(names[0]), "%s_%s", tests[i].name, kinds[kind].name);
         all[count] = (struct CMUnitTest){.name = names[count],

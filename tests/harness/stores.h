@@ -31,6 +31,7 @@ typedef struct {
     const char *name;
     void (*run)(void **state);
     unsigned skipped_stores; /* bit mask of stores to skip (1 << kind) */
+    bool smoke;              /* plain ./dev test runs it on the servers too, not only on SQLite */
 } store_test;
 
 /* Runs the tests on all server stores in parallel, since they mostly wait. In `set_up`, *state
@@ -52,5 +53,10 @@ int store_under_test(void); /* store_kind or STORE_SQLITE */
         .name = #f, .run = f, .skipped_stores = (kinds) \
     }
 #define STORE_TEST_ONLY(f, kind) STORE_TEST_EXCEPT(f, ~(1u << (kind)))
+#define STORE_SMOKE_TEST(f) STORE_SMOKE_TEST_EXCEPT(f, 0)
+#define STORE_SMOKE_TEST_EXCEPT(f, kinds)                              \
+    {                                                                  \
+        .name = #f, .run = f, .skipped_stores = (kinds), .smoke = true \
+    }
 
 #endif

@@ -121,7 +121,7 @@ static void test_v6_inline_worker_starts_no_member_of_a_cancelled_flow(void **st
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_v1_pool_finishes_a_chain_before_it_stops),
+        STORE_SMOKE_TEST(test_v1_pool_finishes_a_chain_before_it_stops),
         STORE_TEST(test_v1_inline_worker_finishes_a_chain_before_it_stops),
         STORE_TEST(test_v6_cancelled_batch_runs_only_its_callback),
         STORE_TEST(test_v6_pool_starts_no_member_of_a_cancelled_flow),

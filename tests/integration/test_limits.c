@@ -164,7 +164,7 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_u2_small_group_does_not_wait_for_a_backlog),
         STORE_TEST(test_u3_queue_concurrency_holds_across_workers),
-        STORE_TEST(test_u3_killed_worker_leaks_no_slot),
+        STORE_SMOKE_TEST(test_u3_killed_worker_leaks_no_slot),
         STORE_TEST(test_u4_rate_holds_across_workers),
         STORE_TEST(test_u5_order_survives_retries_and_crashes),
         STORE_TEST(test_u6_raised_limit_wakes_an_idle_worker),

@@ -409,7 +409,7 @@ static void test_output_callback_user_data_is_destroyed_once(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_every_job_runs_once),
+        STORE_SMOKE_TEST(test_every_job_runs_once),
         STORE_TEST(test_once_runs_one_job),
         STORE_TEST(test_once_exits_on_empty_queue),
         STORE_TEST(test_max_jobs_is_exact),

@@ -162,7 +162,7 @@ int main(void)
         STORE_TEST(test_new_inline_worker_waits_before_rescuing),
         STORE_TEST(test_reserve_waits_before_rescuing),
         STORE_TEST(test_one_reserve_call_rescues),
-        STORE_TEST(test_stop_when_empty_rescues),
+        STORE_SMOKE_TEST(test_stop_when_empty_rescues),
         STORE_TEST(test_once_rescues_on_a_busy_queue),
     };
 

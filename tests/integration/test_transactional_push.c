@@ -187,7 +187,7 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_b7_guard_and_push_are_atomic),
-        STORE_TEST_EXCEPT(test_b8_push_commits_with_transaction, 1u << STORE_REDIS),
+        STORE_SMOKE_TEST_EXCEPT(test_b8_push_commits_with_transaction, 1u << STORE_REDIS),
     };
 
     return stores_run_on_all("integration/transactional_push", tests,

@@ -257,6 +257,7 @@ def test_mixed_pools_on_one_queue(dsn: str, tmp_path: Path) -> None:
 # ---- errors --------------------------------------------------------------------------------------
 
 
+@pytest.mark.smoke
 def test_python_reads_an_error_from_php(dsn: str) -> None:
     """Rule F5: the class, message, location and trace are stored."""
     queue = Queue(dsn)

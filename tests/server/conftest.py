@@ -19,10 +19,6 @@ from stores import fresh_store
 from jobqueue import Queue
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: takes several seconds; `./dev test` skips it")
-
-
 @pytest.fixture
 def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
     yield from fresh_store(getattr(request, "param", "sqlite"), tmp_path)

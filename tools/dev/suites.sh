@@ -4,15 +4,12 @@
 # shellcheck shell=bash
 
 # Listed roughly by duration, so that the longest files start first.
-DEFAULT_SUITES=(contract laravel symfony phpt interop integration python examples docs cli server unit fpm tools fuzz)
+DEFAULT_SUITES=(contract docs phpt interop laravel symfony integration python cli tools server examples unit fpm fuzz)
 # These four run only on request. The fault tests are slow, the frameworks suite needs micromamba, the dashboard suite
 # needs Node.js and Chromium, and the packaging tests compile the whole project several times.
 SUITES=(faults frameworks "${DEFAULT_SUITES[@]}" dashboard package)
 
-# Plain `./dev test` omits these long fault and stress tests, and the Python tests that are marked `slow`.
-SLOW_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
-SLOW_PROGRAMS+='|test_final_attempts|test_redis_cluster|test_scaling|test_slot'
-SPEED=all   # which tests of a suite to run: fast, slow or all
+SPEED=all   # which tests of a suite to run: fast, slow or all; tests/run-test applies it
 
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.
 TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 4))}
@@ -42,18 +39,6 @@ suite_files() (
     esac
 )
 
-# selected_files SUITE: prints the suite's files that contain tests of the selected SPEED.
-selected_files() {
-    local file
-    for file in $(suite_files "$1"); do
-        if [[ $file =~ /($SLOW_PROGRAMS)$ ]]; then
-            [ "$SPEED" = fast ] || echo "$file"
-        elif [ "$SPEED" != slow ] || [[ $1 =~ ^(frameworks|dashboard)$ ]] || grep -qs 'mark\.slow' "$ROOT/$file"; then
-            echo "$file"
-        fi
-    done
-}
-
 # count_cases LOG: prints "passed failed skipped" from the output of cmocka or bats (TAP), pytest or run-tests.php.
 count_cases() {
     awk '/^(not )?ok( |$)/ { if (tolower($0) ~ /# skip/) skipped++; else if (/^not/) failed++; else passed++ }
@@ -73,10 +58,10 @@ count_cases() {
 # report_suite SUITE: prints the suite's totals and the logs of its failed files, and adds to PASSED, FAILED and SKIPPED.
 report_suite() {
     local file log passed failed skipped totals=(0 0 0)
-    for file in $(selected_files "$1"); do
+    for file in $(suite_files "$1"); do
         log=$BUILD/${file%.*}.log
         read -r passed failed skipped < <(count_cases "$log" || echo 0 0 0)
-        if ! grep -qsx ':test-result: PASS' "${log%.log}.trs"; then
+        if ! grep -qsxE ':test-result: (PASS|SKIP)' "${log%.log}.trs"; then
             # A crash or a timeout fails the file without failing a test case.
             failed=$((failed > 0 ? failed : 1))
             echo "---- $file failed; its complete log is $log"
@@ -84,7 +69,11 @@ report_suite() {
         fi
         totals=($((totals[0] + passed)) $((totals[1] + failed)) $((totals[2] + skipped)))
     done
-    [ "${totals[*]}" != '0 0 0' ] || { echo "---- the suite $1 ran no test"; totals[1]=1; }
+    if [ "${totals[*]}" = '0 0 0' ]; then
+        [ "$SPEED" != slow ] && [ -z "${JOBQUEUE_TEST_STORES:-}" ] || return 0
+        echo "---- the suite $1 ran no test"
+        totals[1]=1
+    fi
     printf '%-12s %5d passed %4d failed %4d skipped\n' "$1" "${totals[@]}"
     PASSED=$((PASSED + totals[0])) FAILED=$((FAILED + totals[1])) SKIPPED=$((SKIPPED + totals[2]))
 }
@@ -92,14 +81,15 @@ report_suite() {
 # run_together JOBS SUITE...: runs the files of the suites, JOBS at a time, and reports the results.
 run_together() {
     local jobs=$1 suite files
-    local -A markers=([fast]='not slow' [slow]=slow [all]='')
     shift
     [ $# -gt 0 ] || return 0
-    files=$(for suite; do selected_files "$suite"; done | xargs)
+    files=$(for suite; do suite_files "$suite"; done | xargs)
+    # An empty file such as phpt/redis.store stands for a run of the phpt tests on that store.
+    (mkdir -p "$BUILD/phpt" && cd "$BUILD" && suite_files phpt | xargs touch)
     note "running $*"
     # Automake's own summary counts files. The report below counts test cases, and checks each file's result.
-    (cd "$BUILD" && TEST_MARKERS=${markers[$SPEED]} make -s -j"$jobs" check-TESTS TESTS="$files" check_PROGRAMS= 2>&1 8>&-) |
-        grep --line-buffered -vE '^(=====|# |Testsuite summary|See |make.*(Error|directory))' || true
+    (cd "$BUILD" && TEST_SPEED=$SPEED make -s -j"$jobs" check-TESTS TESTS="$files" check_PROGRAMS= 2>&1 8>&-) |
+        grep --line-buffered -vE '^(=====|# |SKIP: |Testsuite summary|See |make.*(Error|directory))' || true
     for suite; do report_suite "$suite"; done
 }
 
@@ -154,13 +144,11 @@ run_suites() {
     servers_for_tests
     export_test_environment
     for suite; do
-        [[ ! $suite =~ ^(dashboard|package)$ ]] || continue
-        # With --slow, omit the suites that have no slow tests.
-        [ "$SPEED" = slow ] && [ -z "$(selected_files "$suite")" ] || concurrent+=("$suite")
+        [[ $suite =~ ^(dashboard|package)$ ]] || concurrent+=("$suite")
     done
     run_together "$TEST_JOBS" "${concurrent[@]}"
     # The browser keeps the processors busy, which would disturb the tests that measure time.
-    [[ " $* " != *' dashboard '* ]] || run_together 1 dashboard
+    [[ " $* " != *' dashboard '* ]] || SPEED=all run_together 1 dashboard
     [[ " $* " != *' package '* ]] || SPEED=all run_together "$(nproc)" package
 
     note "the tests took $((SECONDS - start)) s"

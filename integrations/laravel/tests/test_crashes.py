@@ -6,11 +6,7 @@ jobqueue:work, and requires the same results. In the PHP code, job('a', body) cr
 adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
 wait_for_gate() blocks forever here. app.supervise() restarts the worker until no job is left.
 """
-import pytest
-
 from application import differential
-
-pytestmark = pytest.mark.slow
 
 
 @differential

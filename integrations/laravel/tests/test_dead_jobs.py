@@ -50,6 +50,7 @@ def succeed(app):
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
+@pytest.mark.smoke
 def test_the_commands_show_and_retry_the_dead_job(make_app, worker):
     with make_app(worker) as app:
         fail_jobs(use_view(app))
@@ -73,7 +74,6 @@ def test_another_failed_job_driver_is_not_wrapped_and_leaves_no_dead_job(make_ap
         )
 
 
-@pytest.mark.slow
 def test_a_job_that_was_deleted_in_the_store_cannot_be_retried(view):
     fail_jobs(view)
     view.php(DELETE_IN_STORE)
@@ -81,7 +81,6 @@ def test_a_job_that_was_deleted_in_the_store_cannot_be_retried(view):
     assert succeed(view) == []
 
 
-@pytest.mark.slow
 def test_queue_retry_skips_the_jobs_that_are_retried_in_the_store_meanwhile(view):
     fail_jobs(view, 3)
     view.on_boot(
@@ -93,7 +92,6 @@ def test_queue_retry_skips_the_jobs_that_are_retried_in_the_store_meanwhile(view
     assert (succeed(view), listed(view)) == (["a 1"] * 3, [])
 
 
-@pytest.mark.slow
 def test_queue_retry_renews_retry_until(view):
     view.on_boot(
         r"""class Timed extends Fixtures\TestJob {
@@ -107,7 +105,6 @@ def test_queue_retry_renews_retry_until(view):
     assert succeed(view) == ["a 1"]
 
 
-@pytest.mark.slow
 def test_queue_retry_batch_completes_the_batch(view):
     batch = view.php(
         f"""$job = job('a', {FLAKY});
@@ -118,7 +115,6 @@ def test_queue_retry_batch_completes_the_batch(view):
     assert (succeed(view), listed(view)) == (["a 1", "then"], [])
 
 
-@pytest.mark.slow
 def test_forget_prune_and_flush_delete_only_the_selected_laravel_jobs(view):
     view.php(
         f"""Queue::bulk(array_fill(0, 120, job('a', {FLAKY})));
@@ -145,7 +141,6 @@ def test_flush_of_one_queue_keeps_the_others(view, driver):
     assert [row["queue"] for row in listed(view)] == ["payments"]
 
 
-@pytest.mark.slow
 def test_failures_of_other_connections_are_kept_in_the_table(view):
     view.configure(
         {
@@ -165,7 +160,6 @@ def test_failures_of_other_connections_are_kept_in_the_table(view):
     assert view.notes()[-1] == "b 1"
 
 
-@pytest.mark.slow
 def test_the_view_needs_no_table(view):
     view.query("DROP TABLE failed_jobs")
     fail_jobs(view)
@@ -173,7 +167,6 @@ def test_the_view_needs_no_table(view):
     assert succeed(view) == ["a 1"]
 
 
-@pytest.mark.slow
 def test_a_payload_can_be_pushed_again_while_its_job_is_dead(view):
     fail_jobs(view)
     view.php(
@@ -182,7 +175,6 @@ def test_a_payload_can_be_pushed_again_while_its_job_is_dead(view):
     assert (succeed(view), listed(view)) == (["a 1"], [])
 
 
-@pytest.mark.slow
 def test_a_job_that_was_cancelled_and_then_retried_in_the_store_runs_once(pool):
     pool.php(f"{STORE}->cancel(Queue::push(job('a')));")
     pool.work()
@@ -192,7 +184,6 @@ def test_a_job_that_was_cancelled_and_then_retried_in_the_store_runs_once(pool):
     assert pool.notes() == ["a failed: RuntimeException", "a 1"]
 
 
-@pytest.mark.slow
 def test_a_cancelled_job_that_throws_fails_once(view):
     job_id = view.php(
         """echo Queue::push(job('a', function ($job) {
@@ -209,7 +200,6 @@ def test_a_cancelled_job_that_throws_fails_once(view):
     assert (view.notes(), dead_jobs(view)) == (["a 1", "a failed: DomainException"], [job_id])
 
 
-@pytest.mark.slow
 def test_fail_on_timeout_applies_again_after_a_retry_in_the_store(view):
     view.php(
         "dispatch(job('a', fn () => exec('sleep 60'), timeout: 2, tries: 3, failOnTimeout: true));"

@@ -13,6 +13,7 @@ from application import DRIVER, POOL, VERSION, differential
 
 
 @differential
+@pytest.mark.smoke
 def test_jobs_run_in_order(app):
     app.php(
         r"""

@@ -56,7 +56,6 @@ def test_no_job_harms_another(make_app, database, worker):
         run_table(app, database)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
 @pytest.mark.parametrize("database", misbehaving_jobs.DATABASES)
 def test_no_job_harms_another_tenant(make_app, database, worker):

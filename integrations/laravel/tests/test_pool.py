@@ -20,6 +20,7 @@ def dead_jobs(app):
     return int(app.php(f"echo Queue::native()->stats('{app.queue}')->dead;"))
 
 
+@pytest.mark.smoke
 def test_killing_the_whole_pool_fails_only_running_jobs(pool):
     pool.redeliver_soon()
     pool.php(
@@ -105,7 +106,6 @@ def test_an_error_between_jobs_only_delays_the_next_job(pool):
     pool.wait_for("b 1")
 
 
-@pytest.mark.slow
 def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
     pool.on_boot("define('RELEASE', 'old');")
     job = (
@@ -230,7 +230,6 @@ def test_a_feature_test_can_advance_the_clock_of_a_memory_store(pool):
     ]
 
 
-@pytest.mark.slow
 def test_an_outage_of_the_store_and_the_cache_does_not_stop_the_pool(pool):
     server = [Path(__file__).resolve().parents[3] / "tools/server"]
     with tempfile.TemporaryDirectory() as parent:

@@ -5,8 +5,6 @@ import re
 
 import pytest
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(params=["sqlite", "postgres", "mariadb"])
 def app(request, pool):

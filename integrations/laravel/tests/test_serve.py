@@ -5,9 +5,12 @@ import json
 import re
 from contextlib import closing
 
+import pytest
+
 from application import wait_until
 
 
+@pytest.mark.smoke
 def test_serves_the_default_connection(pool):
     server = pool.start("jobqueue:serve", "--listen=127.0.0.1:0", "--read-only")
     pattern = re.compile(r"127\.0\.0\.1:(\d+)/#token=(\w+)\n")

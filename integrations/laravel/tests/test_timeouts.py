@@ -11,6 +11,7 @@ from application import DRIVER, differential
 
 
 @differential
+@pytest.mark.smoke
 def test_timeout_does_not_unwind_the_job(app):
     app.php(
         r"""
@@ -101,7 +102,6 @@ def test_late_failures_run_in_the_context_of_their_job(pool):
     assert pool.failed_jobs() == ["TimeoutExceededException"]
 
 
-@pytest.mark.slow
 def test_queue_work_keeps_a_job_that_outlasts_retry_after(make_app):
     with make_app(DRIVER) as app:
         app.redeliver_soon()

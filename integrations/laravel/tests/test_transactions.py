@@ -21,6 +21,7 @@ app()->bind(Illuminate\Queue\CallQueuedHandler::class, OwnHandler::class);
 
 
 @both_workers
+@pytest.mark.smoke
 def test_any_job_that_returns_inside_a_transaction_fails(make_app, worker):
     with make_app(worker) as app:
         app.on_boot(CUSTOM_HANDLERS)
@@ -177,7 +178,6 @@ def test_a_connection_that_laravel_does_not_know_counts_too(make_app, worker):
         assert (app.failed_jobs(), app.entries()) == (["UncommittedTransaction"], ["kept"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("database", ["postgres", "mariadb"])
 def test_a_reconnect_does_not_hide_a_lost_transaction(pool, database):
     pool.use_database(database)
@@ -194,7 +194,6 @@ def test_a_reconnect_does_not_hide_a_lost_transaction(pool, database):
     assert "raw_begin" in failure["payload"] and "UncommittedTransaction" in failure["exception"]
 
 
-@pytest.mark.slow
 @both_workers
 def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, worker):
     with make_app(worker) as app:

@@ -96,6 +96,7 @@ def test_maintenance_mode(app):
 
 
 @differential
+@pytest.mark.smoke
 def test_sigterm_lets_the_job_finish(app):
     app.on_boot(RECORD_STOP)
     app.php(

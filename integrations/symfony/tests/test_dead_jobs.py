@@ -12,7 +12,7 @@ STORE = "$this->transports->get('async')->store"
 RETRY_IN_STORE = f"{STORE}->retry(all: true)"
 
 
-@pytest.fixture(params=[TRANSPORT, pytest.param(POOL, marks=pytest.mark.slow)])
+@pytest.fixture(params=[TRANSPORT, POOL])
 def app(make_app, request):
     with make_app(request.param) as app:
         yield app
@@ -32,6 +32,7 @@ def assert_nothing_is_left(app):
     assert (app.count("async"), app.count("failed"), app.dead_reasons()) == (0, 0, [])
 
 
+@pytest.mark.smoke
 def test_the_failure_transport_lists_the_dead_job(app):
     [id] = fail(app, FAIL)
     [error] = app.run(f"return array_column({STORE}->dead(name: 'symfony:App\\Run'), 'lastError')")

@@ -28,6 +28,7 @@ def test_a_listener_that_throws_does_not_stop_the_pool(pool, event, handler, run
     assert (pool.count("async"), len(pool.dead_reasons())) == (0, dead)
 
 
+@pytest.mark.smoke
 def test_services_are_reset_although_an_earlier_listener_throws(pool):
     pool.send(*["$this->state[] = 1; $this->note(count($this->state))"] * 2)
     throw = "$this->events->addListener(Event\\WorkerRunningEvent::class, fn () => throw new LogicException())"
@@ -61,7 +62,6 @@ def test_a_message_that_the_failure_transport_refuses_becomes_a_dead_job(pool):
     assert (pool.notes(), pool.dead_reasons()) == (["next"], ["failed_by_handler"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "worker, ending, notes",
     [(POOL, "throw new RuntimeException()", 2), (TRANSPORT, "", 1)],

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
 from symfony_app import DEADLINE_SECONDS, PHP
 
 GUIDE = (Path(__file__).resolve().parents[1] / "README.md").read_text()
@@ -52,6 +53,7 @@ def run_example(project, tmp_path, edit=lambda text: text):
     )
 
 
+@pytest.mark.smoke
 def test_the_example_runs(project, tmp_path):
     assert run_example(project, tmp_path) == "sending invoice 7\n"
 

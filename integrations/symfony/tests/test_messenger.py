@@ -20,6 +20,7 @@ def test_transports_are_consumed_in_priority_order(app):
 
 
 @differential
+@pytest.mark.smoke
 def test_a_failing_message_is_retried_and_then_sent_to_the_failure_transport(app):
     app.send(FAIL)
     app.work("async", stop_after=3).output()
@@ -57,7 +58,6 @@ def test_count_list_and_find(app):
     )
 
 
-@pytest.mark.slow
 @differential
 def test_a_delayed_message_waits(app):
     due = time.time() + 2
@@ -101,7 +101,6 @@ def test_sigterm_lets_the_running_message_finish(app):
     assert app.notes() == ["started", "finished"]
 
 
-@pytest.mark.slow
 @differential
 def test_the_rate_limiter_of_a_transport_applies(app):
     app.send(*["$this->note(1)"] * 2, to="limited")
@@ -109,7 +108,6 @@ def test_the_rate_limiter_of_a_transport_applies(app):
     assert app.notes() == [1, 1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
 def test_a_message_that_a_listener_skips_is_delivered_again(make_app, worker):
     """The first worker keeps running. Four skips are more than the limit on crashes."""
@@ -122,7 +120,6 @@ def test_a_message_that_a_listener_skips_is_delivered_again(make_app, worker):
         assert app.notes() == ["handled"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
 def test_a_message_is_redelivered_after_a_crash(make_app, worker):
     with make_app(worker) as app:
@@ -136,7 +133,6 @@ def test_a_message_is_redelivered_after_a_crash(make_app, worker):
         assert app.events("Received") == [["async", 0]] * 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "worker, options", [(TRANSPORT, []), (TRANSPORT, ["--keepalive=1"]), (POOL, [])]
 )
@@ -152,7 +148,6 @@ def test_a_long_message_is_not_delivered_again(make_app, worker, options):
         assert (app.notes(), app.dead_reasons()) == (["started"], [])
 
 
-@pytest.mark.slow
 def test_a_message_that_a_batch_handler_holds_is_not_delivered_again(make_app):
     with make_app(TRANSPORT) as app:
         app.configure(redeliver_timeout=2)

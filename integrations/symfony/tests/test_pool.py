@@ -14,6 +14,7 @@ CONNECT = "$this->db->executeStatement('CREATE TABLE IF NOT EXISTS pids (pid INT
 
 
 @pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
+@pytest.mark.smoke
 def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, preload):
     insert = "$this->db->insert('pids', ['pid' => getmypid()]); $this->note(1); $this->await()"
     pool.send(insert, insert)
@@ -92,7 +93,6 @@ def test_a_timeout_is_logged_even_if_the_message_is_retried(pool):
     assert f"Message {message} (symfony:App\\Run) exceeded the timeout" in worker.output()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "code, error",
     [
@@ -111,7 +111,6 @@ def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error):
     wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
 
 
-@pytest.mark.slow
 def test_a_timeout_rolls_back_the_transaction_of_the_handler(pool):
     pool.send(
         """$this->db->beginTransaction();
@@ -124,7 +123,6 @@ def test_a_timeout_rolls_back_the_transaction_of_the_handler(pool):
     assert pool.run("return $this->db->fetchOne('SELECT count(*) FROM pids')") == 1
 
 
-@pytest.mark.slow
 @pytest.mark.skipif("JOBQUEUE_TEST_POSTGRES" not in os.environ, reason="needs PostgreSQL")
 def test_postgresql_cancels_the_query_of_a_killed_child(pool):
     """A retry can take the lock only if the server has ended the query of the first attempt."""

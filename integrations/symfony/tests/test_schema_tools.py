@@ -40,6 +40,7 @@ def test_the_commands_see_only_the_tables_of_the_application(pool, database, sch
     assert pool.notes() == ["kept"]
 
 
+@pytest.mark.smoke
 def test_a_table_that_is_named_like_one_of_the_store_is_not_hidden(pool):
     pool.use_database("postgres", as_store=True, query="?schema=queues")
     pool.send("")

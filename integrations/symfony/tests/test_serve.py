@@ -5,9 +5,11 @@ import json
 import re
 from contextlib import closing
 
+import pytest
 from symfony_app import wait_until
 
 
+@pytest.mark.smoke
 def test_serves_the_store_of_a_transport(pool):
     pool.send("")
     server = pool.console(

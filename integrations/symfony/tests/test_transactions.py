@@ -17,7 +17,6 @@ CREATE = """$this->db->executeStatement('CREATE TABLE entries (id VARCHAR(40) PR
 NO_AUTO_COMMIT = "$this->db->setAutoCommit(false)"
 FAIL = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
 
-slow = pytest.mark.slow
 both_workers = pytest.mark.parametrize("worker", [TRANSPORT, POOL])
 
 
@@ -37,9 +36,7 @@ def listen(event, code):
 
 @both_workers
 @pytest.mark.parametrize("database", misbehaving_jobs.DATABASES)
-@pytest.mark.parametrize(
-    "variant", ["default", pytest.param("no-reset", marks=slow), "no-auto-commit"]
-)
+@pytest.mark.parametrize("variant", ["default", "no-reset", "no-auto-commit"])
 def test_misbehaving_jobs_do_not_harm_correct_ones(make_app, worker, database, variant):
     jobs = misbehaving_jobs.jobs(database, {"orm", "pool"} if worker == POOL else {"orm"})
     with make_app(worker) as app:
@@ -64,6 +61,7 @@ def test_misbehaving_jobs_do_not_harm_correct_ones(make_app, worker, database, v
 
 
 @both_workers
+@pytest.mark.smoke
 def test_a_connection_that_doctrine_does_not_know_is_rolled_back(make_app, worker):
     connect = "($GLOBALS['pdo'] ??= new PDO('sqlite:'.getenv('TEST_DIRECTORY').'/app.db'))"
     with make_app(worker) as app:

@@ -3,11 +3,9 @@
 import subprocess
 from pathlib import Path
 
-import pytest
 from symfony_app import PHP
 
 
-@pytest.mark.slow
 def test_phpstan(project, tmp_path):
     configuration = Path(__file__).resolve().parents[1] / "phpstan.neon"
     options = ["--no-progress", "--error-format=raw", "--memory-limit=1G", "-c", configuration]
