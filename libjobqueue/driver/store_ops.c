@@ -342,7 +342,7 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
     left = x->settle_count - done;
     want = x->queue_count == 0 || left >= max ? 0 : x->want < max - left ? x->want : max - left;
     if (rc == 0)
-        rc = settle_part(store, x, x->settle + done, left, want);
+        rc = settle_part(store, x, left ? x->settle + done : NULL, left, want);
     x->settled = rc == 0 || all_have_results(x);
     return rc;
 }
