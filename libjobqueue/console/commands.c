@@ -346,6 +346,15 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_doctor,
     },
     {
+        .name = "repair",
+        .arguments = "",
+        .summary = "rebuild or delete the damaged records that doctor reports",
+        .details = "Jobs, limits, schedules and flows are kept. A record that a later version has "
+                   "written counts as damaged, so run the latest version that uses the store.",
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_repair,
+    },
+    {
         .name = "config",
         .arguments = "",
         .summary = "list all options with their defaults, ranges and scopes",

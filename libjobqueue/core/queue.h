@@ -79,6 +79,7 @@ struct jobq_queue {
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
     int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */
     int64_t round_duration_ms;   /* of the last round of the coordinator that this handle ran */
+    int round_failures;          /* consecutive failed rounds */
     jobq__rescue rescue;
 };
 

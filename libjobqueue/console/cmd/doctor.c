@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The doctor command: prints one line per finding of the health checks.
+ * The doctor command: prints one line per finding of the health checks. The repair command removes
+ * the causes of some findings.
  */
 
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "server/json.h"
+#include "util/str.h"
 
 typedef struct {
     jobq__cli *cli;
@@ -84,4 +86,22 @@ int jobq__cmd_doctor(jobq__cli *cli)
         jobq__json_close(&r.json, '}');
     }
     return code;
+}
+
+int jobq__cmd_repair(jobq__cli *cli)
+{
+    const int code = jobq__cli_open(cli);
+    const int64_t repaired = code ? 0 : jobq_queue_repair(cli->queue);
+
+    if (code || repaired < 0)
+        return code ? code : jobq__cli_fail(cli);
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_int(&j, "repaired", repaired);
+        jobq__json_close(&j, '}');
+    } else if (!cli->parsed.quiet) {
+        printf("Repaired %lld record%s.\n", (long long)repaired, jobq__plural(repaired));
+    }
+    return JOBQ__EXIT_OK;
 }

@@ -11,7 +11,9 @@
 
 #include "core/admin/blocked.h"
 #include "core/admin/list.h"
+#include "core/admin/records.h"
 #include "core/flows/format.h"
+#include "core/txn/index.h"
 #include "core/txn/outbox.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -345,6 +347,8 @@ static int check_queue(doctor *d, const char *name)
                        "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
                        jobq__plural(waiting));
     check_capacity(d, name, stats);
+    d->problems +=
+        jobq__records_check(d->queue->store, jobq__slice_text(name), d->found, d->user_data);
     check_flow_messages(d, name);
     check_damaged_flows(d, name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
@@ -426,6 +430,7 @@ static int check_schedules(doctor *d)
 
     if (rc < 0)
         return report_error(d, "schedules", rc);
+    d->problems += jobq__records_check(d->queue->store, JOBQ__INDEX_QUEUE, d->found, d->user_data);
     for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++)
         if (schedule->overdue)
             report_overdue(d, schedule);

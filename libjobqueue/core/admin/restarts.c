@@ -23,7 +23,8 @@ static jobq_slice make_key(jobq__txn *txn, jobq_slice queue, jobq_slice name)
 
 static int64_t read_version(jobq__txn *txn, jobq_slice key)
 {
-    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, key));
+    /* An unreadable request counts as none, and the next one replaces it. */
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
 
     return jobq__decode_int(&in);
 }
@@ -36,7 +37,7 @@ static void write_request(jobq__txn *txn, void *user_data)
     if (read_version(txn, key) >= request->version)
         return;
     jobq__encode_int(jobq__txn_encoder(txn), request->version);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 /* Increments the control version and returns it. Resuming a queue that is not paused does nothing

@@ -11,14 +11,18 @@
 
 enum { CLAIM_WAIT_MS = 5 };
 
-static int run_round(jobq_queue *queue, jobq__round_params *round)
+/* A failed round must not keep the caller from its other jobs. `doctor` reports the cause. */
+static bool run_round(jobq_queue *queue, jobq__round_params *round)
 {
     int rc;
 
     round->duration_ms = queue->round_duration_ms;
+    round->failures = queue->round_failures;
     rc = jobq__count_if_failed(queue, jobq__coordinator_run_round(queue->store, round));
     queue->round_duration_ms = round->duration_ms;
-    return rc;
+    queue->round_failures = rc < 0 ? round->failures : 0;
+    jobq__error_clear();
+    return rc == 0;
 }
 
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
@@ -32,14 +36,12 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
     jobq__demand_measure(fetch, demands);
     for (size_t i = 0; i < fetch->queue_count; i++) {
         jobq__round_params round = {.queue = fetch->queues[i], .demand = demands[i].demand};
-        int rc;
 
         precedes_job &= demands[i].fetched == 0;
         if (!jobq__round_has_work(&fetch->status[i], round.demand, fetch->now_ms))
             continue;
-        if (fetch->status[i].claimed_until_ms <= fetch->now_ms &&
-            (rc = run_round(queue, &round)) < 0)
-            return rc;
+        if (fetch->status[i].claimed_until_ms <= fetch->now_ms && !run_round(queue, &round))
+            continue;
         is_claimed |= !round.committed;
         fetch_again |= precedes_job && round.added > 0;
         if (!fetch->out->first && round.committed)
@@ -56,6 +58,5 @@ void jobq__coordinate_after_settlement(jobq_queue *queue, jobq_slice name)
 {
     jobq__round_params round = {.queue = name};
 
-    if (run_round(queue, &round) < 0)
-        jobq__error_clear();
+    run_round(queue, &round);
 }

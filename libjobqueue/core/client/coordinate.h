@@ -10,7 +10,7 @@
 
 /* Runs the rounds that `fetch`, a successful exchange for one job, has reported as due. Returns 1
  * if the caller should fetch again, because a job may now be ready that goes before the fetched one
- * (if any). Otherwise returns 0 or an error code. */
+ * (if any). Otherwise returns 0 or JOBQ_ENOMEM. A round that fails is not an error. */
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch);
 /* Runs one round after a settlement that wrote to the journal. Errors are ignored, because the next
  * round by any process does the same work. */

@@ -19,17 +19,18 @@ enum {
     MAX_NESTED_ROUNDS = 16 /* for all destinations, and for the destinations of those */
 };
 
-/* Queue names contain no NUL, so the name in the key is a C string. */
+/* The name is empty if the key is damaged, so the delivery fails and is reported. */
 static jobq_slice destination_of(const jobq_kv *item)
 {
-    return jobq__slice_text((const char *)item->key.p + 1);
+    return jobq__outbox_destination_of(item->key);
 }
 
 static int compare_keys(const void *a, const void *b)
 {
     const jobq_slice x = ((const jobq_kv *)a)->key, y = ((const jobq_kv *)b)->key;
+    const int order = memcmp(x.p, y.p, x.n < y.n ? x.n : y.n);
 
-    return memcmp(x.p, y.p, x.n < y.n ? x.n : y.n); /* neither can be a prefix of the other */
+    return order ? order : (x.n > y.n) - (x.n < y.n);
 }
 
 /* Returns the number of messages that were appended to the journal. The result is negative if the
@@ -41,12 +42,14 @@ static int append_messages(jobq__store *store, jobq__round_params *round, const 
     int rc = 0;
 
     jobq__txn_init(&txn, store, destination_of(items));
+    if (txn.queue.n == 0)
+        rc = jobq__error_set(JOBQ_EPROTO, "the message's key is damaged; run \"jobqueue doctor\"");
     for (size_t i = 0; i < count; i++)
         if (items[i].value.n > 0)
             jobq__txn_append(&txn, items[i].value);
     txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
     txn.commit.helps_to_drain = true;
-    if (txn.commit.message_count > 0)
+    if (rc == 0 && txn.commit.message_count > 0)
         rc = jobq__txn_commit(&txn);
     if (rc < 0)
         jobq__format(
@@ -75,11 +78,11 @@ static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slic
     }
     for (int i = 0; i < ROUNDS_PER_DESTINATION && first->nested_rounds < MAX_NESTED_ROUNDS; i++) {
         first->nested_rounds++;
-        if (jobq__coordinator_run_round(store, &round) < 0 || !round.committed ||
-            round.unreplicated)
-            return false;
+        jobq__coordinator_run_round(store, &round);
         if (round.warning[0])
             memcpy(sender->warning, round.warning, sizeof(round.warning));
+        if (!round.committed || round.unreplicated)
+            return false;
         if (!round.unfinished)
             return true;
     }

@@ -3,10 +3,14 @@
  * One round of the coordinator. It takes the queue's claim (a lock that expires), reads a page of
  * the journal and the due timers, lets each module react, and commits the result atomically. If the
  * process dies before the commit, nothing has changed and the next round reads the same input.
+ *
+ * A round that fails is repeated with the first half of its inputs, and so on. If it still fails
+ * with a single input, that input is set aside. If that fails too, the queue's rounds back off.
  */
 #include "core/coordinator/round.h"
 
 #include "core/coordinator/delivery.h"
+#include "core/coordinator/inputs.h"
 #include "core/flows/advance.h"
 #include "core/limits/admission.h"
 #include "core/schedules/tick.h"
@@ -14,11 +18,9 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
+#include "util/str.h"
 
-/* Each of these may concern another group and change several keys, which must all fit into one
- * commit (JOBQ_KV_MAX_KEYS). */
-enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
-enum { CATCH_UP_PAUSE_MS = 5 };
+enum { CATCH_UP_PAUSE_MS = 5, MIN_BACKOFF_MS = 250, MAX_BACKOFF_DOUBLINGS = 5 };
 
 /* A claim must outlast its round, or processes would keep invalidating each other's work. It must
  * also be short, because the queue waits for it to expire if its process dies. */
@@ -31,59 +33,28 @@ static int64_t claim_length(int64_t last_duration_ms)
     return ms < MIN_CLAIM_MS ? MIN_CLAIM_MS : ms > MAX_CLAIM_MS ? MAX_CLAIM_MS : ms;
 }
 
-/* Arrivals are ordered by group, and the claim's read returns the first page. If that page is full,
- * one group's backlog may be hiding other groups. This function then reads the page after the group
- * at which the last round stopped, so that all groups take turns. */
-static void rotate_arrivals(jobq__txn *txn, jobq_slice cursor_key, jobq_kv_read *read)
-{
-    jobq_kv_read next = {.queue = txn->queue,
-                         .max_arrivals = MAX_ARRIVALS,
-                         .arrivals_after = jobq__txn_get(txn, cursor_key),
-                         .max_bytes = read->max_bytes,
-                         .out = read->out};
+typedef struct {
+    jobq__round_params *params;
+    jobq__txn txn;
+    jobq__inputs inputs;
+    /* Of the current attempt: */
+    jobq__round round;
+    jobq_kv_range next_groups;
+    jobq__outbox outbox;
+    const jobq__tick_result *ticks;
+} runner;
 
-    if (read->arrival_count < MAX_ARRIVALS) {
-        jobq__txn_delete(txn, cursor_key);
-        return;
-    }
-    if (next.arrivals_after.p)
-        jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
-    if (!txn->error && next.arrival_count > 0) {
-        read->arrivals = next.arrivals;
-        read->arrival_count = next.arrival_count;
-    }
-    jobq__txn_put(txn, cursor_key, read->arrivals[read->arrival_count - 1].group);
+static jobq_slice failure_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_FAILURE, jobq__slice(NULL, 0));
 }
 
-/* Returns 1 with `round` filled in, 0 if another process has the claim, or an error code. */
-static int begin_round(jobq__round *round, jobq__round_params *params)
+static void prefetch(runner *self)
 {
-    jobq__txn *txn = round->txn;
-    jobq_kv_read read = {.claim_ms = claim_length(params->duration_ms),
-                         .max_entries = MAX_ENTRIES,
-                         .max_arrivals = MAX_ARRIVALS};
-    jobq_kv_range timers = jobq__timers_range(txn, MAX_TIMERS);
-    jobq__timer *due_timers = jobq__txn_alloc(txn, MAX_TIMERS * sizeof(*due_timers));
-    const jobq_slice cursor_key =
-        jobq__txn_key(txn, JOBQ__KEY_ARRIVAL_CURSOR, jobq__slice(NULL, 0));
-    int claimed;
-
-    jobq__txn_prefetch(txn, cursor_key);
-    jobq__txn_prefetch_range(txn, &timers);
-    claimed = jobq__txn_try_claim(txn, &read);
-    params->now_ms = read.now_ms;
-    if (claimed <= 0)
-        return claimed;
-    rotate_arrivals(txn, cursor_key, &read);
-    round->entries = txn->commit.entries = read.entries;
-    round->has_backlog = read.entry_count == MAX_ENTRIES;
-    round->entry_count = txn->commit.entry_count =
-        jobq__flows_limit_entries(read.entries, read.entry_count, &round->has_backlog);
-    round->arrivals = txn->commit.arrivals = read.arrivals;
-    round->arrival_count = txn->commit.arrival_count = read.arrival_count;
-    round->timers = due_timers;
-    round->timer_count = jobq__timers_take_due(txn, &timers, due_timers);
-    return 1;
+    jobq__txn_prefetch(&self->txn, failure_key(&self->txn));
+    jobq__limits_prefetch(&self->round, &self->next_groups);
+    jobq__schedules_prefetch(&self->txn);
+    jobq__outbox_init(&self->outbox, &self->txn);
 }
 
 /* A round that a failover loses is run again, because its journal entries and timers reappear. That
@@ -108,43 +79,130 @@ static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
     return 0;
 }
 
+/* Handles the first `count` inputs and commits. See jobq__inputs_begin for `rejected`. */
+static int attempt(runner *self, size_t count, const jobq__input *rejected)
+{
+    jobq__round_params *params = self->params;
+    const size_t size = sizeof(params->warning);
+    jobq__round *round = &self->round;
+
+    params->warning[0] = '\0';
+    jobq__txn_fetch(&self->txn);
+    jobq__txn_delete(&self->txn, failure_key(&self->txn));
+    jobq__inputs_begin(&self->inputs, count, rejected, round);
+    jobq__limits_run(round, &self->next_groups); /* first, because it cannot postpone its writes */
+    jobq__flows_run(round, &self->outbox, params->warning, size);
+    jobq__outbox_store(&self->outbox);
+    self->ticks = jobq__schedules_tick(round, params->warning, size);
+    jobq__inputs_end(&self->inputs, round, params->warning, size);
+    return commit_round(&self->outbox, params);
+}
+
+static int attempt_again(runner *self, size_t count, const jobq__input *rejected)
+{
+    jobq__error_clear();
+    jobq__outbox_free(&self->outbox);
+    jobq__txn_rollback(&self->txn);
+    prefetch(self);
+    return attempt(self, count, rejected);
+}
+
+/* Whether the same attempt would probably fail again. It has then changed nothing. */
+static bool is_repeatable(int rc)
+{
+    return rc < 0 && rc != JOBQ_EUNKNOWN && rc != JOBQ_ENOMEM &&
+           !jobq_error_is_retryable(jobq_error_last());
+}
+
+static jobq_slice copy_last_error(jobq__txn *txn)
+{
+    return jobq__txn_copy(txn, jobq__slice_text(jobq_error_message(jobq_error_last())));
+}
+
+static int run_attempts(runner *self)
+{
+    size_t count = self->inputs.count;
+    int rc = attempt(self, count, /* rejected */ NULL);
+
+    /* A single input is tried twice too, so that one unlucky call does not set it aside. */
+    while (count > 0 && is_repeatable(rc)) {
+        count = (count + 1) / 2;
+        rc = attempt_again(self, count, /* rejected */ NULL);
+        if (count == 1 && is_repeatable(rc)) {
+            const jobq__input rejected = {.problem = copy_last_error(&self->txn),
+                                          .is_unreadable = self->txn.has_unreadable_input};
+
+            return rejected.problem.p ? attempt_again(self, count, &rejected) : rc;
+        }
+    }
+    return rc;
+}
+
+/* Stores the error for `doctor`, and takes a claim that nobody will use. Until that expires, the
+ * store reports to no process that the queue needs a round. */
+static void share_backoff(jobq__txn *txn, jobq__round_params *params)
+{
+    jobq_kv_read read = {.claim_ms = params->backoff_ms};
+    struct jobq_error cause;
+
+    jobq__error_save(&cause);
+    jobq__txn_rollback(txn);
+    jobq__buf_adds(jobq__txn_encoder(txn), jobq_error_message(&cause));
+    jobq__txn_put(txn, failure_key(txn), jobq__txn_sealed(txn));
+    txn->commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    jobq__txn_commit(txn);
+    jobq__txn_rollback(txn);
+    params->is_backoff_shared = jobq__txn_try_claim(txn, &read) > 0;
+    jobq__error_restore(&cause);
+}
+
+static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
+{
+    const int doublings =
+        params->failures < MAX_BACKOFF_DOUBLINGS ? params->failures : MAX_BACKOFF_DOUBLINGS;
+
+    params->backoff_ms = (int64_t)MIN_BACKOFF_MS << doublings;
+    params->failures = doublings + 1;
+    jobq__format(params->warning, sizeof(params->warning),
+                 "cannot advance the limits, schedules and flows of queue \"%.*s\", will try "
+                 "again: %s",
+                 (int)txn->queue.n, (const char *)txn->queue.p,
+                 jobq_error_message(jobq_error_last()));
+    if (is_repeatable(rc))
+        share_backoff(txn, params);
+}
+
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
-    jobq__txn txn;
-    jobq__round round = {.txn = &txn, .demand = params->demand};
-    jobq_kv_range next_groups;
-    jobq__outbox outbox;
-    const jobq__tick_result *ticks = NULL;
+    runner self = {.params = params, .round = {.txn = &self.txn, .demand = params->demand}};
+    jobq__txn *txn = &self.txn;
     int rc;
 
-    params->committed = false;
+    params->committed = params->is_backoff_shared = false;
     params->added = 0;
     params->nested_rounds = 0;
     params->warning[0] = '\0';
-    jobq__txn_init(&txn, store, params->queue);
-    jobq__limits_prefetch(&round, &next_groups);
-    jobq__schedules_prefetch(&txn);
-    jobq__outbox_init(&outbox, &txn);
-    rc = begin_round(&round, params);
+    jobq__txn_init(txn, store, params->queue);
+    prefetch(&self);
+    rc = jobq__inputs_read(txn, claim_length(params->duration_ms), &self.inputs);
+    params->now_ms = self.inputs.read.now_ms;
     if (rc > 0) {
-        jobq__limits_run(&round, &next_groups); /* first, because it cannot postpone its writes */
-        jobq__flows_run(&round, &outbox, params->warning, sizeof(params->warning));
-        jobq__outbox_store(&outbox);
-        ticks = jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
-        rc = commit_round(&outbox, params);
+        rc = run_attempts(&self);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }
     if (params->committed &&
-        jobq__schedules_report(&txn, ticks, params->on_skip, params->user_data))
+        jobq__schedules_report(txn, self.ticks, params->on_skip, params->user_data))
         params->status.due_at_ms = params->now_ms;
-    params->unreplicated = txn.commit.unreplicated;
-    params->unfinished = round.has_backlog || params->unreplicated ||
-                         (txn.wake_at_ms > 0 && txn.wake_at_ms <= txn.now_ms);
+    params->unreplicated = txn->commit.unreplicated;
+    params->unfinished = self.round.has_backlog || params->unreplicated ||
+                         (txn->wake_at_ms > 0 && txn->wake_at_ms <= txn->now_ms);
     if (params->committed && !params->unreplicated)
-        jobq__outbox_deliver(&outbox, params);
-    jobq__outbox_free(&outbox);
-    jobq__txn_free(&txn);
+        jobq__outbox_deliver(&self.outbox, params);
+    if (rc < 0)
+        back_off(txn, params, rc);
+    jobq__outbox_free(&self.outbox);
+    jobq__txn_free(txn);
     return rc;
 }
 

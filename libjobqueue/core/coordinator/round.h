@@ -15,6 +15,8 @@ typedef struct jobq__round_params {
     /* How long this process's last round for the queue took, or 0. The claim is sized from it, and
      * the round updates it. */
     int64_t duration_ms;
+    /* This process's consecutive failed rounds, for the backoff. A failure updates it. */
+    int failures;
     jobq__skip_listener on_skip; /* may be NULL */
     void *user_data;
     /* For delivery.c, which runs the rounds of other queues after this one: the round that led to
@@ -28,11 +30,16 @@ typedef struct jobq__round_params {
     size_t added;      /* jobs that were admitted or pushed, and messages that were sent */
     int64_t now_ms;    /* the store's clock */
     jobq_queue_status status; /* set if the round was committed */
-    char warning[512];        /* a problem that should be logged, or "" */
+    /* After an error: how long the queue's rounds should pause, and whether a claim makes all
+     * processes do so. */
+    int64_t backoff_ms;
+    bool is_backoff_shared;
+    char warning[1024]; /* a problem that should be logged, or "" */
 } jobq__round_params;
 
 /* Runs one round, which does a bounded amount of work. `status` says when the next one is due.
- * Returns 0 or an error code. It is always safe to run another round after an error. */
+ * An input that makes the round fail is set aside (txn/aside.h). Returns 0, or an error code if
+ * that does not help. It is always safe to run another round after an error. */
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params);
 /* For API calls whose effect should be visible when they return: runs rounds until one leaves no
  * work or the timeout expires, but at least one. Errors are ignored; workers do the same work. */

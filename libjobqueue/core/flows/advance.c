@@ -421,10 +421,7 @@ static pending_event *collect_events(jobq__flow_pass *pass, const jobq__round *r
                 end = queue_event(pass, end, &event);
         }
         if (in.failed)
-            jobq__format(pass->warning, pass->warning_size,
-                         "dropped a damaged message for the flows of queue \"%.*s\"; "
-                         "run \"jobqueue flows\" and look for flows that do not finish",
-                         (int)pass->txn->queue.n, (const char *)pass->txn->queue.p);
+            jobq__txn_fail_input(pass->txn);
     }
     return first;
 }

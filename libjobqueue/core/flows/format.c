@@ -270,28 +270,21 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
 {
     const jobq_slice strings[] = {event->to, event->flow, event->job_id, event->key, event->data};
-    const size_t start = out->n;
 
     jobq__buf_addc(out, (char)event->type);
     jobq__encode_int(out, event->index);
     jobq__encode_int(out, event->count);
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
         jobq__encode_bytes(out, strings[i]);
-    jobq__record_seal(out, start);
 }
 
 void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
 {
     jobq_slice *const strings[] = {&out->to, &out->flow, &out->job_id, &out->key, &out->data};
-    const jobq__decoder start = *in;
 
     out->type = jobq__decode_byte(in);
     out->index = jobq__decode_int(in);
     out->count = jobq__decode_int(in);
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
         *strings[i] = jobq__decode_bytes(in);
-    for (int i = 0; i < JOBQ__SEAL_SIZE; i++)
-        jobq__decode_byte(in);
-    if (!in->failed && jobq__record_open(jobq__slice(start.p, start.n - in->n)).failed)
-        in->failed = true;
 }

@@ -50,7 +50,7 @@ void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group)
     jobq__buf_addc(message, JOBQ__OWNER_LIMITS);
     if (group.n > 0)
         jobq__buf_add(message, group.p, group.n);
-    jobq__txn_append(txn, jobq__txn_encoded(txn));
+    jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
 /* Returns the group that was passed to the function above, or an absent slice for other entries. */
@@ -162,6 +162,101 @@ static jobq__group_state *find_group(const admitter *self, jobq_slice name)
     return found ? &found->state : NULL;
 }
 
+/* ---- damaged records ------------------------------------------------------------------------- */
+
+/* The `reason` of an entry that was set aside after the queue's usage had counted it. */
+enum { REASON_GROUP_ONLY = 0xff };
+
+/* Returns the group that an input concerns, which is empty for the queue, or an absent slice. */
+static jobq_slice group_of_input(const jobq__input *input)
+{
+    jobq_journal_entry entry = input->entry;
+    jobq__timer timer;
+
+    if (input->timer.key.p)
+        return jobq__timer_decode(input->timer, &timer) && timer.owner == JOBQ__OWNER_LIMITS
+                   ? timer.subject
+                   : jobq__slice(NULL, 0);
+    if (entry.kind != JOBQ_JOURNAL_MESSAGE)
+        return entry.group;
+    entry.data.n -= JOBQ__SEAL_SIZE;
+    return announced_group(&entry);
+}
+
+/* Sets aside the inputs that need an unreadable record. Failing the round would do so too, but
+ * would also delay their events for flows, and keep the queue's slots from other groups. */
+static void set_aside_inputs(const admitter *self, const jobq__round *round)
+{
+    for (jobq__input *input = round->inputs; input < round->inputs + round->input_count; input++) {
+        const jobq_slice name = input->problem.p ? jobq__slice(NULL, 0) : group_of_input(input);
+        const jobq__group_state *group = name.p && self->groups ? find_group(self, name) : NULL;
+        const char *record = group ? group->unreadable : self->queue.unreadable;
+        jobq_journal_entry *entry = &input->entry;
+
+        if (!name.p || !record)
+            continue;
+        jobq__buf_addf(jobq__txn_encoder(self->txn), "%s " JOBQ__IS_UNREADABLE, record);
+        input->problem = jobq__txn_encoded(self->txn);
+        entry->reason = group ? REASON_GROUP_ONLY : entry->reason;
+        entry->event = JOBQ_JOB_EVENT_NONE;
+        entry->id = entry->header = jobq__slice(NULL, 0);
+        entry->data = entry->kind == JOBQ_JOURNAL_MESSAGE ? entry->data : jobq__slice(NULL, 0);
+    }
+}
+
+/* The next round sets this timer aside, so that the group or queue is examined again. */
+static void examine_later(jobq__txn *txn, jobq_slice group)
+{
+    jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_LIMITS, group});
+}
+
+/* Deletes the keys of runnable groups that cannot take their turn, because those would stay first
+ * forever. If a key was damaged or is missing, a scan of all groups restores it. */
+static void check_runnable_keys(admitter *self, const jobq_kv_range *next_groups)
+{
+    jobq__txn *txn = self->txn;
+    jobq__queue_state *queue = &self->queue;
+    const int64_t count = (int64_t)next_groups->count;
+    bool is_damaged =
+        count > queue->runnable_groups ||
+        (next_groups->limit > 0 && !next_groups->more && count < queue->runnable_groups);
+
+    if (is_damaged)
+        queue->runnable_groups = count;
+    for (size_t i = 0; i < next_groups->count; i++) {
+        const jobq_slice key = next_groups->items[i].key;
+        const jobq__group_state *group = find_group(self, jobq__runnable_key_group(key));
+
+        if (group && group->unreadable)
+            examine_later(txn, group->name);
+        else if (group &&
+                 jobq__slice_equal(key, jobq__runnable_key(txn, group->runnable_turn, group->name)))
+            continue;
+        jobq__txn_delete(txn, key);
+        queue->runnable_groups--;
+        is_damaged = true;
+    }
+    if (!is_damaged)
+        return;
+    queue->may_lack_keys = true;
+    queue->scan_from = jobq__slice_text("");
+    jobq__txn_wake_by(txn, txn->now_ms);
+}
+
+static void forget_missing_keys(admitter *self)
+{
+    for (int is_read = 0; is_read <= 1 && self->queue.may_lack_keys; is_read++)
+        for (size_t i = 0; i < self->group_count; i++) {
+            jobq__group_state *group = &self->groups[i].state;
+            const jobq_slice key = jobq__runnable_key(self->txn, group->runnable_turn, group->name);
+
+            if (!is_read)
+                jobq__txn_prefetch(self->txn, key);
+            else if (!jobq__txn_get(self->txn, key).p)
+                group->runnable_turn = 0;
+        }
+}
+
 /* ---- the journal ----------------------------------------------------------------------------- */
 
 static void change_usage(admitter *self, jobq__group_state *group, uint8_t old_flags,
@@ -177,6 +272,7 @@ static void change_usage(admitter *self, jobq__group_state *group, uint8_t old_f
 static void apply_entry(admitter *self, const jobq_journal_entry *entry)
 {
     jobq__group_state *group = find_group(self, entry->group);
+    const jobq__usage queue_usage = self->queue.usage;
 
     if (!group)
         return;
@@ -190,6 +286,8 @@ static void apply_entry(admitter *self, const jobq_journal_entry *entry)
         if (group->taken < entry->mark)
             group->taken = entry->mark;
     }
+    if (entry->reason == REASON_GROUP_ONLY)
+        self->queue.usage = queue_usage;
 }
 
 /* ---- taking turns ---------------------------------------------------------------------------- */
@@ -338,9 +436,16 @@ void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups
         next_groups = &probed;
     }
     jobq__queue_state_load(txn, &self.queue);
-    load_groups(&self, round, next_groups);
+    if (!self.queue.unreadable)
+        load_groups(&self, round, next_groups);
+    set_aside_inputs(&self, round);
+    if (self.queue.unreadable && txn->flags & JOBQ_QUEUE_HAS_RUNNABLE)
+        examine_later(txn, jobq__slice_text(""));
+    txn->flags &= (uint8_t)~JOBQ_QUEUE_HAS_RUNNABLE;
     if (txn->error || !self.groups)
         return;
+    check_runnable_keys(&self, next_groups);
+    forget_missing_keys(&self);
     for (size_t i = 0; i < round->entry_count; i++)
         apply_entry(&self, &round->entries[i]);
     for (size_t i = 0; i < round->arrival_count; i++)
@@ -352,7 +457,6 @@ void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups
     probe_groups(&self, &probed);
     save_groups(&self);
     jobq__queue_state_save(txn, &self.queue);
-    txn->flags &= (uint8_t)~JOBQ_QUEUE_HAS_RUNNABLE;
     if (self.queue.runnable_groups > 0 && queue_has_room(&self))
         txn->flags |= JOBQ_QUEUE_HAS_RUNNABLE;
 }

@@ -8,6 +8,7 @@
 #include "core/limits/admission.h"
 #include "core/limits/rules.h"
 #include "core/queue.h"
+#include "core/txn/aside.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -106,8 +107,14 @@ static void change_shared_rules(jobq__txn *txn, const rule_change *change)
     const jobq_slice group = change->group;
     jobq__shared_rules rules;
 
-    jobq__shared_rules_load(txn, &rules);
-    if (!group.p)
+    /* Replacing one part of an unreadable record would silently remove the other limits in it. */
+    if (!jobq__shared_rules_load(txn, &rules) && (group.p || !jobq__rule_is_empty(&change->rule)))
+        jobq__txn_fail(txn, jobq__error_set(JOBQ_EPROTO,
+                                            "cannot change the limits of queue \"%.*s\": their "
+                                            "record " JOBQ__IS_UNREADABLE "; upgrade, or remove "
+                                            "the queue's limit and set all limits again",
+                                            (int)txn->queue.n, (const char *)txn->queue.p));
+    else if (!group.p)
         rules.queue = change->rule;
     else if (!replace_prefix_rule(&rules,
                                   (jobq__prefix_rule){{group.p, group.n - 1}, change->rule}))
@@ -135,8 +142,10 @@ static void change_rule(jobq__txn *txn, void *user_data)
         jobq__group_rule_save(txn, change->group, &change->rule);
     }
     change->changed = txn->commit.write_count > 0;
-    if (change->changed)
-        jobq__limits_announce_change(txn, change->group);
+    if (!change->changed)
+        return;
+    jobq__limits_announce_change(txn, change->group);
+    jobq__aside_retry_now(txn); /* the old rule may have been unreadable */
 }
 
 /* Applications set their limits at every start or even in every request. A trial run that is never

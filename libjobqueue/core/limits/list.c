@@ -78,11 +78,12 @@ static void add_page(jobq_limits *list, jobq__txn *txn, const char **after)
         jobq__group_state_prefetch(txn, jobq__key_group(page.items[i].key));
     for (size_t i = 0; i < page.count; i++) {
         const jobq_slice name = jobq__key_group(page.items[i].key);
-        const jobq__rule rule = jobq__rule_decode(page.items[i].value);
         const jobq__group_state group = jobq__group_state_load(txn, &state, name);
+        jobq__rule rule;
 
         *after = copy_name(list, txn, name, "");
-        add_limit(list, txn, *after, &rule, &group.usage);
+        if (jobq__rule_decode(page.items[i].value, &rule)) /* `doctor` reports the others */
+            add_limit(list, txn, *after, &rule, &group.usage);
     }
     if (!page.more)
         *after = NULL;

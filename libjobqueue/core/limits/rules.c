@@ -6,7 +6,10 @@
 
 #include <string.h>
 
+#include "core/config/settings.h"
 #include "core/txn/round.h"
+
+enum { MAX_WEIGHT = 1000 }; /* as for the option */
 
 int jobq__name_compare(jobq_slice a, jobq_slice b)
 {
@@ -34,19 +37,24 @@ static jobq__rule decode_rule(jobq__decoder *in)
 {
     jobq__rule rule;
 
-    rule.concurrency = jobq__decode_int(in);
-    rule.rate = jobq__decode_int(in);
-    rule.per_ms = jobq__decode_int(in);
-    rule.weight = jobq__decode_int(in);
+    rule.concurrency = jobq__decode_int_in(in, 0, INT32_MAX);
+    rule.rate = jobq__decode_int_in(in, 0, INT32_MAX);
+    rule.per_ms = jobq__decode_int_in(in, rule.rate > 0, JOBQ__TEN_YEARS_MS);
+    rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
     rule.ordered = (jobq__ordered)jobq__decode_byte(in);
+    in->failed |= rule.ordered > JOBQ__ORDERED_YES;
     return rule;
 }
 
-jobq__rule jobq__rule_decode(jobq_slice value)
+bool jobq__rule_decode(jobq_slice value, jobq__rule *out)
 {
-    jobq__decoder in = jobq__decoder_of(value);
+    jobq__decoder in = jobq__record_open(value);
 
-    return decode_rule(&in);
+    *out = decode_rule(&in);
+    if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
+        return true;
+    *out = (jobq__rule){0};
+    return false;
 }
 
 jobq_slice jobq__group_rule_key(jobq__txn *txn, jobq_slice group)
@@ -63,7 +71,7 @@ void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *r
         return;
     }
     encode_rule(jobq__txn_encoder(txn), rule);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 jobq_slice jobq__shared_rules_key(jobq__txn *txn)
@@ -71,9 +79,9 @@ jobq_slice jobq__shared_rules_key(jobq__txn *txn)
     return jobq__txn_key(txn, JOBQ__KEY_SHARED_RULES, jobq__slice(NULL, 0));
 }
 
-void jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
+bool jobq__shared_rules_decode(jobq_slice value, jobq__shared_rules *out)
 {
-    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, jobq__shared_rules_key(txn)));
+    jobq__decoder in = jobq__record_open(value);
 
     out->queue = decode_rule(&in);
     out->prefix_count = 0;
@@ -83,6 +91,16 @@ void jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
         next->prefix = jobq__decode_bytes(&in);
         next->rule = decode_rule(&in);
     }
+    if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
+        return true;
+    out->queue = (jobq__rule){0};
+    out->prefix_count = 0;
+    return false;
+}
+
+bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
+{
+    return jobq__shared_rules_decode(jobq__txn_get(txn, jobq__shared_rules_key(txn)), out);
 }
 
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
@@ -99,7 +117,7 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
         jobq__encode_bytes(value, rules->prefixes[i].prefix);
         encode_rule(value, &rules->prefixes[i].rule);
     }
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 static void override_options(jobq__rule *rule, const jobq__rule *specific)
@@ -116,22 +134,25 @@ static void override_options(jobq__rule *rule, const jobq__rule *specific)
         rule->ordered = specific->ordered;
 }
 
-jobq__rule jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group)
+bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
+                          jobq__rule *out)
 {
-    jobq__rule rule = {.weight = 1}, exact;
+    jobq__rule exact;
 
+    *out = (jobq__rule){.weight = 1};
     if (jobq__slice_equal(group, jobq__slice_text(JOBQ__DEFAULT_GROUP)))
-        return rule; /* to the user these jobs have no group, so not even "*" matches them */
+        return true; /* to the user these jobs have no group, so not even "*" matches them */
     /* Among the prefixes of one name, the sorted order is from the shortest to the longest. */
     for (size_t i = 0; i < shared->prefix_count; i++) {
         const jobq_slice prefix = shared->prefixes[i].prefix;
 
         if (prefix.n <= group.n && jobq__name_compare(prefix, jobq__slice(group.p, prefix.n)) == 0)
-            override_options(&rule, &shared->prefixes[i].rule);
+            override_options(out, &shared->prefixes[i].rule);
     }
-    exact = jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)));
-    override_options(&rule, &exact);
-    if (rule.ordered == JOBQ__ORDERED_YES)
-        rule.concurrency = 1;
-    return rule;
+    if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
+        return false;
+    override_options(out, &exact);
+    if (out->ordered == JOBQ__ORDERED_YES)
+        out->concurrency = 1;
+    return true;
 }

@@ -33,20 +33,25 @@ typedef struct {
 } jobq__shared_rules;
 
 bool jobq__rule_is_empty(const jobq__rule *rule);
-/* Decodes the value of a key from jobq__group_rule_key. An absent value gives an empty rule. */
-jobq__rule jobq__rule_decode(jobq_slice value);
+/* Decodes the value of a key from jobq__group_rule_key. Returns false if it is unreadable. The rule
+ * is then empty, as it is for an absent value. */
+bool jobq__rule_decode(jobq_slice value, jobq__rule *out);
 
 jobq_slice jobq__group_rule_key(jobq__txn *txn, jobq_slice group);
 /* Stores the rule for one group, or deletes it if it is empty. */
 void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *rule);
 
 jobq_slice jobq__shared_rules_key(jobq__txn *txn);
-void jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
+/* Like jobq__rule_decode. */
+bool jobq__shared_rules_decode(jobq_slice value, jobq__shared_rules *out);
+bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
-/* Returns the options that apply to a group. Each comes from the most specific rule that sets it.
- * The result always has a weight, and has a concurrency of 1 if the group is ordered. */
-jobq__rule jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group);
+/* Finds the options that apply to a group. Each comes from the most specific rule that sets it.
+ * The result always has a weight, and has a concurrency of 1 if the group is ordered. Returns false
+ * if the group's own rule is unreadable. */
+bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
+                          jobq__rule *out);
 
 /* Compares names as the store compares keys. Returns a value like that of memcmp. */
 int jobq__name_compare(jobq_slice a, jobq_slice b);

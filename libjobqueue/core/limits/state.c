@@ -4,6 +4,9 @@
  */
 #include "core/limits/state.h"
 
+#define MAX_TURN (INT64_MAX / 2)
+#define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
+
 /* ---- the queue ------------------------------------------------------------------------------- */
 
 static jobq_slice queue_key(jobq__txn *txn)
@@ -17,40 +20,52 @@ void jobq__queue_state_prefetch(jobq__txn *txn)
     jobq__txn_prefetch(txn, jobq__shared_rules_key(txn));
 }
 
-void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
+/* out->rules must be set. Returns false if the record is unreadable. */
+static bool decode_queue(jobq_slice value, int64_t now_ms, jobq__queue_state *out)
 {
-    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, queue_key(txn)));
+    jobq__decoder in = jobq__record_open(value);
 
-    jobq__shared_rules_load(txn, &out->rules);
-    out->clock = jobq__decode_int(&in);
-    out->active_groups = jobq__decode_int(&in);
-    out->runnable_groups = jobq__decode_int(&in);
+    out->clock = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
+    out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
     out->scan_from = jobq__decode_bytes(&in);
-    out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
+    out->may_lack_keys = jobq__decode_byte(&in);
+    out->usage = jobq__usage_decode(&in, &out->rules.queue, now_ms);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE && out->scan_from.n < JOBQ_KV_MAX_KEY;
 }
 
-void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
+void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
 {
-    const jobq_slice key = queue_key(txn);
-    jobq__buf *value;
+    out->unreadable = jobq__shared_rules_load(txn, &out->rules) ? NULL : "the queue's limit";
+    if (!decode_queue(jobq__txn_get(txn, queue_key(txn)), txn->now_ms, out))
+        out->unreadable = "the state of the queue's groups";
+}
 
-    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""), queue->runnable_groups > 0);
-    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage)) {
-        jobq__txn_delete(txn, key);
-        return;
-    }
-    value = jobq__txn_encoder(txn);
+static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
     jobq__encode_int(value, queue->clock);
     jobq__encode_int(value, queue->active_groups);
     jobq__encode_int(value, queue->runnable_groups);
     jobq__encode_bytes(value, queue->scan_from);
+    jobq__buf_addc(value, (char)queue->may_lack_keys);
     jobq__usage_encode(value, &queue->usage);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_put(txn, queue_key(txn), jobq__txn_sealed(txn));
+}
+
+void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
+{
+    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""), queue->runnable_groups > 0);
+    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage))
+        jobq__txn_delete(txn, queue_key(txn));
+    else
+        put_queue(txn, queue);
 }
 
 /* ---- runnable groups ------------------------------------------------------------------------- */
 
-static jobq_slice runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group)
+jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
 
@@ -78,8 +93,8 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
 
 bool jobq__group_is_runnable(const jobq__group_state *group)
 {
-    return group->arrived > group->taken && jobq__usage_has_slot(&group->usage) &&
-           jobq__usage_has_permit(&group->usage);
+    return !group->unreadable && group->arrived > group->taken &&
+           jobq__usage_has_slot(&group->usage) && jobq__usage_has_permit(&group->usage);
 }
 
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
@@ -89,11 +104,11 @@ static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__
     if (turn == group->runnable_turn)
         return;
     if (group->runnable_turn) {
-        jobq__txn_delete(txn, runnable_key(txn, group->runnable_turn, group->name));
+        jobq__txn_delete(txn, jobq__runnable_key(txn, group->runnable_turn, group->name));
         queue->runnable_groups--;
     }
     if (turn) {
-        jobq__txn_put(txn, runnable_key(txn, turn, group->name), jobq__slice_text(""));
+        jobq__txn_put(txn, jobq__runnable_key(txn, turn, group->name), jobq__slice_text(""));
         queue->runnable_groups++;
     }
     group->runnable_turn = turn;
@@ -112,20 +127,45 @@ void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name)
     jobq__txn_prefetch(txn, jobq__group_rule_key(txn, name));
 }
 
+/* Returns false if the record is unreadable. */
+static bool decode_group(jobq_slice value, const jobq__rule *rule, int64_t now_ms,
+                         jobq__group_state *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->was_active = value.p != NULL;
+    out->arrived = jobq__decode_int_in(&in, 0, MAX_COUNT);
+    out->taken = jobq__decode_int_in(&in, 0, MAX_COUNT);
+    out->turn = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->runnable_turn = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->usage = jobq__usage_decode(&in, rule, now_ms);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
+}
+
 jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
                                          jobq_slice name)
 {
     const jobq_slice value = jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, name));
-    const jobq__rule rule = jobq__rule_for_group(txn, &queue->rules, name);
-    jobq__decoder in = jobq__decoder_of(value);
-    jobq__group_state group = {.name = name, .was_active = value.p != NULL};
+    jobq__group_state group = {.name = name};
+    jobq__rule rule;
 
-    group.arrived = jobq__decode_int(&in);
-    group.taken = jobq__decode_int(&in);
-    group.turn = jobq__decode_int(&in);
-    group.runnable_turn = jobq__decode_int(&in);
-    group.usage = jobq__usage_decode(&in, &rule, txn->now_ms);
+    if (!jobq__rule_for_group(txn, &queue->rules, name, &rule))
+        group.unreadable = "the group's limit";
+    if (!decode_group(value, &rule, txn->now_ms, &group))
+        group.unreadable = "the group's state";
     return group;
+}
+
+static void put_group(jobq__txn *txn, jobq_slice key, const jobq__group_state *group)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    jobq__encode_int(value, group->arrived);
+    jobq__encode_int(value, group->taken);
+    jobq__encode_int(value, group->turn);
+    jobq__encode_int(value, group->runnable_turn);
+    jobq__usage_encode(value, &group->usage);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
@@ -133,20 +173,61 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, group->name);
     const bool has_waiting = group->arrived > group->taken;
     const bool is_active = has_waiting || !jobq__usage_is_zero(&group->usage);
-    jobq__buf *value;
 
+    if (group->unreadable)
+        return;
     update_runnable_key(txn, queue, group);
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
     queue->active_groups += is_active - group->was_active;
-    if (!is_active) {
+    if (is_active)
+        put_group(txn, key, group);
+    else
         jobq__txn_delete(txn, key);
-        return;
-    }
-    value = jobq__txn_encoder(txn);
-    jobq__encode_int(value, group->arrived);
-    jobq__encode_int(value, group->taken);
-    jobq__encode_int(value, group->turn);
-    jobq__encode_int(value, group->runnable_turn);
-    jobq__usage_encode(value, &group->usage);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+}
+
+/* ---- damaged records ------------------------------------------------------------------------- */
+
+bool jobq__queue_state_is_readable(jobq_kv stored)
+{
+    jobq__queue_state queue = {0};
+
+    return stored.key.n == 1 && decode_queue(stored.value, /* now_ms */ 0, &queue);
+}
+
+bool jobq__group_state_is_readable(jobq_kv stored)
+{
+    jobq__group_state group;
+
+    return decode_group(stored.value, &(jobq__rule){0}, /* now_ms */ 0, &group);
+}
+
+void jobq__queue_state_rebuild(jobq__txn *txn, jobq_slice key)
+{
+    jobq_kv_range page = jobq__txn_prefix_range(
+        txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
+    jobq__queue_state queue = {.may_lack_keys = true, .usage = {.is_rebuilt = true}};
+    jobq__group_state group;
+
+    jobq__txn_delete(txn, key);
+    while (key.n == 1 && jobq__txn_next_page(txn, &page))
+        for (size_t i = 0; i < page.count; i++) {
+            queue.active_groups++;
+            if (!decode_group(page.items[i].value, &(jobq__rule){0}, txn->now_ms, &group))
+                continue;
+            queue.runnable_groups += group.runnable_turn > 0;
+            if (group.runnable_turn > 0 && (!queue.clock || group.runnable_turn < queue.clock))
+                queue.clock = group.runnable_turn;
+            queue.usage.admitted += group.usage.admitted;
+            queue.usage.unstarted += group.usage.unstarted;
+        }
+    if (queue.active_groups > 0)
+        put_queue(txn, &queue);
+}
+
+/* The first admission that finds too few jobs corrects the count. */
+void jobq__group_state_rebuild(jobq__txn *txn, jobq_slice key)
+{
+    put_group(
+        txn, key,
+        &(jobq__group_state){.arrived = MAX_COUNT / 2, .turn = 1, .usage = {.is_rebuilt = true}});
 }

@@ -23,6 +23,9 @@ typedef struct {
     /* After a prefix rule has changed, the active groups are examined page by page. This is the
      * name at which the next page starts. It is absent if no such scan is in progress. */
     jobq_slice scan_from;
+    bool may_lack_keys; /* a runnable group's second key may be missing, because of damage */
+    /* The record that is unreadable, or NULL. Such a state must not be used or saved. */
+    const char *unreadable;
 } jobq__queue_state;
 
 typedef struct {
@@ -34,7 +37,8 @@ typedef struct {
     int64_t turn;
     /* What the store has: */
     bool was_active;
-    int64_t runnable_turn; /* the turn in the group's second key, or 0 if it has no such key */
+    int64_t runnable_turn;  /* the turn in the group's second key, or 0 if it has no such key */
+    const char *unreadable; /* as for the queue */
 } jobq__group_state;
 
 /* The prefetch functions add the keys that the load functions need to the transaction's next
@@ -50,11 +54,20 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
 bool jobq__group_is_runnable(const jobq__group_state *group);
 
+/* For damaged data: */
+bool jobq__queue_state_is_readable(jobq_kv stored);
+bool jobq__group_state_is_readable(jobq_kv stored);
+/* These replace an unreadable record. The queue's counts become the sums of its groups. A group
+ * forgets its admitted jobs, and assumes that it has blocked ones. Both forget recent starts. */
+void jobq__queue_state_rebuild(jobq__txn *txn, jobq_slice key);
+void jobq__group_state_rebuild(jobq__txn *txn, jobq_slice key);
+
 /* Returns the group's name in the key of its state or of its rule. */
 jobq_slice jobq__key_group(jobq_slice key);
 
 /* Returns the range of the `limit` runnable groups with the earliest turns. */
 jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit);
+jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group);
 /* Returns the group's name in a key of that range. */
 jobq_slice jobq__runnable_key_group(jobq_slice key);
 

@@ -24,16 +24,18 @@ jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_
 {
     jobq__usage usage = {.rule = *rule};
 
-    usage.admitted = jobq__decode_int(in);
-    usage.retrying = jobq__decode_int(in);
-    usage.unstarted = jobq__decode_int(in);
-    usage.timer_at_ms = jobq__decode_int(in);
+    usage.admitted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
+    usage.retrying = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
+    usage.unstarted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
+    usage.timer_at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+    usage.is_rebuilt = jobq__decode_byte(in);
     /* Start times are stored instead of return times, so that a new period applies at once. */
-    while (rule->rate && !in->failed && in->n >= PAIR_SIZE) {
+    while (!in->failed && in->n > 0) {
         const jobq_slice rest = jobq__slice(in->p, in->n);
-        const int64_t at_ms = jobq__decode_int(in), count = jobq__decode_int(in);
+        const int64_t at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+        const int64_t count = jobq__decode_int_in(in, 0, INT32_MAX);
 
-        if (!usage.starts.p && at_ms + rule->per_ms > now_ms)
+        if (rule->rate && !usage.starts.p && at_ms + rule->per_ms > now_ms)
             usage.starts = rest;
         if (usage.starts.p)
             usage.started += count;
@@ -47,6 +49,7 @@ void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage)
     jobq__encode_int(out, usage->retrying);
     jobq__encode_int(out, usage->unstarted);
     jobq__encode_int(out, usage->timer_at_ms);
+    jobq__buf_addc(out, (char)usage->is_rebuilt);
     if (usage->starts.n > 0)
         jobq__buf_add(out, usage->starts.p, usage->starts.n);
 }
@@ -132,6 +135,11 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
 {
     count_jobs(usage, old_flags, -count);
     count_jobs(usage, new_flags, count);
+    if (usage->is_rebuilt) {
+        usage->admitted -= min(usage->admitted, 0);
+        usage->retrying -= min(usage->retrying, 0);
+        usage->unstarted -= min(usage->unstarted, 0);
+    }
     if (usage->rule.rate && new_flags & ~old_flags & JOBQ_ADMISSION_STARTED) {
         usage->started += count;
         usage->new_starts += count;

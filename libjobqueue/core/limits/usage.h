@@ -23,9 +23,11 @@ typedef struct {
     jobq_slice starts;   /* those starts as encoded pairs of time and count, oldest first, */
     int64_t new_starts;  /* except for the ones that this transaction has seen */
     int64_t timer_at_ms; /* the timer that was set for this group or queue, or 0 */
+    /* `jobqueue repair` has set the counts, so jobs may end that they do not include. */
+    bool is_rebuilt;
 } jobq__usage;
 
-/* Reads the rest of `in`, and drops the starts whose permits have returned by `now_ms`. */
+/* Consumes the rest of `in`, and drops the starts whose permits have returned by `now_ms`. */
 jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms);
 /* Must be the last part of a value. Call jobq__usage_end_round first. */
 void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage);

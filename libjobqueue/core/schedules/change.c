@@ -81,16 +81,66 @@ static int read_schedule(const change *c, jobq_slice queue, jobq__schedule *sche
 
 /* ---- locations ------------------------------------------------------------------------------- */
 
+/* Returns false if the record is unreadable. An absent one gives a location without queues. */
+static bool decode_location(jobq_slice value, schedule_location *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->queue = jobq__decode_bytes(&in);
+    out->old_queue = jobq__decode_bytes(&in);
+    out->definition = jobq__decode_bytes(&in);
+    out->nonce = jobq__decode_int(&in);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE &&
+           (!out->queue.p || jobq__is_queue_name(out->queue)) &&
+           (!out->old_queue.p || jobq__is_queue_name(out->old_queue));
+}
+
+static void encode_location(jobq__buf *out, schedule_location location)
+{
+    jobq__encode_bytes(out, location.queue);
+    jobq__encode_bytes(out, location.old_queue);
+    jobq__encode_bytes(out, location.definition);
+    jobq__encode_int(out, location.nonce);
+    jobq__record_seal(out, /* start */ 0);
+}
+
+bool jobq__schedule_location_is_readable(jobq_kv stored)
+{
+    schedule_location unused;
+
+    return decode_location(stored.value, &unused);
+}
+
+void jobq__schedule_location_rebuild(jobq__txn *txn, jobq_slice key)
+{
+    const change c = {.store = txn->store,
+                      .name = jobq__slice((const char *)key.p + 1, key.n - 1),
+                      .memory = &txn->batch};
+    jobq_batch queues = {0};
+    jobq_slice schedule = {0};
+
+    jobq__txn_delete(txn, key);
+    jobq__txn_fail(txn, jobq__index_queues(txn->store, JOBQ__KEY_SCHEDULE, &queues));
+    for (const jobq_record *q = queues.first; q && !schedule.p && !txn->error; q = q->next) {
+        jobq__txn_fail(txn, read_key(&c, q->queue, JOBQ__KEY_SCHEDULE, &schedule));
+        if (schedule.p) {
+            encode_location(jobq__txn_encoder(txn), (schedule_location){.queue = q->queue});
+            jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+        }
+    }
+    jobq__batch_free(&queues);
+}
+
 static int read_location(change *c)
 {
     const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &c->entry);
-    jobq__decoder in = jobq__decoder_of(c->entry);
 
-    c->location.queue = jobq__decode_bytes(&in);
-    c->location.old_queue = jobq__decode_bytes(&in);
-    c->location.definition = jobq__decode_bytes(&in);
-    c->location.nonce = jobq__decode_int(&in);
-    return rc;
+    if (rc < 0 || decode_location(c->entry, &c->location))
+        return rc;
+    return jobq__error_set(JOBQ_EPROTO,
+                           "cannot find schedule \"%.*s\": its index entry " JOBQ__IS_UNREADABLE
+                           "; upgrade, or run \"jobqueue repair\"",
+                           (int)c->name.n, (const char *)c->name.p);
 }
 
 /* Returns 0 if the location is still the one in `c`, LOCATION_CHANGED or an error code. */
@@ -147,10 +197,7 @@ static int replace_location(change *c, schedule_location location)
 
     c->new_entry = jobq__slice(NULL, 0);
     if (location.queue.p || location.old_queue.p) {
-        jobq__encode_bytes(&encoded, location.queue);
-        jobq__encode_bytes(&encoded, location.old_queue);
-        jobq__encode_bytes(&encoded, location.definition);
-        jobq__encode_int(&encoded, location.nonce);
+        encode_location(&encoded, location);
         rc = keep_encoded(c, &encoded, &c->new_entry);
     }
     rc = rc ? rc : run_step(c, JOBQ__INDEX_QUEUE, put_location);

@@ -25,4 +25,9 @@ int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
 int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused);
 int jobq__schedule_remove(jobq__store *store, jobq_slice name);
 
+/* The index maps each name to its queue with a "location". */
+bool jobq__schedule_location_is_readable(jobq_kv stored);
+/* Replaces the location in `key` by searching the queues. `txn` has the index's claim. */
+void jobq__schedule_location_rebuild(jobq__txn *txn, jobq_slice key);
+
 #endif

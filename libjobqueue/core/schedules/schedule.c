@@ -75,7 +75,7 @@ bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
     schedule.held = jobq__decode_byte(&in);
     schedule.next_ms = jobq__decode_int(&in);
     schedule.last_ms = jobq__decode_int(&in);
-    schedule.skipped = jobq__decode_int(&in);
+    schedule.skipped = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     if (jobq__record_close(&in) != JOBQ__RECORD_READABLE || !is_valid(&schedule))
         return false;
     *schedule_out = schedule;
@@ -143,14 +143,13 @@ jobq_slice jobq__schedule_clock_key(jobq__txn *txn)
 
 jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
 {
-    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, jobq__schedule_clock_key(txn)));
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__schedule_clock_key(txn)));
     jobq__schedule_clock clock = {.latest_ms = jobq__decode_int(&in)};
 
-    /* A damaged cursor must not make the store reject the range. */
-    clock.cursor = jobq__decode_bytes(&in);
-    if (clock.cursor.n == 0 || clock.cursor.n > 1 + JOBQ__SCHEDULE_NAME_MAX ||
-        *(const char *)clock.cursor.p != JOBQ__KEY_SCHEDULE)
-        clock.cursor = jobq__slice(NULL, 0);
+    clock.cursor = jobq__decode_cursor(&in, JOBQ__KEY_SCHEDULE);
+    /* Assuming a step is always safe, and makes the next round replace the record. */
+    if (jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE)
+        return (jobq__schedule_clock){.latest_ms = JOBQ__NEVER_MS};
     return clock;
 }
 
@@ -160,7 +159,7 @@ void jobq__schedule_clock_put(jobq__txn *txn, jobq__schedule_clock clock)
 
     jobq__encode_int(out, clock.latest_ms);
     jobq__encode_bytes(out, clock.cursor);
-    jobq__txn_put(txn, jobq__schedule_clock_key(txn), jobq__txn_encoded(txn));
+    jobq__txn_put(txn, jobq__schedule_clock_key(txn), jobq__txn_sealed(txn));
 }
 
 void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)

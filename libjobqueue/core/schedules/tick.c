@@ -279,7 +279,7 @@ static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, in
     /* The jobs have the same key, so only the first can have been stored. */
     jobq__encode_int(out, conflicts < (int64_t)result->push_count ? result->first_ms
                                                                   : result->previous_ms);
-    jobq__txn_append(txn, jobq__txn_encoded(txn));
+    jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
 static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
@@ -296,10 +296,11 @@ static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
     assumed_ms = jobq__decode_int(&in);
     pushed_ms = jobq__decode_int(&in);
     if (in.failed || name.n > JOBQ__SCHEDULE_NAME_MAX || conflicts < 1 ||
-        conflicts > MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS)
-        return;
-    if (!jobq__txn_has_room(txn)) {
-        jobq__txn_append(txn, entry->data);
+        conflicts > MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS) {
+        jobq__txn_fail_input(txn);
+    } else if (!jobq__txn_has_room(txn)) {
+        jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
+        jobq__txn_append(txn, jobq__txn_sealed(txn));
     } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
         schedule.skipped += conflicts;
         if (schedule.last_ms == assumed_ms)

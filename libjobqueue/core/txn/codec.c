@@ -84,6 +84,14 @@ jobq_slice jobq__decode_bytes(jobq__decoder *in)
     return jobq__slice(bytes, bytes ? (size_t)length : 0);
 }
 
+jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind)
+{
+    const jobq_slice key = jobq__decode_bytes(in);
+
+    in->failed |= key.p && (key.n == 0 || key.n > JOBQ_KV_MAX_KEY || *(const char *)key.p != kind);
+    return in->failed ? jobq__slice(NULL, 0) : key;
+}
+
 jobq_slice jobq__decode_rest(jobq__decoder *in)
 {
     const size_t n = in->n;

@@ -37,6 +37,8 @@ int64_t jobq__decode_int(jobq__decoder *in);
 /* Fails and returns 0 unless the integer is between `min` and `max`, inclusive. */
 int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max);
 jobq_slice jobq__decode_bytes(jobq__decoder *in);
+/* Reads bytes that must be absent, or the start of a range of the keys that begin with `kind`. */
+jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind);
 jobq_slice jobq__decode_rest(jobq__decoder *in); /* everything that has not been read */
 void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);
 
@@ -44,6 +46,10 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);
 
 /* Increment the version whenever the format of any record changes. */
 enum { JOBQ__RECORD_VERSION = 1, JOBQ__SEAL_SIZE = 9 };
+/* The bound of stored times and counts. Sums of a few of them cannot overflow. */
+#define JOBQ__RECORD_NUMBER_MAX (INT64_C(1) << 52)
+/* Follows the name of a record in a message. */
+#define JOBQ__IS_UNREADABLE "is damaged or was written by a later version"
 
 typedef enum {
     JOBQ__RECORD_ABSENT,

@@ -5,7 +5,19 @@
  */
 #include "core/txn/index.h"
 
+#include "core/config/validate.h"
 #include "util/error.h"
+
+bool jobq__is_queue_name(jobq_slice name)
+{
+    struct jobq_error last;
+    int rc;
+
+    jobq__error_save(&last);
+    rc = name.p ? jobq__check_queue(name.p, name.n) : JOBQ_EINVAL;
+    jobq__error_restore(&last);
+    return rc == 0;
+}
 
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue)
 {
@@ -23,6 +35,11 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;
+}
+
+bool jobq__index_entry_is_readable(jobq_kv stored)
+{
+    return jobq__is_queue_name(jobq__slice((const char *)stored.key.p + 1, stored.key.n - 1));
 }
 
 static void add_name(jobq__txn *txn, jobq_slice key, jobq_batch *out)
@@ -46,7 +63,8 @@ int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out)
                                   JOBQ_KV_MAX_ITEMS);
     while (jobq__txn_next_page(&txn, &page))
         for (size_t i = 0; i < page.count; i++)
-            add_name(&txn, page.items[i].key, out);
+            if (jobq__index_entry_is_readable(page.items[i]))
+                add_name(&txn, page.items[i].key, out);
     rc = txn.error;
     jobq__txn_free(&txn);
     return rc;

@@ -23,5 +23,9 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
 /* Lists the queues that may have schedules or flows, depending on `kind`. The result has the same
  * form as that of jobq__store_queues. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
+/* Whether an entry names a valid queue. The listing omits other entries. */
+bool jobq__index_entry_is_readable(jobq_kv stored);
+/* Validates a name that was read from the store, without setting an error. */
+bool jobq__is_queue_name(jobq_slice name);
 
 #endif

@@ -3,14 +3,88 @@
  * The outbox, which carries messages between queues (see outbox.h). It uses these keys:
  *
  *     OUTBOX, destination, NUL, number   a message, or nothing if it has been delivered
- *     LAST_SENT, destination             the last number that was assigned
- *     LAST_RECEIVED, source              the last number that arrived, and how many were skipped
+ *     LAST_SENT, destination             a counter with the last number that was assigned
+ *     LAST_RECEIVED, source              a counter with the last number that arrived
  */
 #include "core/txn/outbox.h"
+
+#include <string.h>
 
 #include "util/error.h"
 
 enum { STORED_LIMIT = 500 /* messages that one round reads */, RETRY_MS = 500 };
+
+/* ---- counters -------------------------------------------------------------------------------- */
+
+enum { NUMBER_SIZE = 8, MAX_MISSING = 500, LAST_UNKNOWN = -1 };
+
+typedef struct {
+    int64_t last;
+    int64_t lost;       /* how many numbers were skipped and have not arrived since */
+    jobq_slice missing; /* up to MAX_MISSING of those numbers, encoded */
+} counter;
+
+static bool decode_counter(jobq_slice value, counter *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->last = jobq__decode_int_in(&in, LAST_UNKNOWN, JOBQ__RECORD_NUMBER_MAX);
+    out->lost = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    out->missing = jobq__decode_rest(&in);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
+}
+
+/* Fails the transaction if the counter is unreadable. */
+static counter get_counter(jobq__txn *txn, jobq_slice key)
+{
+    counter found;
+
+    if (!decode_counter(jobq__txn_get(txn, key), &found) && !txn->error)
+        jobq__txn_fail(
+            txn, jobq__error_set(JOBQ_EPROTO, "the message counter for queue \"%.*s\" %s",
+                                 (int)key.n - 1, (const char *)key.p + 1, JOBQ__IS_UNREADABLE));
+    return found;
+}
+
+static void put_counter(jobq__txn *txn, jobq_slice key, counter value)
+{
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__encode_int(out, value.last);
+    jobq__encode_int(out, value.lost);
+    if (value.missing.n > 0)
+        jobq__buf_add(out, value.missing.p, value.missing.n);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+/* Records a number that has arrived. Returns false if it had arrived before. Waiting for a skipped
+ * number would stop all later flows too. */
+static bool count_arrival(jobq__txn *txn, counter *received, int64_t number)
+{
+    jobq__decoder in = jobq__decoder_of(received->missing);
+    jobq__buf *missing = jobq__txn_encoder(txn);
+    const int64_t last = received->last == LAST_UNKNOWN ? number - 1 : received->last;
+    bool was_missing = false;
+
+    while (in.n >= NUMBER_SIZE) {
+        const int64_t skipped = jobq__decode_int(&in);
+
+        was_missing |= skipped == number;
+        if (skipped != number)
+            jobq__encode_int(missing, skipped);
+    }
+    for (int64_t n = last + 1; n < number && n <= last + MAX_MISSING; n++)
+        if (missing->n / NUMBER_SIZE < MAX_MISSING)
+            jobq__encode_int(missing, n);
+    received->missing = jobq__txn_encoded(txn);
+    if (number > last) {
+        received->lost += number - last - 1;
+        received->last = number;
+    } else if (was_missing && received->lost > 0) {
+        received->lost--;
+    }
+    return number > last || was_missing;
+}
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
@@ -18,6 +92,7 @@ typedef struct {
     jobq_slice source; /* absent if the message did not come from an outbox */
     int64_t number, sent_at_ms, count;
     jobq_slice events;
+    bool is_unreadable;
 } message;
 
 /* Empties the list. */
@@ -36,27 +111,28 @@ static jobq_slice encode_message(jobq__txn *txn, jobq__event_list *list, jobq_sl
     jobq__buf_add(out, list->events.p, list->events.n);
     jobq__buf_reset(&list->events);
     list->count = 0;
-    return jobq__txn_encoded(txn);
+    return jobq__txn_sealed(txn);
 }
 
-static message decode_message(jobq_slice bytes)
+/* `events` is absent if the message is not for flows, or is unreadable. */
+static message decode_message(jobq__decoder in)
 {
-    jobq__decoder in = jobq__decoder_of(bytes);
     message m = {0};
 
     if (jobq__decode_byte(&in) != JOBQ__OWNER_FLOWS)
         return m;
     m.source = jobq__decode_bytes(&in);
-    m.number = jobq__decode_int(&in);
-    m.sent_at_ms = jobq__decode_int(&in);
-    m.count = jobq__decode_int(&in);
+    m.number = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    m.sent_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    m.count = jobq__decode_int_in(&in, 0, INT32_MAX);
     m.events = jobq__decode_rest(&in);
-    return m;
+    return in.failed ? (message){.is_unreadable = true} : m;
 }
 
 static message message_of(const jobq_journal_entry *entry)
 {
-    return entry->kind == JOBQ_JOURNAL_MESSAGE ? decode_message(entry->data) : (message){0};
+    return entry->kind == JOBQ_JOURNAL_MESSAGE ? decode_message(jobq__decoder_of(entry->data))
+                                               : (message){0};
 }
 
 void jobq__event_list_append(jobq__event_list *list, jobq__txn *txn)
@@ -84,24 +160,17 @@ jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry
 {
     const message m = message_of(entry);
     jobq_slice key;
-    jobq__decoder in;
-    jobq__buf *value;
-    int64_t last, lost;
+    counter received;
 
+    if (m.is_unreadable)
+        jobq__txn_fail_input(txn);
     if (!m.source.p)
         return m.events;
     key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, m.source);
-    in = jobq__decoder_of(jobq__txn_get(txn, key));
-    last = jobq__decode_int(&in);
-    lost = jobq__decode_int(&in);
-    if (m.number <= last)
+    received = get_counter(txn, key);
+    if (!count_arrival(txn, &received, m.number))
         return jobq__slice(NULL, 0);
-    /* A number is skipped only if the store has lost writes. Waiting for it would stop all later
-     * flows too. */
-    value = jobq__txn_encoder(txn);
-    jobq__encode_int(value, m.number);
-    jobq__encode_int(value, lost + (m.number - last - 1));
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    put_counter(txn, key, received);
     return m.events;
 }
 
@@ -135,8 +204,7 @@ void jobq__outbox_free(jobq__outbox *outbox)
 static void store_message(jobq__outbox *outbox, destination *to)
 {
     jobq__txn *txn = outbox->txn;
-    jobq__decoder last_sent = jobq__decoder_of(jobq__txn_get(txn, to->last_sent_key));
-    const int64_t number = jobq__decode_int(&last_sent) + 1;
+    const int64_t number = get_counter(txn, to->last_sent_key).last + 1;
     jobq_kv item = {.value = encode_message(txn, &to->list, txn->queue, number)};
     jobq__buf *key = jobq__txn_encoder(txn);
 
@@ -146,8 +214,7 @@ static void store_message(jobq__outbox *outbox, destination *to)
     jobq__encode_int(key, number);
     item.key = jobq__txn_encoded(txn);
     jobq__txn_put(txn, item.key, item.value);
-    jobq__encode_int(jobq__txn_encoder(txn), number);
-    jobq__txn_put(txn, to->last_sent_key, jobq__txn_encoded(txn));
+    put_counter(txn, to->last_sent_key, (counter){.last = number});
     jobq__buf_add(&outbox->written, &item, sizeof(item));
     if (outbox->written.failed)
         jobq__txn_fail(txn, jobq__error_nomem());
@@ -189,6 +256,15 @@ bool jobq__outbox_is_empty(const jobq__outbox *outbox)
     return outbox->stored.count == 0 && !outbox->destinations;
 }
 
+jobq_slice jobq__outbox_destination_of(jobq_slice key)
+{
+    const char *name = (const char *)key.p + 1;
+    const size_t n = key.n > 2 + NUMBER_SIZE ? key.n - 2 - NUMBER_SIZE : 0;
+
+    return n > 0 && memchr(name, '\0', n + 1) == name + n ? jobq__slice(name, n)
+                                                          : jobq__slice_text("");
+}
+
 /* ---- diagnosis ------------------------------------------------------------------------------- */
 
 int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_health *out)
@@ -205,17 +281,43 @@ int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_heal
     jobq__txn_prefetch_range(&txn, &received);
     rc = jobq__txn_fetch(&txn);
     for (size_t i = 0; i < received.count; i++) {
-        jobq__decoder in = jobq__decoder_of(received.items[i].value);
+        counter from_source;
 
-        jobq__decode_int(&in); /* the last number */
-        out->lost += jobq__decode_int(&in);
+        if (decode_counter(received.items[i].value, &from_source))
+            out->lost += from_source.lost;
     }
     for (size_t i = 0; i < stored.count; i++) {
-        const message m = decode_message(stored.items[i].value);
+        const message m = decode_message(jobq__record_open(stored.items[i].value));
 
         if (m.source.p && txn.now_ms - m.sent_at_ms > out->undelivered_ms)
             out->undelivered_ms = txn.now_ms - m.sent_at_ms;
     }
     jobq__txn_free(&txn);
     return rc;
+}
+
+bool jobq__outbox_counter_is_readable(jobq_kv stored)
+{
+    counter unused;
+
+    return decode_counter(stored.value, &unused);
+}
+
+/* A sender continues after the last number that its destination has received. It has sent nothing
+ * since the counter became unreadable. */
+void jobq__outbox_counter_reset(jobq__txn *txn, jobq_slice key)
+{
+    counter received = {.last = LAST_UNKNOWN};
+    jobq__txn peer;
+
+    if (*(const char *)key.p == JOBQ__KEY_LAST_SENT) {
+        jobq__txn_init(&peer, txn->store, jobq__slice((const char *)key.p + 1, key.n - 1));
+        decode_counter(
+            jobq__txn_get(&peer, jobq__txn_key(&peer, JOBQ__KEY_LAST_RECEIVED, txn->queue)),
+            &received);
+        received.last = received.last > 0 ? received.last : 0;
+        jobq__txn_fail(txn, peer.error);
+        jobq__txn_free(&peer);
+    }
+    put_counter(txn, key, (counter){.last = received.last});
 }

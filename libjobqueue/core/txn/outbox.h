@@ -4,7 +4,8 @@
  *
  * A round of the coordinator stores numbered messages in its own queue's keys, the outbox. After
  * its commit, the process appends them to the journals of their destinations, oldest first. A
- * message may be appended more than once, so the destination ignores numbers that it has seen. The
+ * message may be appended more than once, so the destination ignores numbers that it has seen. It
+ * remembers skipped numbers, because a message that it has set aside (aside.h) arrives late. The
  * events in a message are opaque here (flows/format.h).
  */
 #ifndef JOBQ_CORE_TXN_OUTBOX_H
@@ -59,6 +60,8 @@ jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue);
 void jobq__outbox_store(jobq__outbox *outbox);
 /* Whether there are neither stored messages nor new events. */
 bool jobq__outbox_is_empty(const jobq__outbox *outbox);
+/* Returns the queue in the key of a stored message, or an empty C string if the key is damaged. */
+jobq_slice jobq__outbox_destination_of(jobq_slice key);
 
 /* ---- diagnosis ------------------------------------------------------------------------------- */
 
@@ -69,5 +72,9 @@ typedef struct {
 
 /* Returns 0 or an error code. */
 int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_health *out);
+/* Whether the value of a LAST_SENT or LAST_RECEIVED key is readable. */
+bool jobq__outbox_counter_is_readable(jobq_kv stored);
+/* Replaces such a value, so that the next message is accepted. */
+void jobq__outbox_counter_reset(jobq__txn *txn, jobq_slice key);
 
 #endif

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * The coordinator's timers. A timer's key consists of its due time, owner and subject. Its value is
- * empty.
+ * the seal (codec.h) of that key.
  */
 #include "core/txn/timers.h"
+
+#include <string.h>
 
 static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
 {
@@ -17,16 +19,21 @@ static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
     return jobq__txn_encoded(txn);
 }
 
-static jobq__timer decode_timer(jobq_slice key)
+bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
 {
-    jobq__decoder in = jobq__decoder_of(key);
-    jobq__timer timer;
+    unsigned char record[JOBQ_KV_MAX_KEY + JOBQ__SEAL_SIZE];
+    jobq__decoder in = jobq__decoder_of(stored.key);
 
     jobq__decode_byte(&in); /* JOBQ__KEY_TIMER */
-    timer.at_ms = jobq__decode_int(&in);
-    timer.owner = (jobq__owner)jobq__decode_byte(&in);
-    timer.subject = jobq__decode_rest(&in);
-    return timer;
+    timer_out->at_ms = jobq__decode_int_in(&in, 1, JOBQ__RECORD_NUMBER_MAX);
+    timer_out->owner = (jobq__owner)jobq__decode_byte(&in);
+    timer_out->subject = jobq__decode_rest(&in);
+    if (!jobq__owner_is_known(timer_out->owner) || stored.key.n > JOBQ_KV_MAX_KEY ||
+        stored.value.n != JOBQ__SEAL_SIZE)
+        return false;
+    memcpy(record, stored.key.p, stored.key.n);
+    memcpy(record + stored.key.n, stored.value.p, JOBQ__SEAL_SIZE);
+    return !jobq__record_open(jobq__slice(record, stored.key.n + JOBQ__SEAL_SIZE)).failed;
 }
 
 void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms)
@@ -37,7 +44,11 @@ void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms)
 
 void jobq__timer_set(jobq__txn *txn, jobq__timer timer)
 {
-    jobq__txn_put(txn, timer_key(txn, timer), jobq__slice_text(""));
+    const jobq_slice key = timer_key(txn, timer);
+    const jobq_slice record = jobq__txn_sealed(txn); /* the encoder still has the key */
+
+    if (!txn->error)
+        jobq__txn_put(txn, key, jobq__slice((const char *)record.p + key.n, JOBQ__SEAL_SIZE));
     jobq__txn_wake_by(txn, timer.at_ms);
 }
 
@@ -53,18 +64,27 @@ jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-size_t jobq__timers_take_due(jobq__txn *txn, const jobq_kv_range *range, jobq__timer *due_out)
+/* Returns the time at which a round must take the timer. */
+static int64_t due_at(const jobq__txn *txn, jobq_kv stored)
+{
+    jobq__timer timer;
+
+    return jobq__timer_decode(stored, &timer) ? timer.at_ms : txn->now_ms;
+}
+
+size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range)
 {
     size_t count = 0;
 
-    for (; count < range->count; count++) {
-        due_out[count] = decode_timer(range->items[count].key);
-        if (due_out[count].at_ms > txn->now_ms) {
-            txn->wake_at_ms = due_out[count].at_ms;
-            return count;
-        }
-        jobq__txn_delete(txn, range->items[count].key);
-    }
-    txn->wake_at_ms = range->more ? txn->now_ms : 0;
+    while (count < range->count && due_at(txn, range->items[count]) <= txn->now_ms)
+        count++;
     return count;
+}
+
+void jobq__timers_wake_at(jobq__txn *txn, const jobq_kv_range *range, size_t taken)
+{
+    if (taken < range->count)
+        txn->wake_at_ms = due_at(txn, range->items[taken]);
+    else
+        txn->wake_at_ms = range->more ? txn->now_ms : 0;
 }

@@ -18,6 +18,12 @@ typedef enum {
     JOBQ__OWNER_FLOWS = 'f'
 } jobq__owner;
 
+static inline bool jobq__owner_is_known(jobq__owner owner)
+{
+    return owner == JOBQ__OWNER_LIMITS || owner == JOBQ__OWNER_SCHEDULES ||
+           owner == JOBQ__OWNER_FLOWS;
+}
+
 typedef struct {
     int64_t at_ms; /* on the store's clock; greater than 0 */
     jobq__owner owner;
@@ -33,8 +39,11 @@ void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms);
 
 /* Returns the range of the `limit` earliest timers. */
 jobq_kv_range jobq__timers_range(jobq__txn *txn, size_t limit);
-/* Deletes the due timers in that range and writes them to `due_out`, which has room for the whole
- * range. Returns their number, and resets the wake-up time to that of the next timer. */
-size_t jobq__timers_take_due(jobq__txn *txn, const jobq_kv_range *range, jobq__timer *due_out);
+/* Returns how many timers at the start of that range are due or unreadable. */
+size_t jobq__timers_count_due(const jobq__txn *txn, const jobq_kv_range *range);
+/* Resets the wake-up time for a round that deletes the first `taken` timers of that range. */
+void jobq__timers_wake_at(jobq__txn *txn, const jobq_kv_range *range, size_t taken);
+/* Returns false if the timer is unreadable. *timer_out is set in any case. */
+bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out);
 
 #endif

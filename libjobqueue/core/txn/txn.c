@@ -48,6 +48,29 @@ void jobq__txn_fail(jobq__txn *txn, int rc)
         txn->error = rc;
 }
 
+void jobq__txn_fail_input(jobq__txn *txn)
+{
+    if (txn->error)
+        return;
+    txn->has_unreadable_input = true;
+    txn->error = jobq__error_set(JOBQ_EPROTO, "it " JOBQ__IS_UNREADABLE);
+}
+
+void jobq__txn_rollback(jobq__txn *txn)
+{
+    txn->error = 0;
+    txn->has_unreadable_input = false;
+    txn->flags = txn->stored_flags;
+    txn->wake_at_ms = txn->stored_wake_at_ms;
+    txn->commit = (jobq_kv_commit){.queue = txn->queue, .claim = txn->commit.claim};
+    txn->buckets = NULL;
+    txn->unread = txn->changed = NULL;
+    txn->unread_range_count = txn->bytes = 0;
+    jobq__buf_reset(&txn->pushes);
+    jobq__buf_reset(&txn->messages);
+    jobq__buf_reset(&txn->admissions);
+}
+
 /* ---- memory ---------------------------------------------------------------------------------- */
 
 static void fail_out_of_memory(jobq__txn *txn)
@@ -104,6 +127,15 @@ jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name)
     if (name.n > 0)
         memcpy(key + 1, name.p, name.n);
     return jobq__slice(key, name.n + 1);
+}
+
+jobq_slice jobq__txn_key_after(jobq__txn *txn, jobq_slice key)
+{
+    jobq__buf *next = jobq__txn_encoder(txn);
+
+    jobq__buf_add(next, key.p, key.n);
+    jobq__buf_addc(next, '\0');
+    return jobq__txn_encoded(txn);
 }
 
 jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t limit)
@@ -232,15 +264,11 @@ bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page)
 {
     if (page->count > 0) {
         const jobq_slice last = page->items[page->count - 1].key;
-        jobq__buf *next_key = jobq__txn_encoder(txn);
 
         if (!page->more)
             return false;
-        /* The smallest key after the last one is that key followed by a zero byte. */
-        jobq__buf_add(next_key, last.p, last.n);
-        jobq__buf_addc(next_key, '\0');
-        *page =
-            (jobq_kv_range){.from = jobq__txn_encoded(txn), .to = page->to, .limit = page->limit};
+        *page = (jobq_kv_range){
+            .from = jobq__txn_key_after(txn, last), .to = page->to, .limit = page->limit};
     }
     jobq__txn_prefetch_range(txn, page);
     return jobq__txn_fetch(txn) == 0 && page->count > 0;
@@ -263,8 +291,8 @@ int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
     if (read->busy)
         return 0;
     txn->commit.claim = read->claim;
-    txn->flags = read->flags;
-    txn->wake_at_ms = read->wake_at_ms;
+    txn->flags = txn->stored_flags = read->flags;
+    txn->wake_at_ms = txn->stored_wake_at_ms = read->wake_at_ms;
     return 1;
 }
 

@@ -19,7 +19,10 @@
 /* The first byte of every key. Each kind belongs to one module. */
 typedef enum {
     JOBQ__KEY_TIMER = 't',          /* txn/timers.c */
-    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/round.c */
+    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/inputs.c */
+    JOBQ__KEY_FAILURE = 'E',        /* coordinator/round.c */
+    JOBQ__KEY_ASIDE = 'x',          /* txn/aside.c */
+    JOBQ__KEY_ASIDE_RETRY = 'X',    /* txn/aside.c */
     JOBQ__KEY_RESTART = 'w',        /* admin/restarts.c; only in the index (txn/index.h) */
     /* limits/ */
     JOBQ__KEY_GROUP = 'g',
@@ -43,10 +46,11 @@ typedef enum {
 
 typedef struct {
     jobq__store *store;
-    jobq_slice queue;     /* borrowed */
-    int error;            /* 0, or the first error code; the thread's last error describes it */
-    int64_t now_ms;       /* the store's clock at the first read */
-    int64_t last_read_ms; /* and at the latest read */
+    jobq_slice queue; /* borrowed */
+    int error;        /* 0, or the first error code; the thread's last error describes it */
+    bool has_unreadable_input; /* see jobq__txn_fail_input */
+    int64_t now_ms;            /* the store's clock at the first read */
+    int64_t last_read_ms;      /* and at the latest read */
     /* Set when the claim is taken, and stored by the commit: */
     uint8_t flags;      /* JOBQ_QUEUE_* */
     int64_t wake_at_ms; /* 0 = never */
@@ -55,6 +59,8 @@ typedef struct {
     jobq__buf scratch; /* for encoding one value; see jobq__txn_encoder */
 
     /* Private: */
+    uint8_t stored_flags;
+    int64_t stored_wake_at_ms;
     jobq_batch batch;
     struct jobq__txn_item **buckets, *unread, *changed;
     jobq_kv_range *unread_ranges[JOBQ_KV_MAX_RANGES];
@@ -67,6 +73,10 @@ void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue);
 void jobq__txn_free(jobq__txn *txn);
 /* Records `rc` as the transaction's error if it is the first negative code. */
 void jobq__txn_fail(jobq__txn *txn, int rc);
+/* Fails a round because it cannot decode a timer or message. The round sets that input aside. */
+void jobq__txn_fail_input(jobq__txn *txn);
+/* Forgets the error, the changes and the cached keys. The claim and all slices stay valid. */
+void jobq__txn_rollback(jobq__txn *txn);
 
 /* ---- memory ---------------------------------------------------------------------------------- */
 
@@ -81,6 +91,8 @@ jobq_slice jobq__txn_encoded(jobq__txn *txn);
 jobq_slice jobq__txn_sealed(jobq__txn *txn);
 /* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
+/* Returns the smallest key that sorts after `key`. */
+jobq_slice jobq__txn_key_after(jobq__txn *txn, jobq_slice key);
 /* Returns the range of up to `limit` keys that start with `prefix`, which has a byte below 0xff. */
 jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t limit);
 

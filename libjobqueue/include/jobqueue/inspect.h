@@ -371,5 +371,11 @@ JOBQ_API int64_t jobq_queue_audit(jobq_queue *queue,
                                   int (*progress)(void *user_data, int64_t scanned),
                                   void *user_data);
 
+/* Rebuilds or deletes the unreadable records that jobq_queue_doctor reports under the check
+ * "records", except for limits. It never deletes a job, but a flow that has lost a message does not
+ * finish. Do not use it on a store that a later version writes to. Returns the number of records or
+ * an error code. @since 0.1 */
+JOBQ_API int64_t jobq_queue_repair(jobq_queue *queue);
+
 JOBQ_END_DECLS
 #endif

@@ -9,6 +9,7 @@
 #include "core/schedules/tick.h"
 #include "driver/common.h"
 #include "util/alloc.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
@@ -22,6 +23,7 @@ enum {
     CLAIM_RETRY_MS = 50,
     /* The longest that a worker's later queues wait for another process's claim to end. */
     MAX_CLAIM_WAIT_MS = 1000,
+    MAX_AWAITED_FAILURES = 3, /* after more, stop_when_empty no longer waits for a queue's round */
     MAX_TIMER_WAIT_MS = 60000 /* see timer_round_at */
 };
 
@@ -94,8 +96,11 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     const jobq_queue_status *status = &queue->status;
     const bool has_work = jobq__round_has_work(status, current_demand(scheduler, i), now_ms);
     const int64_t at_ms = has_work ? now_ms : timer_round_at(queue, now_ms);
+    const int64_t retry_ms = now_ms + (queue->retry_at_ms - scheduler->now_ms);
+    const int64_t earliest_ms =
+        retry_ms > status->claimed_until_ms ? retry_ms : status->claimed_until_ms;
 
-    return at_ms > 0 && at_ms < status->claimed_until_ms ? status->claimed_until_ms : at_ms;
+    return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
 }
 
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
@@ -124,6 +129,7 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
         if (!scheduler->control->paused[i])
             jobq__keep_earliest(&input->status_at_ms, queue->reported_ms + STATUS_POLL_MS);
         input->round_pending |=
+            queue->failures <= MAX_AWAITED_FAILURES &&
             jobq__round_has_work(&queue->status, current_demand(scheduler, i), now_ms);
     }
 }
@@ -134,7 +140,7 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
 
-    return queue && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+    return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 }
 
 /* Whether the queues after this one must wait, so that they do not overtake its blocked jobs. They
@@ -143,7 +149,7 @@ static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
 
-    return queue && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE &&
+    return queue && queue->failures == 0 && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE &&
            queue->status.claimed_until_ms <=
                jobq__scheduler_store_now(scheduler) + MAX_CLAIM_WAIT_MS;
 }
@@ -254,12 +260,31 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
         jobq__logger_info(scheduler->logger, "%s", text);
 }
 
-static int run_round(jobq__scheduler *scheduler, size_t i)
+/* This is not recorded as an outage, which would stop all queues. If the store is really down, the
+ * next exchange finds that out. */
+static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
+                     const jobq__round_params *round)
+{
+    jobq__coordination *state = scheduler->coordination;
+
+    scheduler->now_ms = jobq__clock_mono_ms();
+    queue->failures = round->failures;
+    queue->retry_at_ms = scheduler->now_ms + round->backoff_ms;
+    if (!round->is_backoff_shared && state->poll_until_ms < queue->retry_at_ms)
+        state->poll_until_ms = queue->retry_at_ms;
+    scheduler->input.may_have_jobs = true; /* fetches may have omitted the later queues */
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
+    jobq__error_clear();
+}
+
+/* Returns false if the round failed. */
+static bool run_round(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     jobq__round_params round = {.queue = scheduler->queues[i],
                                 .demand = current_demand(scheduler, i),
                                 .duration_ms = queue->round_duration_ms,
+                                .failures = queue->failures,
                                 .on_skip = log_skipped_runs,
                                 .user_data = scheduler};
     int rc;
@@ -267,15 +292,17 @@ static int run_round(jobq__scheduler *scheduler, size_t i)
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__coordinator_run_round(scheduler->store, &round);
     queue->round_duration_ms = round.duration_ms;
-    if (rc < 0)
-        return rc;
-    jobq__scheduler_set_clock(scheduler, round.now_ms);
-    queue->round_ended_ms = scheduler->now_ms;
     if (round.warning[0] && jobq__scheduler_should_log(scheduler, "round", round.queue))
         jobq__logger_error(scheduler->logger, "%s", round.warning);
+    if (rc < 0) {
+        back_off(scheduler, queue, &round);
+        return false;
+    }
+    jobq__scheduler_set_clock(scheduler, round.now_ms);
+    queue->round_ended_ms = scheduler->now_ms;
     if (!round.committed) {
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
-        return 0;
+        return true;
     }
     /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
      * the queues after this one, which were omitted from fetches, may have jobs. */
@@ -286,7 +313,8 @@ static int run_round(jobq__scheduler *scheduler, size_t i)
     queue->status = round.status;
     queue->round_store_ms = round.now_ms;
     queue->reported_ms = scheduler->now_ms;
-    return 0;
+    queue->failures = 0;
+    return true;
 }
 
 void jobq__coordination_run(jobq__scheduler *scheduler)
@@ -298,8 +326,8 @@ void jobq__coordination_run(jobq__scheduler *scheduler)
 
         if (scheduler->coordination->queues[i].has_unadmitted_backlog)
             rc = block_backlog(scheduler, i);
-        if (rc == 0 && next_round_at(scheduler, i, now_ms) == now_ms)
-            rc = run_round(scheduler, i);
+        if (rc == 0 && next_round_at(scheduler, i, now_ms) == now_ms && !run_round(scheduler, i))
+            return; /* in an outage, each further round could wait for a timeout */
     }
     if (rc < 0)
         jobq__outage_record_failure(scheduler, rc);

@@ -18,13 +18,17 @@ typedef struct {
     size_t demand;                             /* blocked jobs to admit in the next round */
     int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
     int64_t round_store_ms;      /* the store's clock at this worker's last commit; 0 = none */
+    int failures;                /* consecutive failed rounds */
+    int64_t retry_at_ms;         /* monotonic; no round runs before it */
     bool has_unadmitted_backlog; /* the queue has a limit, and ready jobs that must be blocked */
 } jobq__coordinated_queue;
 
 typedef struct jobq__coordination {
     jobq__coordinated_queue *queues; /* parallel to scheduler->queues */
     size_t last_found;               /* where the next search by name starts */
-    int64_t last_fetch_ms;           /* monotonic; 0 if all queues were polled since */
+    /* Monotonic. Until then a queue is backing off although the store reports work for it. */
+    int64_t poll_until_ms;
+    int64_t last_fetch_ms; /* monotonic; 0 if all queues were polled since */
     /* For the current exchange, in the order of its queues: */
     jobq_queue_status *reports;
     jobq__queue_demand *demands;
@@ -56,7 +60,7 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
 /* Whether fetched jobs are waiting to be passed to children. Rounds then get at most a third of the
  * dispatcher's time, and each one handles the journal entries of several exchanges. */
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler);
-/* Runs one round for each queue that needs it. A failure is recorded as a store outage. */
+/* Runs one round for each queue that needs it. If it fails, only that queue's rounds back off. */
 void jobq__coordination_run(jobq__scheduler *scheduler);
 
 #endif

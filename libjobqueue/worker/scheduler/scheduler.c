@@ -30,7 +30,7 @@
 #include "worker/scheduler/weights.h"
 #include "worker/scheduler/write_ahead.h"
 
-enum { POLL_MIN_MS = 10 };
+enum { POLL_MIN_MS = 10, BACKOFF_POLL_MS = 100 };
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
@@ -256,9 +256,13 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     int rc;
 
     /* The store would at once report the jobs of queues that the last fetch omitted, and the loop
-     * would spin until another process has finished its round of the coordinator. */
-    if (scheduler->coordination->omitted_queues) {
-        jobq__fd_wait(wake_fd, timeout_ms < POLL_MIN_MS ? timeout_ms : POLL_MIN_MS);
+     * would spin until another process has finished its round of the coordinator. The same
+     * applies to a queue whose rounds are backing off without a claim. */
+    if (scheduler->coordination->omitted_queues ||
+        scheduler->now_ms < scheduler->coordination->poll_until_ms) {
+        const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
+
+        jobq__fd_wait(wake_fd, timeout_ms < ms ? timeout_ms : ms);
         scheduler->input.may_have_jobs = true;
         return;
     }

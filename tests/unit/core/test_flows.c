@@ -666,8 +666,9 @@ static void skip_message_number(jobq__txn *txn, void *unused)
 {
     (void)unused;
     jobq__encode_int(jobq__txn_encoder(txn), 5);
+    jobq__encode_int(&txn->scratch, 0);
     jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_LAST_SENT, jobq__slice_text("a")),
-                  jobq__txn_encoded(txn));
+                  jobq__txn_sealed(txn));
 }
 
 static void test_doctor_reports_lost_messages(void **state)
