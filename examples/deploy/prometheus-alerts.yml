@@ -70,6 +70,13 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} is at {{ $value | humanizePercentage }} of its capacity."
 
+      - alert: JobqueueSchedulesOverdue
+        expr: jobqueue_schedules_overdue > 0 and jobqueue_queue_paused == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has overdue schedules. Run jobqueue doctor."
+
       - alert: JobqueuePausedTooLong
         expr: jobqueue_queue_paused == 1
         for: 1h

@@ -192,6 +192,7 @@ test("a queue can be paused, resumed, limited and cleared", async ({ ui, site })
 test("a schedule can be paused, resumed and run", async ({ ui, site }) => {
     site.run(["schedule", "leap-day", "report", "--cron=0 3 29 2 *"]);
     await ui.open("schedules");
+    await expect(ui.main.getByRole("columnheader", { name: "Skipped runs" })).toBeVisible();
     await ui.row("leap-day").locator("summary").click();
     await expect(ui.main.getByRole("list", { name: "Next runs" })).toContainText("Feb 29");
     await ui.button("Pause").click();

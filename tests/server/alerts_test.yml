@@ -27,6 +27,9 @@ tests:
       - {series: 'jobqueue_jobs_done_total{queue="good"}', values: 0+1000x70}
       - {series: 'jobqueue_attempts_failed_total{queue="good"}', values: 0+5x70}
       - {series: 'jobqueue_attempts_crashed_total{queue="good"}', values: 3x70}
+      - {series: 'jobqueue_schedules_overdue{queue="bad"}', values: 1x70}
+      - {series: 'jobqueue_schedules_overdue{queue="good"}', values: 0x70}
+      - {series: 'jobqueue_schedules_overdue{queue="paused"}', values: 1x70}
       - {series: 'jobqueue_queue_paused{queue="paused"}', values: 1x70}
       - {series: 'jobqueue_oldest_ready_age_seconds{queue="paused"}', values: 900x70}
     promql_expr_test:
@@ -42,4 +45,5 @@ tests:
           - {labels: '{alertname="JobqueueCrashes",queue="bad"}', value: 1}
           - {labels: '{alertname="JobqueueNewDeadJobs",queue="bad"}', value: 1}
           - {labels: '{alertname="JobqueueNearCapacity",queue="bad"}', value: 1}
+          - {labels: '{alertname="JobqueueSchedulesOverdue",queue="bad"}', value: 1}
           - {labels: '{alertname="JobqueuePausedTooLong",queue="paused"}', value: 1}

@@ -7,7 +7,7 @@ import { Empty } from "../components/states";
 import type { Column } from "../components/table";
 import { Time } from "../components/time";
 import { get, post, serverNow } from "../lib/api";
-import { absolute, duration } from "../lib/format";
+import { absolute, duration, number } from "../lib/format";
 import { jobLink } from "../lib/router";
 import type { Schedule, ScheduleList, ScheduleRun } from "../lib/types";
 import { path } from "../lib/url";
@@ -111,6 +111,7 @@ const COLUMNS: Column<Schedule>[] = [
     },
     { title: "Next run", cell: (schedule) => <NextRuns schedule={schedule} /> },
     { title: "Last run", cell: ({ last_run_at }) => <Time at={last_run_at} /> },
+    { title: "Skipped runs", kind: "number", cell: ({ skipped_runs }) => number(skipped_runs) },
     { title: "Actions", kind: "actions", cell: (schedule) => <Actions schedule={schedule} /> },
 ];
 
