@@ -211,6 +211,20 @@ def test_skipped_runs_are_logged_and_counted(store: str, directory: Path) -> Non
     assert log.count('Schedule "s" skipped') == 1 and "has not finished" in log
 
 
+def test_worker_that_starts_on_a_paused_queue_holds_the_tick(store: str, directory: Path) -> None:
+    """Rule T6."""
+    program = Program(directory, store)
+    queue = program.queue
+    queue.pause("default")
+    queue.schedule("s", "tick", every=1)
+    worker = program.start('on("tick")(lambda job, payload: None)', stop_when_empty=False)
+    try:
+        wait_for(lambda: queue.schedules()[0]["held"] == "queue_paused", "the reason", timeout=8)
+    finally:
+        worker.terminate()
+        program.wait(worker)
+
+
 def test_doctor_reports_overdue_schedules() -> None:
     """Rule N5."""
     queue = Queue("memory:")

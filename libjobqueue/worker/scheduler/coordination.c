@@ -77,16 +77,19 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
 }
 
 /* A timer that was set while the store's clock was ahead can be arbitrarily far away, and only a
- * round corrects it. A queue with a timer therefore gets a round when the worker starts, when the
- * clock has stepped back, and at regular intervals. */
-static int64_t timer_round_at(const jobq__coordinated_queue *queue, int64_t now_ms)
+ * round corrects it. A queue with a timer therefore gets a round when that timer is further away
+ * than it was after this worker's last round, and at regular intervals. So does a paused queue,
+ * whose status no exchange reports. */
+static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused, int64_t now_ms)
 {
     const int64_t due_ms = queue->status.due_at_ms;
     const int64_t check_ms = queue->round_store_ms + MAX_TIMER_WAIT_MS;
 
-    if (due_ms > 0 && (check_ms <= now_ms || queue->round_store_ms > now_ms + JOBQ__CLOCK_STEP_MS))
+    if (due_ms == 0 && !is_paused)
+        return 0;
+    if (check_ms <= now_ms || due_ms - now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS)
         return now_ms;
-    return due_ms < check_ms ? due_ms : check_ms;
+    return due_ms > 0 && due_ms < check_ms ? due_ms : check_ms;
 }
 
 /* Returns the store time of the queue's next round, which is at least `now_ms`, or 0 for never. */
@@ -95,7 +98,8 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     const jobq_queue_status *status = &queue->status;
     const bool has_work = jobq__round_has_work(status, current_demand(scheduler, i), now_ms);
-    const int64_t at_ms = has_work ? now_ms : timer_round_at(queue, now_ms);
+    const int64_t at_ms =
+        has_work ? now_ms : timer_round_at(queue, scheduler->control->paused[i], now_ms);
     const int64_t retry_ms = now_ms + (queue->retry_at_ms - scheduler->now_ms);
     const int64_t earliest_ms =
         retry_ms > status->claimed_until_ms ? retry_ms : status->claimed_until_ms;
@@ -281,10 +285,11 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
 static bool run_round(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+    const bool is_outage = scheduler->input.store_failures > 0; /* it has its own log and backoff */
     jobq__round_params round = {.queue = scheduler->queues[i],
                                 .demand = current_demand(scheduler, i),
                                 .duration_ms = queue->round_duration_ms,
-                                .failures = queue->failures,
+                                .failures = is_outage ? 0 : queue->failures,
                                 .on_skip = log_skipped_runs,
                                 .user_data = scheduler};
     int rc;
@@ -292,7 +297,8 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__coordinator_run_round(scheduler->store, &round);
     queue->round_duration_ms = round.duration_ms;
-    if (round.warning[0] && jobq__scheduler_should_log(scheduler, "round", round.queue))
+    if (round.warning[0] && (rc == 0 || !is_outage) &&
+        jobq__scheduler_should_log(scheduler, "round", round.queue))
         jobq__logger_error(scheduler->logger, "%s", round.warning);
     if (rc < 0) {
         back_off(scheduler, queue, &round);
@@ -312,6 +318,8 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
         queue->demand = 0; /* the next fetch measures it again */
     queue->status = round.status;
     queue->round_store_ms = round.now_ms;
+    queue->timer_distance_ms =
+        round.status.due_at_ms > round.now_ms ? round.status.due_at_ms - round.now_ms : 0;
     queue->reported_ms = scheduler->now_ms;
     queue->failures = 0;
     return true;

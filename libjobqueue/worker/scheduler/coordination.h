@@ -18,6 +18,7 @@ typedef struct {
     size_t demand;                             /* blocked jobs to admit in the next round */
     int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
     int64_t round_store_ms;      /* the store's clock at this worker's last commit; 0 = none */
+    int64_t timer_distance_ms;   /* from then to the next timer, or 0 */
     int failures;                /* consecutive failed rounds */
     int64_t retry_at_ms;         /* monotonic; no round runs before it */
     bool has_unadmitted_backlog; /* the queue has a limit, and ready jobs that must be blocked */

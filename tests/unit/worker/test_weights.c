@@ -318,6 +318,32 @@ static void test_waiting_for_a_short_claim_does_not_spin(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+/* Rule T9. Only another process sees the wrong time. */
+static void test_timer_from_a_wrong_clock_is_corrected_at_once(void **state)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_SCHEDULE, JOBQ_STYLE_SNAKE);
+    jobq_message *message = jobq_message_new();
+
+    (void)state;
+    assert_ok(jobq_message_set_name(message, "job", 3));
+    assert_ok(jobq_conf_set(conf, "queue", "a", 1));
+    assert_ok(jobq_conf_set(conf, "every", "1", 1));
+    assert_ok(jobq_queue_schedule(queue, "s", 1, message, conf));
+    jobq_message_free(message);
+    jobq_conf_free(conf);
+    start_worker("1,1,1");
+    assert_ok(jobq__store_advance_time(queue->store, 1000));
+    run_jobs(1, /* want */ 1);
+    assert_ok(jobq__store_advance_time(queue->store, 86400000));
+    jobq__coordinator_catch_up(queue->store, jobq__slice_text("a"), /* timeout_ms */ 0);
+    assert_ok(jobq__store_advance_time(queue->store, -86400000));
+    assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
+    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
+    jobq__coordination_run(scheduler);
+    assert_ok(jobq__store_advance_time(queue->store, 1000));
+    run_jobs(1, /* want */ 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +358,7 @@ int main(void)
         TEST(test_workers_that_run_one_job_follow_the_weights),
         TEST(test_long_claim_does_not_hold_up_other_queues),
         TEST(test_waiting_for_a_short_claim_does_not_spin),
+        TEST(test_timer_from_a_wrong_clock_is_corrected_at_once),
         TEST(test_invalid_weights_are_rejected),
     };
 
