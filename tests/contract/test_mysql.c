@@ -1483,39 +1483,55 @@ static void test_order_and_limits_across_queues(void **state)
     }
 }
 
-/* Under load the driver resumes scanning after the last reserved job. This must not skip any
- * jobs. */
-static void test_resumed_scan_skips_no_jobs(void **state)
+static void push_numbered_jobs(int first, int count)
 {
-    enum { JOBS = 600 };
-    static jobq_push items[JOBS];
-    static char ids[JOBS + 2][16];
-    jobq_settlement s;
-    size_t total = 0, n;
+    static jobq_push items[1000];
+    static char ids[1000][16];
 
-    (void)state;
-    for (int i = 0; i < JOBS; i++) {
-        snprintf(ids[i], sizeof(ids[i]), "job-%03d", i);
+    for (int i = 0; i < count; i++) {
+        snprintf(ids[i], sizeof(ids[i]), "job-%d", first + i);
         items[i] = job_item(ids[i], "q");
     }
-    assert_ok(jobq__store_push(store, items, JOBS));
-    assert_int_equal(reserve_jobs("w", "q", 100), 100);
-    s = settlement(got.first, JOBQ_OP_REQUEUE); /* requeued through the same handle */
-    assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(reserve_jobs("w", "q", 100), 100);
-    assert_memory_equal(got.first->id.p, "job-000", 7);
-    {
-        jobq_push urgent = job_item("urgent", "q"), slow = job_item("slow", "q");
+    assert_ok(jobq__store_push(store, items, (size_t)count));
+}
 
-        urgent.priority = 5;
-        push_item(&urgent);
-        assert_int_equal(reserve_jobs("w", "q", 100), 100);
-        assert_memory_equal(got.first->id.p, "urgent", 6);
-        push_item(&slow);
+/* A job whose push commits late, or that is admitted, sorts before the jobs already reserved. */
+static void test_job_with_an_old_position_is_reserved_next(void **state)
+{
+    MYSQL *client = connect_client(database);
+
+    (void)state;
+    push_numbered_jobs(0, 300);
+    assert_int_equal(reserve_jobs("w", "q", 100), 100);
+    run_sql(client, "UPDATE jobqueue_job SET available_at = 1 WHERE id = 'job-299'");
+    mysql_close(client);
+    assert_int_equal(reserve_jobs("w", "q", 100), 100);
+    assert_memory_equal(got.first->id.p, "job-299", 7);
+}
+
+/* While a snapshot is open, InnoDB keeps the index entries of finished jobs. Reserving must not
+ * read a page for each of them. */
+static void test_open_snapshot_adds_few_page_reads(void **state)
+{
+    enum { FINISHED = 8000 };
+    static const size_t batches[] = {1, 20, 20}; /* the fast path, and then the slow path */
+    static const char pages[] = "Innodb_buffer_pool_read_requests";
+    MYSQL *client = connect_client(database), *other = connect_client(database);
+
+    (void)state;
+    run_sql(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
+    for (int i = 0; i < FINISHED; i += 1000)
+        push_numbered_jobs(i, 1000);
+    run_sql(other, "DELETE FROM jobqueue_job");
+    mysql_close(other);
+    push_numbered_jobs(FINISHED, 1000);
+    for (size_t i = 0; i < sizeof(batches) / sizeof(batches[0]); i++) {
+        const int64_t before = global_status(pages);
+
+        assert_int_equal(reserve_jobs("w", "q", batches[i]), batches[i]);
+        assert_in_range(global_status(pages) - before, 0, FINISHED / 4);
     }
-    for (total = 100 - 1 + 100 + 100; (n = reserve_jobs("w", "q", 100)) > 0;)
-        total += n;
-    assert_int_equal(total, JOBS + 2);
+    close_client(client);
 }
 
 /* ---- executing generated statements on another connection ------------------------------------ */
@@ -3507,7 +3523,8 @@ int main(void)
         cmocka_unit_test(test_order_and_limits_across_queues),
         cmocka_unit_test(test_expired_worker_records_are_deleted),
         cmocka_unit_test(test_worker_record_deleted_during_exchange),
-        cmocka_unit_test(test_resumed_scan_skips_no_jobs),
+        cmocka_unit_test(test_job_with_an_old_position_is_reserved_next),
+        cmocka_unit_test(test_open_snapshot_adds_few_page_reads),
         cmocka_unit_test(test_b4_capacity_set_by_another_client),
         cmocka_unit_test(test_b4_successor_respects_capacity),
         cmocka_unit_test(test_b4_unlimited_push_is_one_statement),

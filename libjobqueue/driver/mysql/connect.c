@@ -26,7 +26,6 @@ void jobq__mysql_disconnect(mysql_store *store)
         mysql_close(store->db);
     jobq__mysql_free_statements(store); /* after mysql_close(), so that nothing is sent */
     jobq__mysql_clear_capacities(store);
-    memset(store->scan_starts, 0, sizeof(store->scan_starts));
     store->db = NULL;
     store->broken = store->in_transaction = store->is_short = store->has_routines = false;
     store->reserved_count = 0;

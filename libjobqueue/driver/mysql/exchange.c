@@ -30,11 +30,8 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
     int rc = jobq__mysql_begin(store);
 
     for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].op == JOBQ_OP_REQUEUE) {
+        if (x->settle[i].op == JOBQ_OP_REQUEUE)
             status->any_rescued = true; /* the requeued job may be a rescued one */
-            /* It returns to its old position, so the next scans must start from the beginning. */
-            memset(store->scan_starts, 0, sizeof(store->scan_starts));
-        }
     /* Stores the list of jobs that the worker has started. This comes first so that the worker's
      * row is locked before its jobs, in the same order as maintenance locks them. */
     if (rc == 0 && x->running_count)

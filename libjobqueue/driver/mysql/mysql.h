@@ -19,7 +19,7 @@
 #include "util/buf.h"
 #include "util/error.h"
 
-enum { MYSQL_MAX_BATCH = 1024, MYSQL_SCAN_START_COUNT = 4 };
+enum { MYSQL_MAX_BATCH = 1024 };
 /* The number of the coordinator's keys in one statement, which thus stays below 256 KiB. */
 enum { MYSQL_KEYS_PER_QUERY = 256 };
 
@@ -27,14 +27,6 @@ typedef struct {
     size_t length;
     char name[130]; /* includes the prefix byte of an internal queue and a NUL */
 } mysql_queue;
-
-/* The position in the ready index after which the next reservation starts scanning (reserve.c). */
-typedef struct {
-    mysql_queue queue;
-    jobq__sql_sort_key after;
-    int64_t full_scan_us; /* time of the last scan from the beginning */
-    bool is_set;
-} mysql_scan_start;
 
 /* Fields that end in _us are times on the monotonic clock. */
 struct mysql_store {
@@ -77,10 +69,8 @@ struct mysql_store {
     jobq__buf journal;   /* the entries that the transaction will write (journal.c) */
 
     /* Reserving and polling. */
-    size_t reserved_count; /* by the last exchange */
-    bool contended;        /* the last exchange reserved nothing, but jobs were ready or due */
-    mysql_scan_start scan_starts[MYSQL_SCAN_START_COUNT];
-    size_t next_scan_start;
+    size_t reserved_count;    /* by the last exchange */
+    bool contended;           /* the last exchange reserved nothing, but jobs were ready or due */
     int64_t poll_interval_ms; /* grows while idle */
     int64_t last_active_us;   /* when an exchange last settled or reserved a job */
     struct {

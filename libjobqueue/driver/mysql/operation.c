@@ -64,8 +64,6 @@ void jobq__mysql_roll_back(mysql_store *store)
     if (!store->in_transaction)
         return;
     store->in_transaction = false;
-    /* Jobs that become ready again may lie before the saved scan positions (reserve.c). */
-    memset(store->scan_starts, 0, sizeof(store->scan_starts));
     if (store->broken)
         return;
     jobq__error_save(&saved);

@@ -5,21 +5,13 @@
  * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
  * for the chosen jobs only.
  *
- * Reserving a job leaves a deleted entry at the front of the index until InnoDB purges it, and
- * every scan from the beginning has to step over those entries. After a large reservation, the
- * connection therefore saves the position of the last job (the scan start), and its next scan
- * continues from there. Such a scan misses jobs that return to an earlier position. Scanning
- * therefore restarts from the beginning every FULL_SCAN_EVERY_US, when nothing follows the scan
- * start, and after this connection has requeued a job or rolled back.
- *
  * `seq` is a job's primary key, and `ranking` or `rank` is 9 minus its priority. A random nonce
  * identifies each reservation.
  */
 #include "driver/mysql/exchange.h"
-#include "util/clock.h"
 #include "util/rng.h"
 
-enum { SCAN_START_MIN_JOBS = 64, FULL_SCAN_EVERY_US = 2000000, BODIES_PER_QUERY = 16 };
+enum { BODIES_PER_QUERY = 16 };
 
 /* A cursor over the ready or the rescued jobs of a queue. */
 typedef struct {
@@ -81,48 +73,14 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
 
 /* ---- scanning a queue ------------------------------------------------------------------------ */
 
-static mysql_scan_start *get_scan_start(mysql_store *store, jobq_slice queue)
+static int open_scan(mysql_store *store, job_scan *scan, const char *sql, jobq_slice queue,
+                     size_t limit)
 {
-    mysql_scan_start *start;
-
-    for (start = store->scan_starts; start < store->scan_starts + MYSQL_SCAN_START_COUNT; start++)
-        if (jobq__slice_equal(jobq__slice(start->queue.name, start->queue.length), queue))
-            return start;
-    start = &store->scan_starts[store->next_scan_start++ % MYSQL_SCAN_START_COUNT];
-    memset(start, 0, sizeof(*start));
-    start->queue.length = queue.n < sizeof(start->queue.name) ? queue.n : sizeof(start->queue.name);
-    memcpy(start->queue.name, queue.p, start->queue.length);
-    return start;
-}
-
-static int open_scan(mysql_store *store, job_scan *scan, const char *sql, const mysql_arg *args)
-{
-    const int rc = jobq__mysql_select_row(store, sql, args, &scan->rows);
+    const int rc = jobq__mysql_select_row(
+        store, sql, ARGS(bytes_arg(queue), int_arg((int64_t)limit)), &scan->rows);
 
     scan->has_row = rc > 0;
     return rc < 0 ? rc : 0;
-}
-
-static int open_ready_scan(mysql_store *store, job_scan *scan, mysql_scan_start *start,
-                           jobq_slice queue, reservation *r)
-{
-    /* A prefix of this array lists the rankings with a higher priority than the scan start. */
-    static const int64_t rankings[JOBQ__TOP_PRIORITY] = {0, 1, 2, 3, 4, 5, 6, 7, 8};
-    const mysql_arg limit = int_arg((int64_t)(r->x->want - r->count));
-
-    if (start->is_set && jobq__clock_mono_us() - start->full_scan_us <= FULL_SCAN_EVERY_US) {
-        const jobq__sql_sort_key after = start->after;
-        const int rc =
-            open_scan(store, scan, SQL_READY_LOCK_AFTER,
-                      ARGS(bytes_arg(queue), limit, int_arg(after.rank), int_arg(after.time),
-                           int_arg(after.seq), int_list_arg(rankings, (size_t)after.rank)));
-
-        r->more_ready |= scan->has_row;
-        if (rc < 0 || scan->has_row)
-            return rc;
-    }
-    start->full_scan_us = jobq__clock_mono_us();
-    return open_scan(store, scan, SQL_READY_LOCK, ARGS(bytes_arg(queue), limit));
 }
 
 static bool sorts_before(const jobq__sql_rows *a, const jobq__sql_rows *b)
@@ -142,12 +100,10 @@ static bool wants_more(const reservation *r)
     return r->count < x->want && (r->count == 0 || x->want_bytes == 0 || r->bytes < x->want_bytes);
 }
 
-/* Merges the two scans in delivery order, and moves the scan start to the last ready job. */
+/* Merges the two scans in delivery order. */
 static int merge_scans(reservation *r, chosen_jobs *chosen, jobq_slice queue, job_scan *ready,
-                       job_scan *rescued, mysql_scan_start *start)
+                       job_scan *rescued)
 {
-    size_t ready_count = 0;
-
     while ((ready->has_row || rescued->has_row) && wants_more(r)) {
         const bool is_rescued =
             rescued->has_row && (!ready->has_row || sorts_before(rescued->rows, ready->rows));
@@ -160,19 +116,9 @@ static int merge_scans(reservation *r, chosen_jobs *chosen, jobq_slice queue, jo
         chosen->seqs[r->count - 1] = jobq__sql_token_seq(job->token);
         if (!job->body.p && !jobq__mysql_is_null(scan->rows, JOB_BODY_SIZE))
             chosen->large[chosen->large_count++] = job;
-        if (!is_rescued) {
-            ready_count++;
-            start->after = (jobq__sql_sort_key){JOBQ__TOP_PRIORITY - job->priority,
-                                                scan->rows->integer(scan->rows, JOB_AVAILABLE_AT),
-                                                chosen->seqs[r->count - 1]};
-            /* The coordinator may admit older jobs of a group in the same millisecond. */
-            if (job->admission)
-                start->after.seq = 0;
-        }
         scan->has_row = scan->rows->next(scan->rows);
     }
     r->more_ready |= ready->has_row || rescued->has_row;
-    start->is_set = ready_count >= SCAN_START_MIN_JOBS && start->after.rank >= 0;
     return 0;
 }
 
@@ -181,7 +127,6 @@ static int choose_from_queue(mysql_store *store, reservation *r, chosen_jobs *ch
 {
     const jobq_exchange *x = r->x;
     const jobq_slice queue = jobq_batch_copy(x->out, name.p, name.n);
-    mysql_scan_start *start = get_scan_start(store, name);
     job_scan ready = {0}, rescued = {0};
     int rc = queue.p ? 0 : jobq__error_nomem();
 
@@ -189,11 +134,10 @@ static int choose_from_queue(mysql_store *store, reservation *r, chosen_jobs *ch
         const size_t allowed = x->want_rescued - r->rescued_count, wanted = x->want - r->count;
         const size_t limit = allowed < wanted ? allowed : wanted;
 
-        rc = open_scan(store, &rescued, SQL_RESCUED_LOCK,
-                       ARGS(bytes_arg(queue), int_arg((int64_t)limit)));
+        rc = open_scan(store, &rescued, SQL_RESCUED_LOCK, queue, limit);
     }
-    rc = rc ? rc : open_ready_scan(store, &ready, start, queue, r);
-    return rc ? rc : merge_scans(r, chosen, queue, &ready, &rescued, start);
+    rc = rc ? rc : open_scan(store, &ready, SQL_READY_LOCK, queue, x->want - r->count);
+    return rc ? rc : merge_scans(r, chosen, queue, &ready, &rescued);
 }
 
 /* ---- reserving the chosen jobs --------------------------------------------------------------- */

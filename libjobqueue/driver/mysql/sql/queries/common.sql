@@ -107,6 +107,14 @@ exceptions = 0, snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
 -- jobqueue_job_state if block_key is given, because that column precedes the ranking.
 queue = {queue} AND block_key = X''
 
+-- fragment: try_lock(condition)
+-- Locks the row `candidate` by its primary key. True if no other transaction had locked it and it
+-- still meets the condition. A scan with this test does not lock the index that it reads. That
+-- matters while another client's snapshot keeps InnoDB from purging: a locking scan looks up the
+-- row of every deleted index entry, whereas a plain one skips hundreds of them per page.
+(SELECT {condition} FROM jobqueue_job latest FORCE INDEX (PRIMARY)
+ WHERE latest.seq = candidate.seq FOR UPDATE SKIP LOCKED)
+
 -- fragment: in_group(name)
 -- Selects the blocked jobs of a group. Names contain no zero byte, so no other group is in between.
 block_key BETWEEN {name} AND CONCAT({name}, X'00')

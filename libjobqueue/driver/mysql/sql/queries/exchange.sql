@@ -103,41 +103,30 @@ UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued
 seq, ranking, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
 admission, journaled, header, IF({include_body}, body, NULL), OCTET_LENGTH(body)
 
--- fragment: lock_jobs(condition)
+-- fragment: first_jobs_locked(state, queue, limit)
+-- Locks the first jobs of a queue that no other transaction has locked. The scan reads from a
+-- snapshot, so the join reads the latest version of each chosen row.
+(SELECT ranking AS chosen_ranking, available_at AS chosen_at, seq AS chosen_seq
+ FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
+ WHERE state_or_worker = {state} AND {in_queue({queue})}
+     AND {try_lock(latest.state_or_worker = {state})}
+ ORDER BY ranking, available_at, seq LIMIT {limit}) chosen
+STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY) ON seq = chosen_seq
+ORDER BY chosen_ranking, chosen_at, chosen_seq
+FOR UPDATE
+
+-- fragment: lock_jobs(state)
 -- Large bodies are left out, because some of these jobs may not be reserved after all.
 SELECT {job_columns(OCTET_LENGTH(body) <= 8192)}
-FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE {in_queue(:queue)} AND {condition}
-ORDER BY ranking, available_at, seq LIMIT :limit
-FOR UPDATE SKIP LOCKED
+FROM {first_jobs_locked({state}, :queue, :limit)}
 
 -- name: ready_lock
 -- params: queue, limit
-{lock_jobs(state_or_worker = {STATE_READY})};
+{lock_jobs({STATE_READY})};
 
 -- name: rescued_lock
 -- params: queue, limit
-{lock_jobs(state_or_worker = {STATE_RESCUED})};
-
--- name: ready_lock_after
--- Locks the ready jobs that follow the given job and have its priority. Returns nothing if a job of
--- higher priority is ready, and the caller then scans from the beginning. :earlier_rankings lists
--- the higher priorities one by one, because the range `ranking < :ranking` would make the scan run
--- through deleted index entries.
--- Admitted jobs count as having a higher priority than the others of their ranking.
--- params: queue, limit, ranking, available_at, seq, earlier_rankings
-{lock_jobs(
-    state_or_worker = {STATE_READY} AND ranking = :ranking
-    AND (available_at > :available_at OR (available_at = :available_at AND seq > :seq))
-    AND (SELECT 1 FROM jobqueue_job e FORCE INDEX (jobqueue_job_state)
-         WHERE e.state_or_worker = {STATE_READY} AND e.queue = :queue
-             AND e.block_key = X'' AND e.ranking IN (:earlier_rankings)
-         LIMIT 1) IS NULL
-    AND (:available_at < 0 OR (SELECT 1 FROM jobqueue_job e FORCE INDEX (jobqueue_job_state)
-         WHERE e.state_or_worker = {STATE_READY} AND e.queue = :queue
-             AND e.block_key = X'' AND e.ranking = :ranking AND e.available_at < 0
-         LIMIT 1) IS NULL)
-)};
+{lock_jobs({STATE_RESCUED})};
 
 -- name: bodies_get
 -- params: seqs
@@ -210,10 +199,7 @@ BEGIN NOT ATOMIC
                         LENGTH(@jobqueue_seqs := CONCAT(@jobqueue_seqs, ',', seq)) > 0 AND
                         (@jobqueue_bytes := @jobqueue_bytes + IFNULL(OCTET_LENGTH(body), 0)) >= 0),
                     :queue_indexes
-                FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-                WHERE state_or_worker = {STATE_READY} AND {in_queue(:queues)}
-                ORDER BY ranking, available_at, seq LIMIT v_wanted
-                FOR UPDATE SKIP LOCKED;
+                FROM {first_jobs_locked({STATE_READY}, :queues, v_wanted)};
                 SET v_wanted = IF(@jobqueue_bytes < :max_bytes, v_wanted - FOUND_ROWS(), 0);
             END IF;]
             IF @jobqueue_seqs <> '' THEN

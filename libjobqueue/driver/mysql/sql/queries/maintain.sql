@@ -15,9 +15,9 @@
 
 -- name: due_jobs_lock
 -- params: now, limit
-SELECT seq, group_name IS NOT NULL FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
-WHERE due >= 0 AND due <= :now ORDER BY due, seq LIMIT :limit
-FOR UPDATE SKIP LOCKED;
+SELECT seq, group_name IS NOT NULL FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_due)
+WHERE due >= 0 AND due <= :now AND {try_lock(latest.due = candidate.due)}
+ORDER BY due, seq LIMIT :limit;
 
 -- name: due_jobs_promote
 -- params: seqs
@@ -25,9 +25,9 @@ UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {make_available(FALSE)} WHERE seq 
 
 -- name: expired_done_lock
 -- params: now, limit
-SELECT seq, FALSE FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
-WHERE due >= {DUE_DONE} AND due <= :now + {DUE_DONE} ORDER BY due, seq LIMIT :limit
-FOR UPDATE SKIP LOCKED;
+SELECT seq, FALSE FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_due)
+WHERE due >= {DUE_DONE} AND due <= :now + {DUE_DONE} AND {try_lock(latest.due = candidate.due)}
+ORDER BY due, seq LIMIT :limit;
 
 -- name: expiries_lock
 -- params: now, limit
