@@ -72,6 +72,8 @@ bool jobq__os_tcp_received_nothing(int fd);
 int jobq__os_anonymous_file(void);
 /* Writes a file's data to the disk. */
 int jobq__os_sync_data(int fd);
+/* Gives an empty file this size and allocates its blocks. Fallback: fails with ENOTSUP. */
+int jobq__os_allocate(int fd, int64_t size);
 /* Gets the type of a path's file system as a Linux magic number (statfs(2)).
  * Fallback: recognizes only NFS and SMB, on macOS and FreeBSD. Other types are 0. */
 int jobq__os_file_system_type(const char *path, uint32_t *type_out);

@@ -6,6 +6,7 @@
 
 #if JOBQ__LINUX
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <linux/tcp.h>
@@ -109,6 +110,14 @@ int jobq__os_anonymous_file(void)
 int jobq__os_sync_data(int fd)
 {
     return fdatasync(fd);
+}
+
+int jobq__os_allocate(int fd, int64_t size)
+{
+    const int error = posix_fallocate(fd, 0, (off_t)size);
+
+    errno = error;
+    return error ? -1 : 0;
 }
 
 int jobq__os_file_system_type(const char *path, uint32_t *type_out)

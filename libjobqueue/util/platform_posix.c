@@ -161,6 +161,14 @@ int jobq__os_sync_data(int fd)
     return fsync(fd);
 }
 
+int jobq__os_allocate(int fd, int64_t size)
+{
+    (void)fd;
+    (void)size;
+    errno = ENOTSUP;
+    return -1;
+}
+
 int jobq__os_file_system_type(const char *path, uint32_t *type_out)
 {
 #if defined(__APPLE__) || defined(__FreeBSD__)

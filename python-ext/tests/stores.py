@@ -3,9 +3,11 @@
 (./dev test starts them)."""
 from __future__ import annotations
 
+import contextlib
 import os
 import secrets
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -22,6 +24,18 @@ STORES = ["sqlite", *SERVERS]
 
 def with_option(dsn: str, option: str) -> str:
     return dsn + ("&" if "?" in dsn else "?") + option
+
+
+@contextlib.contextmanager
+def private_server(kind: str, *arguments: str) -> Iterator[str]:
+    """Provides the DSN of a new server, for tests that would disturb the shared one."""
+    tool = (
+        Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2]) / "tools/server"
+    )
+    directory = tempfile.mkdtemp(prefix="jobqueue-")
+    command = [str(tool), "start", kind, directory, "--owner", str(os.getpid()), *arguments]
+    yield subprocess.check_output(command, text=True).strip()
+    subprocess.run([tool, "remove", directory], check=True)
 
 
 def fresh_store(store: str, directory: Path) -> Iterator[str]:

@@ -4,6 +4,7 @@
  * would inherit SQLite's in-memory lock state without the locks.
  */
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -14,6 +15,7 @@
 #include "util/rng.h"
 
 enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
+enum { RESERVE_CHECK_FRAMES = 64 };
 
 /* ---- forks ----------------------------------------------------------------------------------- */
 
@@ -171,8 +173,9 @@ static int enable_wal(sqlite_store *store)
  * then reuse the WAL, and the database still has room for the pages that are copied into it. */
 static int checkpoint(void *user_data, sqlite3 *db, const char *name, int frames)
 {
-    const sqlite_store *store = user_data;
+    sqlite_store *store = user_data;
 
+    store->wal_frames = frames;
     if (frames >= (store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES) ||
         (uint64_t)frames * FRAME_BYTES >= jobq__sqlite_free_bytes(store) / 2)
         sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
@@ -192,6 +195,8 @@ static int configure(sqlite_store *store, bool may_create)
     if (rc < 0)
         return rc;
     sqlite3_wal_hook(store->db, checkpoint, store);
+    /* The first commit leads to a check. A connection that only reads creates no reserve. */
+    store->wal_frames = store->reserve_checked_at = -RESERVE_CHECK_FRAMES;
     rc = jobq__sqlite_set_sync(store, store->full_sync);
     if (rc == 0)
         rc = jobq__sqlite_record_inode(store);
@@ -222,6 +227,7 @@ static int connect_store(sqlite_store *store, bool may_create)
 
     if (rc < 0)
         return rc;
+    jobq__sqlite_use_reserve_if_needed(store);
     if (sqlite3_open_v2(store->path, &store->db,
                         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE,
                         jobq__sqlite_vfs()))
@@ -263,6 +269,11 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
     if (store->disk_full && store->db)
         sqlite3_wal_checkpoint_v2(store->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
     store->disk_full = false;
+    if (rc == 0 && store->db &&
+        abs(store->wal_frames - store->reserve_checked_at) >= RESERVE_CHECK_FRAMES) {
+        store->reserve_checked_at = store->wal_frames;
+        jobq__sqlite_grow_reserve(store);
+    }
     if (store->broken) {
         struct jobq_error saved;
 

@@ -37,8 +37,10 @@ static bool set_paths(sqlite_store *store, jobq_slice path)
     store->path = join(p, path.n, "");
     store->wal_path = join(p, path.n, "-wal");
     store->shm_path = join(p, path.n, "-shm");
+    store->reserve_path = join(p, path.n, "-reserve");
     store->directory = directory_length ? join(p, directory_length, "") : join(".", 1, "");
-    return store->path && store->wal_path && store->shm_path && store->directory;
+    return store->path && store->wal_path && store->shm_path && store->reserve_path &&
+           store->directory;
 }
 
 static void free_store(sqlite_store *store)
@@ -46,6 +48,7 @@ static void free_store(sqlite_store *store)
     jobq__free(store->path);
     jobq__free(store->wal_path);
     jobq__free(store->shm_path);
+    jobq__free(store->reserve_path);
     jobq__free(store->directory);
     jobq__free(store);
 }

@@ -219,7 +219,10 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
         return rc;
     commit->result = 0;
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
-    rc = jobq__sqlite_finish(store, rc ? rc : check_and_commit(store, commit, &notify));
+    rc = rc ? rc : check_and_commit(store, commit, &notify);
+    if (rc == 0 && !commit->claim && !commit->helps_to_drain)
+        rc = jobq__sqlite_check_room(store);
+    rc = jobq__sqlite_finish(store, rc);
     if (rc == 0 && notify)
         jobq__sqlite_notify(store);
     /* Returning JOBQ_EFULL has rolled the transaction back. To the caller it is a result. */

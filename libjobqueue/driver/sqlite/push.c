@@ -230,5 +230,6 @@ int jobq__sqlite_push(void *store, jobq_push *items, size_t count)
     now_ms = jobq__clock_wall_ms();
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ true);
     rc = rc ? rc : jobq__sqlite_push_all(store, items, count, now_ms);
+    rc = rc ? rc : jobq__sqlite_check_room(store);
     return jobq__sqlite_leave_transaction(store, rc, /* notify */ true);
 }

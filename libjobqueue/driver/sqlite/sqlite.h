@@ -36,7 +36,7 @@ typedef struct {
 
 typedef struct sqlite_store {
     struct sqlite_store *next, **link; /* list of open stores, for forks */
-    char *path, *wal_path, *shm_path, *directory;
+    char *path, *wal_path, *shm_path, *reserve_path, *directory;
     bool migrate, full_sync; /* from the DSN */
     int64_t timeout_ms;
     char boot_id[37];
@@ -47,6 +47,11 @@ typedef struct sqlite_store {
     sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
     bool current_full_sync;                       /* the current value of PRAGMA synchronous */
     int notify_fd, change_fd;                     /* inotify, -1 = none */
+
+    /* Disk space (space.c). */
+    uint64_t free_bytes;    /* when the current write transaction began */
+    int wal_frames;         /* the length of the WAL after this connection's last commit */
+    int reserve_checked_at; /* wal_frames when the size of the reserve was last checked */
 
     /* The current call. */
     int busy;       /* atomic: a call is in progress */
@@ -107,6 +112,15 @@ bool jobq__sqlite_is_same_file(const sqlite_store *store);   /* not deleted or r
 const char *jobq__sqlite_vfs(void);
 /* Whether an open connection uses the -shm file for a database that is no longer at the path. */
 bool jobq__sqlite_is_shm_of_other_file(const sqlite_store *store, ino_t database_inode);
+
+/* ---- space.c --------------------------------------------------------------------------------- */
+
+/* Sets store->free_bytes, after deleting the reserve file if less than its size is free. */
+void jobq__sqlite_use_reserve_if_needed(sqlite_store *store);
+/* Creates or enlarges the reserve file if the disk has room for it. Errors are ignored. */
+void jobq__sqlite_grow_reserve(sqlite_store *store);
+/* Called before the commit of a transaction that adds work. Fails if it leaves too little room. */
+int jobq__sqlite_check_room(sqlite_store *store);
 
 /* ---- error.c: each function sets the last error and returns its code ------------------------- */
 

@@ -44,6 +44,7 @@ static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
         full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
 
     store->defer_checkpoint = defer_checkpoint;
+    jobq__sqlite_use_reserve_if_needed(store);
     reset_transaction_state(store);
     return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);
 }

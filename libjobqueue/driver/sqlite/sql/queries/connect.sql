@@ -20,6 +20,15 @@ PRAGMA synchronous = FULL;
 -- name: set_normal_sync
 PRAGMA synchronous = NORMAL;
 
+-- name: get_page_size
+PRAGMA page_size;
+
+-- name: get_page_count
+PRAGMA page_count;
+
+-- name: get_unused_pages
+PRAGMA freelist_count;
+
 -- name: begin
 BEGIN IMMEDIATE;
 
