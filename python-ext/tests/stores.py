@@ -26,16 +26,18 @@ def with_option(dsn: str, option: str) -> str:
     return dsn + ("&" if "?" in dsn else "?") + option
 
 
+def server_command(*arguments: str | Path) -> str:
+    """Runs tools/server and returns its output."""
+    root = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2])
+    return subprocess.check_output([root / "tools/server", *arguments], text=True).strip()
+
+
 @contextlib.contextmanager
-def private_server(kind: str, *arguments: str) -> Iterator[str]:
+def private_server(kind: str) -> Iterator[str]:
     """Provides the DSN of a new server, for tests that would disturb the shared one."""
-    tool = (
-        Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2]) / "tools/server"
-    )
     directory = tempfile.mkdtemp(prefix="jobqueue-")
-    command = [str(tool), "start", kind, directory, "--owner", str(os.getpid()), *arguments]
-    yield subprocess.check_output(command, text=True).strip()
-    subprocess.run([tool, "remove", directory], check=True)
+    yield server_command("start", kind, directory, "--owner", str(os.getpid()))
+    server_command("remove", directory)
 
 
 def fresh_store(store: str, directory: Path) -> Iterator[str]:
