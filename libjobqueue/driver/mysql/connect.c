@@ -45,13 +45,19 @@ static int configure_session(mysql_store *store)
 {
     const bool is_mariadb = strstr(mysql_get_server_info(store->db), "MariaDB") != NULL;
     char sql[sizeof(SQL_SESSION_CONFIGURE) + 64];
+    int rc;
 
     store->supports_compound = is_mariadb;
     store->supports_bulk = jobq__mysql_supports_bulk(store->db);
     snprintf(sql, sizeof(sql), SQL_SESSION_CONFIGURE,
              is_mariadb ? "tx_isolation" : "transaction_isolation",
              jobq__mysql_lock_timeout_s(store), MYSQL_SERVER_IDLE_S);
-    return jobq__mysql_query(store, sql);
+    rc = jobq__mysql_query(store, sql);
+    if (rc == 0 && store->has_snapshot_isolation) {
+        store->has_snapshot_isolation = false; /* a later server may lack the setting */
+        rc = jobq__mysql_query(store, SQL_SNAPSHOT_ISOLATION_DISABLE);
+    }
+    return rc;
 }
 
 static int open_connection(mysql_store *store)

@@ -40,14 +40,15 @@ struct mysql_store {
     mysql_statement *statements;
     int64_t last_used_us;
     int64_t max_packet;
-    int64_t server_start_ms; /* on the server's clock; 0 = not read yet */
-    int64_t server_id;       /* distinguishes servers behind the same address */
-    int64_t session;         /* CONNECTION_ID(); 0 = unknown */
-    int schema_version;      /* -1 = not read yet */
-    bool supports_compound;  /* compound statements (fast_path.c) */
-    bool supports_bulk;      /* bulk execution (client/bulk.c) */
-    bool has_routines;       /* the stored procedures exist */
-    bool use_push_function;  /* valid if has_routines is set; see tx_statement.c */
+    int64_t server_start_ms;     /* on the server's clock; 0 = not read yet */
+    int64_t server_id;           /* distinguishes servers behind the same address */
+    int64_t session;             /* CONNECTION_ID(); 0 = unknown */
+    int schema_version;          /* -1 = not read yet */
+    bool supports_compound;      /* compound statements (fast_path.c) */
+    bool supports_bulk;          /* bulk execution (client/bulk.c) */
+    bool has_snapshot_isolation; /* it caused an error; the next connection turns it off */
+    bool has_routines;           /* the stored procedures exist */
+    bool use_push_function;      /* valid if has_routines is set; see tx_statement.c */
     struct {
         int64_t session; /* 0 = none */
         int64_t server_id, server_start_ms;

@@ -13,7 +13,7 @@ enum {
 };
 
 enum { FIRST_SERVER_ERROR = 1000, FIRST_CLIENT_ERROR = 2000, LAST_CLIENT_ERROR = 2999 };
-enum { TLS_ERROR = 2026 };
+enum { ROW_CHANGED = 1020, TLS_ERROR = 2026 };
 
 typedef struct {
     unsigned int mysql_code;
@@ -55,7 +55,7 @@ static const error_mapping error_map[] = {
     {2012, JOBQ_ECONNECT, BROKEN, NULL},              /* handshake failed */
     {2026, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* TLS */
     {1461, JOBQ_EBUSY, BROKEN, NULL},                 /* max_prepared_stmt_count */
-    {1020, JOBQ_EBUSY, RETRY, NULL},                  /* row changed since the snapshot */
+    {ROW_CHANGED, JOBQ_EBUSY, BROKEN | RETRY, NULL},  /* row changed since the snapshot */
     {1205, JOBQ_EBUSY, RETRY, NULL},                  /* lock wait timeout */
     {1213, JOBQ_EBUSY, RETRY, NULL},                  /* deadlock; Galera: certification failed */
     {1615, JOBQ_EBUSY, BROKEN | RETRY, NULL},         /* statement must be prepared again */
@@ -182,6 +182,7 @@ int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *me
     const bool may_be_committed = apply_effects(store, m.effects);
     int flags;
 
+    store->has_snapshot_isolation |= mysql_code == ROW_CHANGED;
     if (store->timed_out)
         return timeout_error(store);
     if (may_be_committed && store->report_unknown)

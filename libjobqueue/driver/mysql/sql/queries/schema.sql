@@ -9,6 +9,11 @@ SET SESSION %s = 'READ-COMMITTED', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBST
     time_zone = '+00:00', autocommit = 1, completion_type = 0, sql_safe_updates = 0,
     sql_select_limit = DEFAULT, innodb_lock_wait_timeout = %d, wait_timeout = %d;
 
+-- name: snapshot_isolation_disable
+-- With this setting, MariaDB rejects the lock of a row that has changed since the statement began,
+-- even in READ COMMITTED. Competing workers do that all the time (try_lock in common.sql).
+SET SESSION innodb_snapshot_isolation = OFF;
+
 -- name: short_transaction_begin
 -- These two start and commit a transaction, and change wait_timeout in the same round trips.
 SET SESSION autocommit = 0, wait_timeout = %d;
