@@ -4,9 +4,12 @@
  */
 #include "driver/reply_check.h"
 
+#include <jobqueue/inspect.h>
 #include <string.h>
 
+#include "driver/common.h"
 #include "util/error.h"
+#include "util/str.h"
 
 static int reply_error(const jobq_driver *driver, const char *problem)
 {
@@ -55,7 +58,168 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
 {
     int rc = jobq__reply_check_clock(driver, read->now_ms);
 
+    if (rc == 0 && !read->busy &&
+        (read->entry_count > read->max_entries || read->arrival_count > read->max_arrivals))
+        rc = reply_error(driver, "it has more journal entries than were requested");
     for (size_t i = 0; i < read->range_count && !read->busy && rc == 0; i++)
         rc = check_range(driver, &read->ranges[i]);
     return rc;
+}
+
+/* ---- sanitizing ------------------------------------------------------------------------------ */
+
+enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255, ADMISSION_FLAGS = 15 };
+#define LAST_TIME_MS INT64_C(253402128000000) /* 9999-12-30, which is valid in every time zone */
+
+static void clamp(int64_t *value, int64_t min, int64_t max)
+{
+    *value = *value < min ? min : *value > max ? max : *value;
+}
+
+static void sanitize_count(int64_t *count)
+{
+    clamp(count, 0, JOBQ__REPLY_NUMBER_LIMIT);
+}
+
+void jobq__reply_sanitize_time(int64_t *ms)
+{
+    clamp(ms, 0, LAST_TIME_MS);
+}
+
+/* Makes a string at most `max` bytes of UTF-8 without NUL. Returns false if out of memory. */
+static bool sanitize_text(jobq_batch *batch, jobq_slice *text, size_t max)
+{
+    const size_t n = text->n < max ? text->n : max;
+    char *copy;
+
+    if (text->n == 0 || (text->n <= max && !memchr(text->p, 0, n) && jobq__utf8_valid(text->p, n)))
+        return true;
+    copy = jobq_batch_alloc(batch, n + 1);
+    if (!copy)
+        return false;
+    memcpy(copy, text->p, n);
+    for (size_t i = 0, step; i < n; i += step ? step : 1) {
+        step = copy[i] ? jobq__utf8_step(copy + i, n - i) : 0;
+        if (step == 0)
+            copy[i] = '?';
+    }
+    *text = jobq__slice(copy, n);
+    return true;
+}
+
+static bool sanitize_name(jobq_batch *batch, jobq_slice *name, size_t max)
+{
+    if (name->p && name->n == 0)
+        *name = jobq__slice_text("?");
+    return sanitize_text(batch, name, max);
+}
+
+/* For values that may contain any bytes. */
+static void truncate_bytes(jobq_slice *bytes, size_t max)
+{
+    bytes->n = bytes->n < max ? bytes->n : max;
+}
+
+static void sanitize_job_numbers(jobq_record *job)
+{
+    jobq_counters *c = &job->counters;
+    int64_t *const counts[] = {&c->deliveries, &c->failures,   &c->crashes, &c->releases,
+                               &c->stalls,     &c->exceptions, &c->snoozes};
+    int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
+                              &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms};
+
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+        sanitize_count(counts[i]);
+    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
+        jobq__reply_sanitize_time(times[i]);
+    clamp(&c->snoozed_since_ms, -LAST_TIME_MS, LAST_TIME_MS);
+    if (job->priority > JOBQ__TOP_PRIORITY)
+        job->priority = 0;
+    if (job->cancel > JOBQ_CANCEL_HARD)
+        job->cancel = JOBQ_CANCEL_NONE;
+    job->admission &= ADMISSION_FLAGS;
+}
+
+int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state)
+{
+    for (; job; job = job->next) {
+        sanitize_job_numbers(job);
+        if (job->state >= JOBQ_STATES)
+            job->state = state;
+        truncate_bytes(&job->group, JOBQ_GROUP_MAX);
+        if (!sanitize_name(batch, &job->id, ID_MAX_BYTES) ||
+            !sanitize_name(batch, &job->queue, ID_MAX_BYTES + 1) ||
+            !sanitize_name(batch, &job->name, NAME_MAX_BYTES) ||
+            !sanitize_name(batch, &job->reserved_by, ID_MAX_BYTES))
+            return jobq__error_nomem();
+    }
+    return 0;
+}
+
+int jobq__reply_sanitize_workers(jobq_batch *batch)
+{
+    for (jobq_worker_record *w = batch->first_worker; w; w = w->next) {
+        sanitize_count(&w->processes);
+        sanitize_count(&w->lease_ms);
+        sanitize_count(&w->running);
+        sanitize_count(&w->reserved);
+        jobq__reply_sanitize_time(&w->started_at_ms);
+        jobq__reply_sanitize_time(&w->lease_expires_at_ms);
+        if (!sanitize_name(batch, &w->id, ID_MAX_BYTES) ||
+            !sanitize_text(batch, &w->host, SIZE_MAX) ||
+            !sanitize_text(batch, &w->queues, SIZE_MAX) ||
+            !sanitize_text(batch, &w->handlers, SIZE_MAX))
+            return jobq__error_nomem();
+    }
+    return 0;
+}
+
+static void sanitize_entry(jobq_journal_entry *entry)
+{
+    sanitize_count(&entry->count);
+    entry->old_admission &= ADMISSION_FLAGS;
+    entry->new_admission &= ADMISSION_FLAGS;
+    if (entry->event > JOBQ_JOB_EVENT_DEAD_DELETED)
+        entry->event = JOBQ_JOB_EVENT_NONE;
+    truncate_bytes(&entry->group, JOBQ_GROUP_MAX);
+    truncate_bytes(&entry->id, ID_MAX_BYTES);
+}
+
+void jobq__reply_sanitize_journal(jobq_kv_read *read)
+{
+    jobq__reply_sanitize_time(&read->wake_at_ms);
+    for (size_t i = 0; i < read->entry_count; i++)
+        sanitize_entry(&read->entries[i]);
+    for (size_t i = 0; i < read->arrival_count; i++)
+        sanitize_entry(&read->arrivals[i]);
+}
+
+void jobq__reply_sanitize_counts(jobq_counts *counts)
+{
+    sanitize_count(&counts->ready);
+    sanitize_count(&counts->delayed);
+    sanitize_count(&counts->blocked);
+    sanitize_count(&counts->reserved);
+    sanitize_count(&counts->dead);
+    clamp(&counts->capacity, 0, INT64_MAX);
+    jobq__reply_sanitize_time(&counts->oldest_ready_at_ms);
+}
+
+/* A day has 1440 records, and their sums must not overflow either. */
+void jobq__reply_sanitize_metrics(jobq_read_metrics_params *params)
+{
+    for (jobq_metrics_record *record = params->records; record; record = record->next) {
+        clamp(&record->minute, 0, LAST_TIME_MS / 60000);
+        for (int i = 0; i < JOBQ_METRIC_COUNTERS; i++)
+            clamp(&record->counts[i], 0, JOBQ__REPLY_NUMBER_LIMIT * 16);
+        for (int i = 0; i < JOBQ_METRIC_BUCKETS; i++)
+            clamp(&record->buckets[i], 0, JOBQ__REPLY_NUMBER_LIMIT / 16);
+    }
+}
+
+void jobq__reply_sanitize_control(jobq_control *control)
+{
+    sanitize_count(&control->generation);
+    for (jobq_pause *pause = control->pauses; pause; pause = pause->next)
+        jobq__reply_sanitize_time(&pause->until_ms);
 }

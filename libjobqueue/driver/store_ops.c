@@ -132,6 +132,15 @@ static int ensure_ready(jobq__store *store)
     (ensure_ready(store) < 0 ? jobq__error_code() \
                              : (store)->driver->operation((store)->handle, __VA_ARGS__))
 
+/* Sanitizes the jobs that a driver has added to `out` after `last`, even if the call then failed.
+ * Returns `rc` unless memory runs out. */
+static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last, uint8_t state)
+{
+    if (!out || jobq__reply_sanitize_jobs(out, last ? last->next : out->first, state) == 0)
+        return rc;
+    return JOBQ_ENOMEM;
+}
+
 /* Explicit migration. Clearing `migrate` tells the driver that this is not the automatic migration
  * at first use, so the driver also recreates missing schema objects. */
 int jobq__store_schema(jobq__store *store)
@@ -244,6 +253,20 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
+static void sanitize_due_times(jobq_exchange *x)
+{
+    jobq__reply_sanitize_time(&x->next_due_ms);
+    for (size_t i = 0; x->status && i < x->queue_count; i++) {
+        jobq__reply_sanitize_time(&x->status[i].due_at_ms);
+        jobq__reply_sanitize_time(&x->status[i].claimed_until_ms);
+    }
+}
+
+static const jobq_record *last_job(const jobq_batch *batch)
+{
+    return batch ? batch->last : NULL;
+}
+
 /* Executes some of the settlements and reserves up to `want` jobs. The new list of running jobs is
  * sent only with the last settlement. It omits the finished jobs, which must stay listed as running
  * until their outcomes are stored. */
@@ -251,6 +274,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
                          size_t want)
 {
     const bool is_last = n == 0 || settle + n == x->settle + x->settle_count;
+    const jobq_record *last = last_job(x->out);
     jobq_exchange part = *x;
     int rc;
 
@@ -264,6 +288,8 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     part.exhausted = part.skipped_locked = part.running_stored = false;
     rc = store->driver->exchange(store->handle, &part);
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
+    rc = sanitize_new_jobs(rc, x->out, last, JOBQ_RESERVED);
+    sanitize_due_times(&part);
     x->running_stored = rc == 0 && part.running_stored;
     x->now_ms = part.now_ms;
     x->next_due_ms = part.next_due_ms;
@@ -377,7 +403,10 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
     for (size_t i = 0; i < r->range_count && rc == 0; i++)
         rc = check_count("keys in a range", r->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
     rc = rc ? rc : CALL_DRIVER(store, kv_read, r);
-    return rc ? rc : jobq__reply_check_kv_read(store->driver, r);
+    rc = rc ? rc : jobq__reply_check_kv_read(store->driver, r);
+    if (rc == 0 && !r->busy)
+        jobq__reply_sanitize_journal(r);
+    return rc;
 }
 
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
@@ -413,12 +442,17 @@ int jobq__store_deregister(jobq__store *store, jobq_slice worker)
 
 int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out)
 {
-    return CALL_DRIVER(store, list_reserved, worker, out);
+    const jobq_record *last = last_job(out);
+    const int rc = CALL_DRIVER(store, list_reserved, worker, out);
+
+    return sanitize_new_jobs(rc, out, last, JOBQ_RESERVED);
 }
 
 int jobq__store_leases(jobq__store *store, jobq_batch *out)
 {
-    return CALL_DRIVER(store, workers, out);
+    const int rc = CALL_DRIVER(store, workers, out);
+
+    return rc ? rc : jobq__reply_sanitize_workers(out);
 }
 
 int jobq__store_workers(jobq__store *store, jobq_batch *out)
@@ -457,16 +491,20 @@ int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
 {
     const int rc = CALL_DRIVER(store, maintain, m);
 
+    jobq__reply_sanitize_time(&m->next_due_ms);
     return rc ? rc : jobq__reply_check_clock(store->driver, m->now_ms);
 }
 
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
-    return CALL_DRIVER(store, find, queue, id, out);
+    const jobq_record *last = last_job(out);
+
+    return sanitize_new_jobs(CALL_DRIVER(store, find, queue, id, out), out, last, JOBQ_READY);
 }
 
 int jobq__store_list(jobq__store *store, jobq_list_params *l)
 {
+    const jobq_record *last = last_job(l->out);
     int rc = 0;
 
     if (l->limit < 1 || l->state >= JOBQ_STATES)
@@ -476,13 +514,15 @@ int jobq__store_list(jobq__store *store, jobq_list_params *l)
                              l->limit, l->state);
     else if (l->state != JOBQ_DEAD && !l->queue.p)
         rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");
-    return rc ? rc : CALL_DRIVER(store, list, l);
+    return rc ? rc : sanitize_new_jobs(CALL_DRIVER(store, list, l), l->out, last, l->state);
 }
 
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out)
 {
     const int rc = CALL_DRIVER(store, counts, queue, counts_out);
 
+    if (rc == 0)
+        jobq__reply_sanitize_counts(counts_out);
     return rc ? rc : jobq__reply_check_clock(store->driver, counts_out->now_ms);
 }
 
@@ -499,7 +539,8 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
     if (rc < 0)
         return rc;
     for (link = before ? &before->next : &out->first; *link;)
-        if (jobq__queue_is_internal((*link)->queue)) {
+        if (jobq__queue_is_internal((*link)->queue) || (*link)->queue.n == 0 ||
+            (*link)->queue.n > QUEUE_MAX_BYTES) {
             *link = (*link)->next;
             out->count--;
         } else {
@@ -531,6 +572,8 @@ int jobq__store_control(jobq__store *store, jobq_control *c)
     int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX_BYTES) : 0;
 
     rc = rc ? rc : CALL_DRIVER(store, control, c);
+    if (rc == 0)
+        jobq__reply_sanitize_control(c);
     return rc ? rc : jobq__reply_check_clock(store->driver, c->now_ms);
 }
 
@@ -567,7 +610,10 @@ int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m)
 {
     int rc = check_length("queue", m->queue, 1, QUEUE_MAX_BYTES);
 
-    return rc ? rc : CALL_DRIVER(store, read_metrics, m);
+    rc = rc ? rc : CALL_DRIVER(store, read_metrics, m);
+    if (rc == 0)
+        jobq__reply_sanitize_metrics(m);
+    return rc;
 }
 
 int jobq__store_audit(jobq__store *store, jobq_audit *a)

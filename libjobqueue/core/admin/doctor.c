@@ -368,6 +368,21 @@ static int check_queue(doctor *d, const char *name)
     return stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
 }
 
+/* Listings leave these queues out. If the names cannot be read, check_workers reports that. */
+static void check_queue_names(doctor *d)
+{
+    jobq_batch queues = {0};
+
+    jobq__store_all_queues(d->queue->store, &queues);
+    for (const jobq_record *r = queues.first; r; r = r->next)
+        if (!jobq__queue_is_internal(r->queue) && jobq__check_queue(r->queue.p, r->queue.n) < 0)
+            report_finding(d, JOBQ_FINDING_PROBLEM, "queues", "correct the name in the store",
+                           "no worker can serve a queue whose name is damaged: %s",
+                           jobq_error_message(jobq_error_last()));
+    jobq__error_clear();
+    jobq__batch_free(&queues);
+}
+
 static int check_workers(doctor *d)
 {
     const int problems_before = d->problems;
@@ -377,6 +392,7 @@ static int check_workers(doctor *d)
 
     if (rc < 0)
         return report_error(d, "workers", rc);
+    check_queue_names(d);
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = check_queue(d, names[i]);
     jobq_names_free(names, count);

@@ -115,12 +115,17 @@ void jobq_metrics_free(jobq_metrics *list)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
+/* Leaves out invalid names, which no other function accepts. The doctor reports them. */
 static int copy_names(const jobq_batch *batch, char ***names_out, size_t *count_out)
 {
     char **names = jobq__zalloc((batch->count + 1) * sizeof(*names));
     size_t n = 0;
 
     for (const jobq_record *r = batch->first; names && r; r = r->next) {
+        if (jobq__check_queue(r->queue.p, r->queue.n) < 0) {
+            jobq__error_clear();
+            continue;
+        }
         names[n] = jobq__memdup(r->queue.p, r->queue.n);
         if (!names[n++]) {
             jobq_names_free(names, n);

@@ -297,6 +297,42 @@ static int check_sentinels(server_check *server)
                              quorum.message);
 }
 
+static void add_list_damaged(const rds_visit *visit)
+{
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_DAMAGED, /* argc */ 0);
+}
+
+static int report_damaged(const rds_visit *visit, const rds_reply *reply)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < reply->count && rc == 0; i++)
+        rc = jobq__add_finding(
+            visit->context, PROBLEM, "keys",
+            "find the program that wrote it, run `jobqueue doctor --audit`, and delete the key",
+            "a key was overwritten with a value of the wrong type, and was renamed to %s",
+            reply->item[i]->p ? reply->item[i]->p : "");
+    return rc;
+}
+
+/* Errors are ignored, because the other checks report an outage and missing privileges. */
+static void check_keys(server_check *server)
+{
+    static const rds_visitor visitor = {
+        .add_script = add_list_damaged, .read = report_damaged, .idempotency = RDS_IDEMPOTENT};
+    const rds_visit store_wide = {.store = server->store, .context = server->params};
+    rds_names queues = {0};
+    rds_reply *reply;
+
+    add_list_damaged(&store_wide);
+    if (jobq__redis_call(server->store, &reply, RDS_IDEMPOTENT) < 0 ||
+        report_damaged(&store_wide, reply) < 0 ||
+        jobq__redis_read_queue_set(server->store, ":queues", &queues) < 0 ||
+        (queues.count &&
+         jobq__redis_visit_queues(server->store, &visitor, &queues, server->params) < 0))
+        jobq__error_clear();
+}
+
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
 {
     rds_store *store = handle;
@@ -306,5 +342,8 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
     rc = rc ? rc : check_schema(&server);
     rc = rc ? rc : check_masters(&server);
     rc = rc ? rc : check_privileges(&server);
-    return rc || !store->sentinel ? rc : check_sentinels(&server);
+    rc = rc || !store->sentinel ? rc : check_sentinels(&server);
+    if (rc == 0)
+        check_keys(&server);
+    return rc;
 }

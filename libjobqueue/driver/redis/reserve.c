@@ -166,14 +166,15 @@ static int read_entry(rds_fetch *fetch, const rds_reply *entry)
 }
 
 /* The reply is [[stream, [[id, [field, value, ...]], ...]]], or nil. NOGROUP means that the
- * stream has been deleted. */
+ * stream has been deleted. After WRONGTYPE, the next script that uses the key sets it aside. */
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 {
     const rds_reply *entries;
     int rc = 0;
 
     if (reply->type == RDS_NIL ||
-        (reply->type == RDS_ERROR && strncmp(reply->p, "NOGROUP", 7) == 0))
+        (reply->type == RDS_ERROR &&
+         (strncmp(reply->p, "NOGROUP", 7) == 0 || strncmp(reply->p, "WRONGTYPE", 9) == 0)))
         return 0;
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(fetch->store, reply);

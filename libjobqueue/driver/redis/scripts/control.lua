@@ -35,7 +35,7 @@ local reply = {now, call('GET', control_key) or 0, call('GET', PREFIX .. ':gener
 local pauses = call('HGETALL', pauses_key)
 for i = 1, #pauses, 2 do
     local paused_queue, ends_at = pauses[i], pauses[i + 1]
-    if ends_at == '0' or tonumber(ends_at) > now then
+    if ends_at == '0' or (tonumber(ends_at) or 0) > now then
         append_all(reply, {paused_queue, ends_at})
     elseif operation ~= READ then
         call('HDEL', pauses_key, paused_queue)

@@ -69,7 +69,7 @@ end
 
 -- A push that its unique key rejects needs no room.
 local function pushes_fit()
-    local capacity = tonumber(call('GET', queue .. ':capacity') or 0)
+    local capacity = tonumber(call('GET', queue .. ':capacity')) or 0
     local room, is_taken = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
     for _, item in ipairs(items) do
         local key = item.unique_key

@@ -25,7 +25,7 @@ local used_priorities, capacity = unpack(call('MGET', queue .. ':priorities', qu
 if not used_priorities or not used_priorities:find(priority, 1, true) then
     return nil
 end
-if capacity and capacity ~= '0' then
+if (tonumber(capacity) or 0) > 0 then
     count = math.min(count, capacity - queue_size(queue))
     if count <= 0 then
         return 0

@@ -3,6 +3,9 @@
 -- Tables and indexes of schema version 1. Times are milliseconds since 1970 unless stated
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
 -- A name in braces is a constant from queries/common.sql, which is inserted at build time.
+--
+-- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
+-- driver finds a row again after reading it. The store layer sanitizes the others.
 
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
@@ -32,7 +35,7 @@ CREATE TABLE jobqueue_job(
     -- KEY_OWNED, KEY_RELEASED, or KEY_AWAITED for a successor, which waits for its unique key.
     key_state INTEGER NOT NULL DEFAULT {KEY_OWNED},
     -- 9 minus the priority, so that ascending order is execution order.
-    rank INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     -- The job was recovered from a worker whose lease expired.
     rescued INTEGER NOT NULL DEFAULT 0,
     -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
@@ -56,7 +59,7 @@ CREATE TABLE jobqueue_job(
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason INTEGER NOT NULL DEFAULT 0,
     -- Negative after an admission: see ADMITTED_OFFSET in queries/common.sql.
-    available_at INTEGER NOT NULL,
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     enqueued_at INTEGER NOT NULL,
     -- Relative deadlines count from the last push, manual retry or replacement.
     deadline_base INTEGER NOT NULL,
@@ -89,8 +92,8 @@ CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS
 
 CREATE TABLE jobqueue_ready(
     queue INTEGER NOT NULL,
-    rank INTEGER NOT NULL,
-    available_at INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     seq INTEGER NOT NULL,
     PRIMARY KEY(queue, rank, available_at, seq)
 ) WITHOUT ROWID;
@@ -98,17 +101,17 @@ CREATE TABLE jobqueue_ready(
 -- Ready jobs that were rescued from an expired worker. Workers limit how many they reserve at once.
 CREATE TABLE jobqueue_rescued(
     queue INTEGER NOT NULL,
-    rank INTEGER NOT NULL,
-    available_at INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     seq INTEGER NOT NULL,
     PRIMARY KEY(queue, rank, available_at, seq)
 ) WITHOUT ROWID;
 
 CREATE TABLE jobqueue_delayed(
-    due INTEGER NOT NULL,
+    due INTEGER NOT NULL CHECK(typeof(due) = 'integer'),
     seq INTEGER NOT NULL,
     queue INTEGER NOT NULL,
-    rank INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     PRIMARY KEY(due, seq)
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
@@ -116,10 +119,10 @@ CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 -- Jobs that wait for a concurrency limit, a rate limit or their group's turn.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
-    group_name TEXT NOT NULL,
+    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND 128),
     -- The job's rank, minus FRONT_OF_GROUP if it goes ahead of the other jobs of its group.
-    rank INTEGER NOT NULL,
-    available_at INTEGER NOT NULL,
+    rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
+    available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     seq INTEGER NOT NULL,
     PRIMARY KEY(queue, group_name, rank, available_at, seq)
 ) WITHOUT ROWID;
@@ -157,7 +160,7 @@ CREATE TABLE jobqueue_worker(
     -- The kernel's boot id. Leases from an earlier boot have expired.
     boot TEXT NOT NULL,
     -- Milliseconds since boot, so that changing the wall clock does not affect leases.
-    lease_expires_at INTEGER NOT NULL,
+    lease_expires_at INTEGER NOT NULL CHECK(typeof(lease_expires_at) = 'integer'),
     lease INTEGER NOT NULL,
     -- Jobs were rescued from this worker since its last heartbeat.
     rescued INTEGER NOT NULL DEFAULT 0,
@@ -226,7 +229,7 @@ CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);
 -- at a time, so sharing a row delays nobody.
 CREATE TABLE jobqueue_arrival(
     queue INTEGER NOT NULL,
-    group_name TEXT NOT NULL,
+    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND 128),
     job_count INTEGER NOT NULL,
     PRIMARY KEY(queue, group_name)
 ) WITHOUT ROWID;

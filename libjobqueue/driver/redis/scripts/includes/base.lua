@@ -5,8 +5,6 @@
 -- A variable named `queue` holds the base key of a queue, "{prefix:name}". The queue's keys are
 -- formed by appending a suffix; doc/operations/redis.md lists them.
 
-local call = redis.call
-
 -- Job states, as in jobq_record.state.
 local STATE_READY, STATE_DELAYED, STATE_RESERVED, STATE_DONE, STATE_DEAD = 0, 1, 2, 3, 4
 local STATE_BLOCKED = 5
@@ -24,6 +22,43 @@ local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
 -- On a Cluster a script may access only one hash slot. The client signals a Cluster by appending a
 -- key that ends in "!".
 local IS_CLUSTER = KEYS[#KEYS]:sub(-1) == '!'
+
+local function is_error(reply)
+    return type(reply) == 'table' and reply.err
+end
+
+-- Renames the key of a command to KEY:damaged, which `jobqueue doctor` reports.
+local function set_key_aside(...)
+    for _, key in ipairs({...}) do
+        local base = type(key) == 'string' and key:match('^{[^}]*}')
+        if base then
+            redis.call('RENAME', key, key .. ':damaged')
+            redis.pcall('SADD', base .. ':damaged_keys', key .. ':damaged')
+            return
+        end
+    end
+end
+
+-- Like redis.pcall(). A key of the wrong type was overwritten by another program and has none of
+-- our data. It is set aside, because it would otherwise stop every worker of its queue, in the
+-- middle of a script.
+local function protected_call(...)
+    local reply = redis.pcall(...)
+    if is_error(reply) and reply.err:find('WRONGTYPE', 1, true) then
+        set_key_aside(...)
+        return redis.pcall(...)
+    end
+    return reply
+end
+
+-- Like redis.call(). A failed command has no effect, so it is repeated to raise its error.
+local function call(...)
+    local reply = protected_call(...)
+    if is_error(reply) then
+        return redis.call(...)
+    end
+    return reply
+end
 
 -- The clock is read once per script.
 local script_time

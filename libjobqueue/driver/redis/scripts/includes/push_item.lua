@@ -59,7 +59,7 @@ local capacities = {}
 local function has_capacity(item)
     local queue = item.queue
     ensure_stream(queue, item.priority)
-    capacities[queue] = capacities[queue] or tonumber(call('GET', queue .. ':capacity') or 0)
+    capacities[queue] = capacities[queue] or tonumber(call('GET', queue .. ':capacity')) or 0
     return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
 end
 

@@ -22,7 +22,7 @@ local GROUP, REQUEUED, RESCUED = 'workers', 'requeued', 'rescued'
 -- exists. Any other error aborts the script, so that a missing privilege is not mistaken for an
 -- empty stream.
 local function try_call(...)
-    local reply = redis.pcall(...)
+    local reply = protected_call(...)
     local err = reply.err
     if err and not (err:find('NOGROUP') or err:find('BUSYGROUP') or err:find('no such key')) then
         return call(...)
@@ -66,7 +66,7 @@ end
 
 -- Returns the job and the encoded metadata of an entry, or nil if it does not exist.
 local function read_entry(stream, entry_id)
-    local entry = call('XRANGE', stream, entry_id, entry_id)[1]
+    local entry = entry_id:find('^%d+%-%d+$') and call('XRANGE', stream, entry_id, entry_id)[1]
     if entry then
         return decode_entry(entry[2])
     end
