@@ -85,8 +85,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
     worker           BIGINT NOT NULL PRIMARY KEY,
     id               VARBINARY(128) NOT NULL,
     lease_expires_at BIGINT NOT NULL,
-    -- The duration of the lease.
-    lease            BIGINT NOT NULL,
+    -- The duration of the lease. An overflow in one row would fail every worker's queries.
+    lease            BIGINT NOT NULL CHECK (lease < 1 << 61),
     -- 1 if jobs were rescued from this worker since its last renewal.
     rescued          TINYINT NOT NULL DEFAULT 0,
     -- The lease tokens of the running jobs, 24 bytes each.

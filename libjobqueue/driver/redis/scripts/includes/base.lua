@@ -41,14 +41,20 @@ end
 
 -- Like redis.pcall(). A key of the wrong type was overwritten by another program and has none of
 -- our data. It is set aside, because it would otherwise stop every worker of its queue, in the
--- middle of a script.
+-- middle of a script. For the same reason, a counter that is not a number restarts from 0.
 local function protected_call(...)
     local reply = redis.pcall(...)
-    if is_error(reply) and reply.err:find('WRONGTYPE', 1, true) then
+    if not is_error(reply) then
+        return reply
+    elseif reply.err:find('WRONGTYPE', 1, true) then
         set_key_aside(...)
-        return redis.pcall(...)
+    elseif reply.err:find('hash value is not an integer', 1, true) then
+        local _, key, field = ...
+        redis.call('HDEL', key, field)
+    else
+        return reply
     end
-    return reply
+    return redis.pcall(...)
 end
 
 -- Like redis.call(). A failed command has no effect, so it is repeated to raise its error.
