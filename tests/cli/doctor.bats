@@ -179,3 +179,16 @@ END
     run_jobqueue 2 doctor --dsn="$(dsn_with "$JOBQUEUE_DSN" migrate=off)"
     assert_stdout_contains 'problem  connection' 'schema version 99' 'update the library'
 }
+
+# Rule K11.
+@test "repair rebuilds a damaged record that doctor reports" {
+    require_command sqlite3
+    jobqueue schedule report job --every=3600
+    sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
+        "UPDATE jobqueue_key SET value = x'00' WHERE key = CAST('nreport' AS BLOB)"
+    run_jobqueue 3 doctor
+    [[ $output == *'the location of schedule "report" is damaged'* ]]
+    run_jobqueue 0 repair
+    [ "$output" = "Repaired 1 record." ]
+    run_jobqueue 0 doctor
+}

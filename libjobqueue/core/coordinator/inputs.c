@@ -66,7 +66,7 @@ static void limit_events(jobq__txn *txn, jobq__inputs *inputs)
     jobq_journal_entry *entries = jobq__txn_alloc(txn, inputs->count * sizeof(*entries));
     size_t count;
 
-    if (!entries)
+    if (!entries || !inputs->items)
         return;
     for (size_t i = 0; i < inputs->count; i++)
         if (!open_entry(&inputs->items[i].entry, &entries[i]))

@@ -126,7 +126,9 @@ static message decode_message(jobq__decoder in)
     m.sent_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     m.count = jobq__decode_int_in(&in, 0, INT32_MAX);
     m.events = jobq__decode_rest(&in);
-    return in.failed ? (message){.is_unreadable = true} : m;
+    if (in.failed)
+        m = (message){.is_unreadable = true};
+    return m;
 }
 
 static message message_of(const jobq_journal_entry *entry)
