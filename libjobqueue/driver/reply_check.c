@@ -92,7 +92,7 @@ static bool sanitize_text(jobq_batch *batch, jobq_slice *text, size_t max)
     const size_t n = text->n < max ? text->n : max;
     char *copy;
 
-    if (text->n == 0 || (text->n <= max && !memchr(text->p, 0, n) && jobq__utf8_valid(text->p, n)))
+    if (!text->p || (text->n <= max && !memchr(text->p, 0, n) && jobq__utf8_valid(text->p, n)))
         return true;
     copy = jobq_batch_alloc(batch, n + 1);
     if (!copy)
