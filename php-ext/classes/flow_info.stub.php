@@ -36,8 +36,14 @@ final class FlowInfo
     public readonly \DateTimeImmutable $createdAt;
     /** Null while any member can still run. */
     public readonly ?\DateTimeImmutable $finishedAt;
-    /** The job of the first member that failed, until it is retried. Queue::find() gives its error. */
+    /** The job of the first member that failed, until it is retried. */
     public readonly ?string $failedJobId;
+    /** The key of that member, or its position in a chain or batch. */
+    public readonly ?string $failedKey;
+    /** The name of that job, unless it was deleted before the flow noticed the failure. */
+    public readonly ?string $failedName;
+    /** The first kilobyte of its error, as "Class: message". */
+    public readonly ?string $failedError;
 
     private function __construct() {}
 }

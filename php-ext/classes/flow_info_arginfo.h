@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 66acf6045b9a40072ce0d74c7bc89269d24eaadc */
+ * Stub hash: 6e6bcf59a0b948c163ba1d73f8c65f0044a51bfa */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_FlowInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -112,6 +112,24 @@ static zend_class_entry *register_class_JobQueue_FlowInfo(void)
 	zend_string *property_failedJobId_name = zend_string_init("failedJobId", sizeof("failedJobId") - 1, 1);
 	zend_declare_typed_property(class_entry, property_failedJobId_name, &property_failedJobId_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
 	zend_string_release(property_failedJobId_name);
+
+	zval property_failedKey_default_value;
+	ZVAL_UNDEF(&property_failedKey_default_value);
+	zend_string *property_failedKey_name = zend_string_init("failedKey", sizeof("failedKey") - 1, 1);
+	zend_declare_typed_property(class_entry, property_failedKey_name, &property_failedKey_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_failedKey_name);
+
+	zval property_failedName_default_value;
+	ZVAL_UNDEF(&property_failedName_default_value);
+	zend_string *property_failedName_name = zend_string_init("failedName", sizeof("failedName") - 1, 1);
+	zend_declare_typed_property(class_entry, property_failedName_name, &property_failedName_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_failedName_name);
+
+	zval property_failedError_default_value;
+	ZVAL_UNDEF(&property_failedError_default_value);
+	zend_string *property_failedError_name = zend_string_init("failedError", sizeof("failedError") - 1, 1);
+	zend_declare_typed_property(class_entry, property_failedError_name, &property_failedError_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_failedError_name);
 
 	return class_entry;
 }

@@ -106,7 +106,8 @@ final class Queue
      * the flow is abandoned and the members that were stored are cancelled.
      *
      * @param string|array|object|null $then a job to enqueue when all members are done
-     * @param string|array|object|null $catch a job to enqueue when the first member fails
+     * @param string|array|object|null $catch a job to enqueue when the first member fails; its context has failed_job_id,
+     *     failed_key, failed_name and failed_error
      * @param string|array|object|null $finally a job to enqueue when no more members can run
      * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
      * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)

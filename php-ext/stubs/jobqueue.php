@@ -288,8 +288,14 @@ final class FlowInfo
     public readonly \DateTimeImmutable $createdAt;
     /** Null while any member can still run. */
     public readonly ?\DateTimeImmutable $finishedAt;
-    /** The job of the first member that failed, until it is retried. Queue::find() gives its error. */
+    /** The job of the first member that failed, until it is retried. */
     public readonly ?string $failedJobId;
+    /** The key of that member, or its position in a chain or batch. */
+    public readonly ?string $failedKey;
+    /** The name of that job, unless it was deleted before the flow noticed the failure. */
+    public readonly ?string $failedName;
+    /** The first kilobyte of its error, as "Class: message". */
+    public readonly ?string $failedError;
 
     private function __construct() {}
 }
@@ -758,7 +764,8 @@ final class Queue
      * the flow is abandoned and the members that were stored are cancelled.
      *
      * @param string|array|object|null $then a job to enqueue when all members are done
-     * @param string|array|object|null $catch a job to enqueue when the first member fails
+     * @param string|array|object|null $catch a job to enqueue when the first member fails; its context has failed_job_id,
+     *     failed_key, failed_name and failed_error
      * @param string|array|object|null $finally a job to enqueue when no more members can run
      * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
      * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)

@@ -112,6 +112,23 @@ def test_catch_finds_the_failed_member_and_its_error(store: Queue) -> None:
     assert store.flows()[0].failed_job_id is None
 
 
+def test_catch_gets_the_failure_of_a_deleted_job_in_another_queue(store: Queue) -> None:
+    """Rule V5."""
+    id = store.flow(
+        {"first": note, "pay": bad.using(queue="other").message()},
+        catch=("alert", None, {"queue": "alerts", "context": {"tenant": "7"}}),
+    )
+    Worker(store, tasks=[bad], processes=0, output="quiet").run(["other"], stop_when_empty=True)
+    job_id = store.dead()[0].id
+    assert store.forget(job_id) == 1
+    job, flow = store.reserve("alerts"), store.find_flow(id)
+    assert job and flow
+    failure = {"key": "pay", "name": "bad", "error": "RuntimeError: no", "job_id": job_id}
+    assert job.context == {"tenant": "7", **{f"failed_{k}": v for k, v in failure.items()}}
+    assert {k: getattr(flow, f"failed_{k}") for k in failure} == failure
+    job.done()
+
+
 def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:
     id = asyncio.run(store.abatch([split, odd]))
     work(store)

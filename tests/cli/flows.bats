@@ -20,7 +20,7 @@ create() {
     run_jobqueue 0 work --exec=false --stop-when-empty
     run_jobqueue 0 show "$id"
     assert_stdout_contains 'state      failed' '2 (0 pending, 0 done, 1 failed, 1 skipped)'
-    assert_stdout_contains 'failed job ' 'error      '
+    assert_stdout_contains 'failed job ' '(member a, first)' 'error      '
     run_jobqueue 1 wait "$id"
     run_jobqueue 0 dead --json
     assert_stdout_contains "\"flow_id\":\"$id\""

@@ -96,7 +96,9 @@ function Body({ flow }: { flow: FlowDetails }) {
             <Stats stats={flowStats(flow)} />
             {flow.failed_job_id && (
                 <Notice tone="info">
-                    A member has failed. <a href={jobLink(flow.failed_job_id)}>View its error</a>
+                    Member <strong>{truncate(flow.failed_key ?? "", 60)}</strong> failed:{" "}
+                    {truncate(flow.failed_error ?? "", 300)}{" "}
+                    <a href={jobLink(flow.failed_job_id)}>View its job</a>
                 </Notice>
             )}
             {!flow.members_complete && (

@@ -192,22 +192,13 @@ int jobq__cmd_flows(jobq__cli *cli)
 
 /* ---- show, wait ------------------------------------------------------------------------------ */
 
-/* The job may have been deleted, so only its id is certain. */
-static void print_failure(jobq__cli *cli, const char *job_id)
+static void print_failure(jobq__cli *cli, const jobq_flow_status *s)
 {
-    const char *class_name = NULL, *message = NULL;
-    jobq_info *job;
-
-    printf("%-10s %s\n", "failed job", jobq__cli_sanitize(cli, job_id));
-    if (jobq_queue_find(cli->queue, job_id, strlen(job_id), &job) < 0)
-        return;
-    if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
-        printf("%-10s ", "error");
-        if (class_name && class_name[0])
-            printf("%s: ", jobq__cli_sanitize(cli, class_name));
-        printf("%s\n", jobq__cli_sanitize(cli, message ? message : ""));
-    }
-    jobq_info_free(job);
+    printf("%-10s %s", "failed job", jobq__cli_sanitize(cli, s->failed_job_id));
+    printf(" (member %s", jobq__cli_sanitize(cli, s->failed_key));
+    if (s->failed_name[0])
+        printf(", %s", jobq__cli_sanitize(cli, s->failed_name));
+    printf(")\n%-10s %s\n", "error", jobq__cli_sanitize(cli, s->failed_error));
 }
 
 static void print_status(jobq__cli *cli, const jobq_flow_status *s)
@@ -231,7 +222,7 @@ static void print_status(jobq__cli *cli, const jobq_flow_status *s)
     if (s->dead > 0)
         printf("%-10s %" PRId64 "\n", "dead jobs", s->dead);
     if (s->failed_job_id[0])
-        print_failure(cli, s->failed_job_id);
+        print_failure(cli, s);
     printf("%-10s %s\n", "created", jobq__cli_time(cli, s->created_at_ms));
     if (s->finished_at_ms > 0)
         printf("%-10s %s\n", "finished", jobq__cli_time(cli, s->finished_at_ms));

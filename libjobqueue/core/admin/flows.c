@@ -37,6 +37,11 @@ static jobq_field string_field(const char *name, const char *value)
     return (jobq_field){name, JOBQ_FIELD_STRING, .string = value, .length = strlen(value)};
 }
 
+static jobq_field optional_field(const char *name, const char *value)
+{
+    return value[0] ? string_field(name, value) : (jobq_field){.name = name};
+}
+
 void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *visitor)
 {
     const jobq_field fields[] = {
@@ -56,8 +61,10 @@ void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *visit
         {"created_at", JOBQ_FIELD_TIME, .integer = s->created_at_ms},
         {"finished_at", s->finished_at_ms ? JOBQ_FIELD_TIME : JOBQ_FIELD_NULL,
          .integer = s->finished_at_ms},
-        {"failed_job_id", s->failed_job_id[0] ? JOBQ_FIELD_STRING : JOBQ_FIELD_NULL,
-         .string = s->failed_job_id, .length = strlen(s->failed_job_id)},
+        optional_field("failed_job_id", s->failed_job_id),
+        optional_field("failed_key", s->failed_key),
+        optional_field("failed_name", s->failed_name),
+        optional_field("failed_error", s->failed_error),
     };
 
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
@@ -83,7 +90,12 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
     copy_string(s.id, sizeof(s.id), summary->id);
     copy_string(s.queue, sizeof(s.queue), home);
     copy_string(s.name, sizeof(s.name), summary->name);
-    copy_string(s.failed_job_id, sizeof(s.failed_job_id), summary->failed_job_id);
+    if (summary->has_failure) {
+        copy_string(s.failed_job_id, sizeof(s.failed_job_id), summary->failure.job_id);
+        copy_string(s.failed_key, sizeof(s.failed_key), summary->failure.key);
+        copy_string(s.failed_name, sizeof(s.failed_name), summary->failure.name);
+        copy_string(s.failed_error, sizeof(s.failed_error), summary->failure.error);
+    }
     s.skipped = s.state == JOBQ_FLOW_RUNNING ? 0 : s.total - summary->started + summary->skipped;
     s.pending = s.total - s.done - s.failed - s.skipped;
     return s;

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "core/flows/failure.h"
 #include "core/flows/pass.h"
 #include "core/job/result.h"
 #include "payload/envelope.h"
@@ -196,8 +197,9 @@ static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
                   jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     if (jobq__flow_is_stopped(&flow->summary))
         return;
-    if (!flow->summary.failed_job_id.p)
-        flow->summary.failed_job_id = event->job_id;
+    if (!flow->summary.has_failure)
+        flow->summary.failure = jobq__failure_read(pass->txn, event);
+    flow->summary.has_failure = true;
     trigger_callback(pass, flow, JOBQ_FLOW_CATCH);
     if (flow->summary.cancels_on_failure)
         stop_flow(pass, flow, JOBQ_FLOW_CANCELLED);
@@ -242,8 +244,8 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
         fail_member(pass, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
         flow->summary.failed--;
-        if (jobq__slice_equal(flow->summary.failed_job_id, event->job_id))
-            flow->summary.failed_job_id = jobq__slice(NULL, 0);
+        if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
+            flow->summary.has_failure = false;
         flow->summary.finished_at_ms = 0;
         jobq__txn_delete(pass->txn, result_key(pass->txn, event));
     }
@@ -398,7 +400,7 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
                               .index = jobq__member_index(header.flow.id, entry->id),
                               .job_id = entry->id,
                               .key = header.flow.key,
-                              .data = entry->data};
+                              .data = entry->event == JOBQ_JOB_EVENT_DONE ? entry->data : txn->queue};
     return out->index >= 0;
 }
 

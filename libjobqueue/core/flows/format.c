@@ -67,6 +67,15 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
     return (uint32_t)(number_of(job_id.p) - number_of(uuid_of(flow)));
 }
 
+jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index)
+{
+    if (index < JOBQ__FIRST_ADDED_INDEX)
+        jobq__buf_addf(jobq__txn_encoder(txn), "%" PRId64, index);
+    else
+        jobq__buf_addf(jobq__txn_encoder(txn), "#%" PRId64, index - JOBQ__FIRST_ADDED_INDEX);
+    return jobq__txn_encoded(txn);
+}
+
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
@@ -123,14 +132,9 @@ jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job
 
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
 {
-    jobq__buf *out = begin_data_key(txn, flow, 'r');
-
-    if (key.p)
-        jobq__buf_add(out, key.p, key.n);
-    else if (index < JOBQ__FIRST_ADDED_INDEX)
-        jobq__buf_addf(out, "%" PRId64, index);
-    else
-        jobq__buf_addf(out, "#%" PRId64, index - JOBQ__FIRST_ADDED_INDEX);
+    if (!key.p)
+        key = jobq__member_default_key(txn, index);
+    jobq__buf_add(begin_data_key(txn, flow, 'r'), key.p, key.n);
     return jobq__txn_encoded(txn);
 }
 
@@ -146,7 +150,10 @@ bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
     out->id = jobq__decode_bytes(&in);
     out->name = jobq__decode_bytes(&in);
     out->queues = jobq__decode_bytes(&in);
-    out->failed_job_id = jobq__decode_bytes(&in);
+    out->failure.job_id = jobq__decode_bytes(&in);
+    out->failure.key = jobq__decode_bytes(&in);
+    out->failure.name = jobq__decode_bytes(&in);
+    out->failure.error = jobq__decode_bytes(&in);
     for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*out); offset += sizeof(int64_t)) {
         const int64_t number = jobq__decode_int(&in);
 
@@ -168,7 +175,10 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
     jobq__encode_bytes(value, summary->id);
     jobq__encode_bytes(value, summary->name);
     jobq__encode_bytes(value, summary->queues);
-    jobq__encode_bytes(value, summary->failed_job_id);
+    jobq__encode_bytes(value, summary->failure.job_id);
+    jobq__encode_bytes(value, summary->failure.key);
+    jobq__encode_bytes(value, summary->failure.name);
+    jobq__encode_bytes(value, summary->failure.error);
     for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*summary); offset += sizeof(int64_t)) {
         int64_t number;
 

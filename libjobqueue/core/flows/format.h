@@ -28,6 +28,9 @@ void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
 /* The inverse. Returns -1 if either id is malformed. */
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
 
+/* Returns the key of a member that has none of its own, such as "7" or "#0". */
+jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index);
+
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 /* Summaries sort from the newest flow to the oldest. */
@@ -54,11 +57,17 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice k
 
 /* ---- the summary ----------------------------------------------------------------------------- */
 
+/* The first member that failed (see jobq_flow_status). The slices are absent if there is none. */
+typedef struct {
+    jobq_slice job_id, key, name, error;
+} jobq__flow_failure;
+
 typedef struct {
     jobq_slice id, name;
     jobq_slice queues;        /* the queues of all members, each followed by a newline */
-    jobq_slice failed_job_id; /* see jobq_flow_status; absent = none */
+    jobq__flow_failure failure;
     int64_t kind, state;
+    int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
     int64_t cancels_on_failure, keep_for_ms;
     int64_t dead_retention_ms, cancels_hard; /* for cancelling the members */
     int64_t is_sealed;                       /* the creator will store no more members */
@@ -135,7 +144,8 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* The types below 16 are the jobq_job_event values. Their `data` is the stored_result. */
+/* The types below 16 are the jobq_job_event values. Their `data` is the stored_result of a done
+ * job, and otherwise the job's queue. */
 enum {
     /* For the home queue: */
     JOBQ__FLOW_EVENT_CHUNK = 16, /* `index` members exist, and `count` more were started */

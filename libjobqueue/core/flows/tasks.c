@@ -4,6 +4,7 @@
  * A round of the coordinator does as much of it as its commit has room for, and stores the rest in
  * timers. A node is the stored form of a job that has not been enqueued yet (format.h).
  */
+#include "core/flows/failure.h"
 #include "core/flows/pass.h"
 #include "util/clock.h"
 
@@ -81,7 +82,7 @@ static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jo
 /* Returns false if there is no job to enqueue. */
 static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
 {
-    const jobq__node node = jobq__node_get(pass->txn, flow->id, index);
+    jobq__node node = jobq__node_get(pass->txn, flow->id, index);
     jobq__decoder in = jobq__decoder_of(node.push);
     jobq_push push;
 
@@ -90,6 +91,8 @@ static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t i
     jobq__decode_push(&in, &push);
     if (in.failed)
         return false;
+    if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH)
+        node.push = jobq__failure_attach(pass->txn, &flow->summary.failure, push);
     jobq__pass_send(pass, &(jobq__flow_event){
                               .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
     jobq__node_put(pass->txn, flow->id, index, (jobq__node){.successors = node.successors});

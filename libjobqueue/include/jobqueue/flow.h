@@ -111,9 +111,11 @@ typedef struct {
     int64_t dead; /* members and callbacks that are dead and can be retried */
     int64_t created_at_ms;
     int64_t finished_at_ms; /* 0 while any member can still run */
-    /* The job of the first member that failed, or "". jobq_queue_find gives its error. Retrying
-     * that job empties this field until the next failure. */
-    char failed_job_id[37];
+    /* The first member that failed: its job's id, its key, its job's name, and the start of its
+     * error as "Class: message". They are "" if there is none; retrying that job empties them until
+     * the next failure. The name is also "" if the job was gone when the flow noticed the failure.
+     * The callback `catch` has these fields in its context. */
+    char failed_job_id[37], failed_key[256], failed_name[256], failed_error[1024];
 } jobq_flow_status;
 
 /* These return a static string, such as "batch" or "running". */

@@ -376,6 +376,7 @@ class Queue(_core.Queue):
 
         `then` is enqueued when all members are done, `catch` when the first one fails, and
         `finally_` when no more can run. on_failure="cancel" cancels the flow when a member fails.
+        The context of `catch` has failed_job_id, failed_key, failed_name and failed_error.
         The finished flow is retained for `keep_for`, which is a day by default.
 
         A generator is consumed in constant memory. Up to 500 members are stored atomically. If an

@@ -117,7 +117,10 @@ class FlowInfo:
     progress: float  # the percentage of members that are not pending
     created_at: datetime
     finished_at: datetime | None  # None while any member can still run
-    failed_job_id: str | None  # the first member that failed, until it is retried; see Queue.find()
+    failed_job_id: str | None  # the first member that failed, until it is retried
+    failed_key: str | None  # its key, or its position in a chain or batch
+    failed_name: str | None  # its job name, unless the job was gone when the flow noticed
+    failed_error: str | None  # the first kilobyte of its error, as "Class: message"
 
 
 @dataclass(frozen=True, slots=True)
