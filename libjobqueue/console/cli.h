@@ -42,7 +42,7 @@ typedef struct {
     int64_t ttl_ms;                           /* 0: none */
     int64_t minutes;                          /* 0: not given */
     int64_t wait_ms;                          /* -1: not given */
-    jobq_state state;
+    const char *state;
     bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
     bool remove;
     bool pause_schedule, resume_schedule, run_schedule;

@@ -60,7 +60,7 @@ static const jobq__command commands[] = {
         .name = "flows",
         .arguments = "[QUEUE]",
         .summary = "list flows and their progress, newest first",
-        .details = "A flow is listed under the queue of its first job. The commands show, wait, "
+        .details = "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
                    "cancel, retry and forget accept the id of a flow.",
         .options = JOBQ__OPTS_PAGE,
         .max_args = 1,
@@ -79,8 +79,9 @@ static const jobq__command commands[] = {
     },
     {
         .name = "jobs",
-        .arguments = "QUEUE",
-        .summary = "list a queue's jobs in one state, in execution order",
+        .arguments = "QUEUE|FLOW",
+        .summary = "list a queue's jobs in one state, or the members of a flow",
+        .details = "A queue's jobs are listed in execution order. FLOW is the id of a flow.",
         .options = JOBQ__OPTS_STATE | JOBQ__OPTS_PAGE,
         .min_args = 1,
         .max_args = 1,

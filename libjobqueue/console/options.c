@@ -102,14 +102,6 @@ static int set_watch(jobq__cli *cli, const cli_option *option, const char *value
     return 0;
 }
 
-static int set_state(jobq__cli *cli, const cli_option *option, const char *value)
-{
-    if (jobq_state_parse(value, option_field(cli, option)) < 0)
-        return jobq__cli_usage(cli, "option --%s: %s", option->name,
-                               jobq_error_message(jobq_error_last()));
-    return 0;
-}
-
 static int add_string(jobq__cli *cli, const cli_option *option, const char *value)
 {
     return jobq__arg_list_add(cli, option_field(cli, option), value);
@@ -136,8 +128,9 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 
 #define FIELD(member) offsetof(jobq__cli_args, member)
 static const cli_option options[] = {
-    {"state", "STATE", "ready (default), delayed, blocked, reserved, done or dead",
-     JOBQ__OPTS_STATE, FIELD(state), set_state},
+    {"state", "STATE", "ready (default), delayed, blocked, reserved, done or dead; for a flow also "
+     "waiting, skipped or deleted (default: all)",
+     JOBQ__OPTS_STATE, FIELD(state), set_string},
     {"group", "GROUP", "with --state=blocked: only jobs of this group", JOBQ__OPTS_STATE,
      FIELD(group), set_string},
     {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,

@@ -128,7 +128,7 @@ static int get_flow(jobq__request *request)
 
     if (rc < 0)
         return rc;
-    rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* offset */ 0,
+    rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL, /* after */ -1,
                                  JOBQ__API_MAX_ITEMS, &members);
     if (rc < 0)
         return rc;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * FlowInfo, the status of a flow (a chain, batch or graph of jobs), and the Queue methods that read
- * flows: findFlow(), flows() and flowResult().
+ * flows: findFlow(), flows(), flowMembers() and flowResult().
  */
 #include "php_jobqueue.h"
 
@@ -72,6 +72,35 @@ ZEND_METHOD(JobQueue_Queue, flows)
         add_next_index_zval(return_value, &info);
     }
     efree(list);
+}
+
+ZEND_METHOD(JobQueue_Queue, flowMembers)
+{
+    zend_string *id;
+    char *state = NULL;
+    size_t state_n;
+    zend_long limit = 50, after = -1;
+    bool is_first_page = true;
+    const jobq_flow_member *member;
+    jobq_flow_members *members = NULL;
+    ZEND_PARSE_PARAMETERS_START(1, 4)
+        Z_PARAM_STR(id)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_PATH_OR_NULL(state, state_n)
+        Z_PARAM_LONG(limit)
+        Z_PARAM_LONG_OR_NULL(after, is_first_page)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    if (!queue || php_jobq_check(jobq_queue_flow_members(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), state, is_first_page ? -1 : after, (size_t)limit, &members)) == FAILURE) {
+        RETURN_THROWS();
+    }
+    array_init(return_value);
+    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
+        php_jobq_record record;
+        jobq_flow_member_fields(member, php_jobq_record_begin(&record));
+        add_next_index_zval(return_value, &record.array);
+    }
+    jobq_flow_members_free(members);
 }
 
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out)

@@ -158,6 +158,19 @@ final class Queue
     public function flows(?string $queue = null, int $limit = 50, ?string $after = null): array {}
 
     /**
+     * Returns a page of the members of a flow, in the order in which they were added. A batch does not record the name, queue
+     * and id of a job that is gone.
+     *
+     * @param string|null $state only members in this state: waiting (for other members), ready, delayed, blocked, reserved, done,
+     *     dead, deleted (failed, and the job is gone) or skipped
+     * @param int $limit 1 to 1000
+     * @param int|null $after the position of the last member of the previous page
+     * @throws NotFound
+     * @phpstan-return list<array{position: int, key: string, state: string, name: ?string, queue: ?string, jobId: ?string, error: ?string, after: list<string>}>
+     */
+    public function flowMembers(string $id, ?string $state = null, int $limit = 50, ?int $after = null): array {}
+
+    /**
      * Returns the result of a member of a flow.
      *
      * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(); null means the end of a chain

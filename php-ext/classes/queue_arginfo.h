@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 45424fe414132dd225777eadad920e8bca05dbd1 */
+ * Stub hash: b484fcdadc84c12cbfdfaf2d54afff7fd3f61e14 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -66,6 +66,13 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_flows, 0, 0
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, limit, IS_LONG, 0, "50")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, after, IS_STRING, 1, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_flowMembers, 0, 1, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, state, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, limit, IS_LONG, 0, "50")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, after, IS_LONG, 1, "null")
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_flowResult, 0, 1, IS_MIXED, 0)
@@ -246,6 +253,7 @@ ZEND_METHOD(JobQueue_Queue, chain);
 ZEND_METHOD(JobQueue_Queue, flow);
 ZEND_METHOD(JobQueue_Queue, findFlow);
 ZEND_METHOD(JobQueue_Queue, flows);
+ZEND_METHOD(JobQueue_Queue, flowMembers);
 ZEND_METHOD(JobQueue_Queue, flowResult);
 ZEND_METHOD(JobQueue_Queue, reserve);
 ZEND_METHOD(JobQueue_Queue, stats);
@@ -295,6 +303,7 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, flow, arginfo_class_JobQueue_Queue_flow, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, findFlow, arginfo_class_JobQueue_Queue_findFlow, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, flows, arginfo_class_JobQueue_Queue_flows, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, flowMembers, arginfo_class_JobQueue_Queue_flowMembers, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, flowResult, arginfo_class_JobQueue_Queue_flowResult, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, reserve, arginfo_class_JobQueue_Queue_reserve, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, stats, arginfo_class_JobQueue_Queue_stats, ZEND_ACC_PUBLIC)

@@ -57,6 +57,12 @@ $id = $queue->chain(['bad', 'note'], onFailure: 'cancel');
 $work();
 attempt(fn () => $queue->wait($id, 0));
 
+foreach ($queue->flowMembers($id = $queue->flows(limit: 1)[0]->id) as $member) {
+    echo "member {$member['key']}: {$member['state']}, error: {$member['error']}\n";
+}
+echo 'dead after the first: ', count($queue->flowMembers($id, 'dead', after: 0)), "\n";
+echo 'cause: ', $queue->findFlow($id)->failedError, "\n";
+
 echo "-- batch\n";
 $id = $queue->batch(['split']);
 $work();
@@ -92,6 +98,10 @@ int(4)
 Queue job bad %s failed permanently: no
 hook flow~
 JobQueue\JobDead: flow "flow~%s" was cancelled: 0 done, 1 failed, 1 skipped (cancelled)
+member 0: dead, error: %sException: no
+member 1: skipped, error:%w
+dead after the first: 0
+cause: %sException: no
 -- batch
 added true
 int(25)

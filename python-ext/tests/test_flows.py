@@ -129,6 +129,22 @@ def test_catch_gets_the_failure_of_a_deleted_job_in_another_queue(store: Queue) 
     job.done()
 
 
+def test_members_are_listed_by_state_in_pages(store: Queue) -> None:
+    id = store.batch(bad if i in (3, 70, 71) else ("idle", None, {"delay": 600}) for i in range(80))
+    worker = Worker(store, tasks=[bad], processes=0, output="quiet")
+    worker.run(stop_when_empty=True)
+    first, second = store.flow_members(id, state="dead", limit=2)
+    assert (first["key"], first["error"], second["position"]) == ("3", "RuntimeError: no", 70)
+    assert [member["key"] for member in store.flow_members(id, "dead", after=70)] == ["71"]
+    assert [member["state"] for member in store.flow_members(id, limit=2, after=2)] == [
+        "dead",
+        "delayed",
+    ]
+    assert len(store.flow_members(id, "delayed", limit=100)) == 77
+    with pytest.raises(ValueError, match='deleted or skipped, got "lost"'):
+        store.flow_members(id, "lost")
+
+
 def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:
     id = asyncio.run(store.abatch([split, odd]))
     work(store)

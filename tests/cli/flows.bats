@@ -21,6 +21,12 @@ create() {
     run_jobqueue 0 show "$id"
     assert_stdout_contains 'state      failed' '2 (0 pending, 0 done, 1 failed, 1 skipped)'
     assert_stdout_contains 'failed job ' '(member a, first)' 'error      '
+    run_jobqueue 0 jobs "$id" --limit=1 --json
+    assert_stdout_contains '"position":0,"key":"b","state":"skipped"' '"after":["a"]}],"next":"0"'
+    run_jobqueue 0 jobs "$id" --after=0 --state=dead
+    assert_stdout_contains ERROR dead first
+    run_jobqueue 1 jobs "$id" --state=waiting
+    assert_error 2 'got "lost"' jobs "$id" --state=lost
     run_jobqueue 1 wait "$id"
     run_jobqueue 0 dead --json
     assert_stdout_contains "\"flow_id\":\"$id\""

@@ -15,6 +15,7 @@
 #include "console/format/table.h"
 #include "server/json.h"
 #include "util/error.h"
+#include "util/str.h"
 
 /* ---- flow ------------------------------------------------------------------------------------ */
 
@@ -188,6 +189,73 @@ int jobq__cmd_flows(jobq__cli *cli)
     if (next)
         jobq__cli_notice(cli, "for the next page, use --after=%s", next);
     return JOBQ__EXIT_OK;
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+static void print_members(jobq__cli *cli, const jobq_flow_members *members)
+{
+    const jobq_flow_member *m;
+    jobq__table t;
+
+    jobq__table_begin(&t, cli, "KEY", "STATE", "ID", "QUEUE", "NAME", "ERROR", (char *)NULL);
+    for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
+        const char *const cells[] = {m->key, m->state, m->job_id, m->queue, m->name, m->error};
+
+        for (size_t k = 0; k < sizeof(cells) / sizeof(cells[0]); k++)
+            jobq__table_add(&t, cells[k] ? jobq__cli_sanitize(cli, cells[k]) : "-");
+    }
+    jobq__table_end(&t);
+}
+
+static void print_members_json(const jobq_flow_members *members, const char *next)
+{
+    jobq__json j = jobq__json_begin(stdout);
+    const jobq_flow_member *member;
+
+    jobq__json_open(&j, "members", '[');
+    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
+        jobq__json_open(&j, NULL, '{');
+        jobq_flow_member_fields(member, JOBQ__JSON_FIELDS(&j));
+        jobq__json_close(&j, '}');
+    }
+    jobq__json_close(&j, ']');
+    jobq__json_string(&j, "next", next);
+    jobq__json_close(&j, '}');
+}
+
+int jobq__flow_list_members(jobq__cli *cli, const char *id)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const size_t limit = (size_t)parsed->limit;
+    const jobq_flow_member *last;
+    jobq_flow_members *members;
+    int64_t after = -1;
+    char next[24];
+    int code;
+
+    if (parsed->group)
+        return jobq__cli_usage(cli, "--group needs a queue, not the id of a flow");
+    if (parsed->after && !jobq__str_int(parsed->after, strlen(parsed->after), &after))
+        return jobq__cli_usage(cli, "--after must be the position of a member, got \"%s\"",
+                               jobq__cli_sanitize(cli, parsed->after));
+    if ((code = jobq__cli_open(cli)) != 0)
+        return code;
+    if (jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->state, after, limit, &members) < 0)
+        return jobq__cli_fail(cli);
+    last = jobq_flow_members_get(members, limit - 1);
+    code = jobq_flow_members_get(members, 0) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    jobq__format(next, sizeof(next), "%" PRId64, last ? last->position : 0);
+    if (jobq__cli_prints_json(cli))
+        print_members_json(members, last ? next : NULL);
+    else if (jobq__cli_prints_text(cli) && code == JOBQ__EXIT_OK)
+        print_members(cli, members);
+    else if (jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "no members%s", parsed->state || parsed->after ? " match" : "");
+    if (last && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+    jobq_flow_members_free(members);
+    return code;
 }
 
 /* ---- show, wait ------------------------------------------------------------------------------ */

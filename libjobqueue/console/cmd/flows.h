@@ -12,5 +12,7 @@
 /* The store must be open. Both return the exit code. */
 int jobq__flow_show(jobq__cli *cli, const char *id);
 int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms);
+/* Implements "jobs" for the id of a flow. */
+int jobq__flow_list_members(jobq__cli *cli, const char *id);
 
 #endif

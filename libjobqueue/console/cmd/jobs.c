@@ -67,7 +67,7 @@ static void print_jobs(jobq__cli *cli, const jobq_list *list)
         [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
         [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS},
         [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS}};
-    jobq_state state = cli->parsed.state;
+    const jobq_state state = (jobq_state)jobq_info_number(jobq_list_get(list, 0), JOBQ_INFO_STATE);
     const bool reserved = state == JOBQ_RESERVED, blocked = state == JOBQ_BLOCKED;
     jobq__table t;
 
@@ -113,23 +113,28 @@ int jobq__cmd_jobs(jobq__cli *cli)
     const char *queue = cli->parsed.args.items[0];
     jobq_list *list;
     const size_t limit = (size_t)cli->parsed.limit;
+    jobq_state state = JOBQ_READY;
     size_t count;
     int code;
 
-    if (cli->parsed.group && cli->parsed.state != JOBQ_BLOCKED)
+    if (jobq_id_is_flow(queue, strlen(queue)))
+        return jobq__flow_list_members(cli, queue);
+    if (cli->parsed.state && jobq_state_parse(cli->parsed.state, &state) < 0)
+        return jobq__cli_usage(cli, "option --state: %s", jobq_error_message(jobq_error_last()));
+    if (cli->parsed.group && state != JOBQ_BLOCKED)
         return jobq__cli_usage(cli, "--group requires --state=blocked");
     if ((code = jobq__cli_open(cli)) != 0)
         return code;
     code = cli->parsed.group
                ? jobq_queue_blocked(cli->queue, queue, strlen(queue), cli->parsed.group, limit,
                                     cli->parsed.after, &list)
-               : jobq_queue_jobs(cli->queue, queue, strlen(queue), cli->parsed.state, limit,
+               : jobq_queue_jobs(cli->queue, queue, strlen(queue), state, limit,
                                  cli->parsed.after, &list);
     if (code < 0)
         return jobq__cli_fail(cli);
-    count = print_page(cli, list, cli->parsed.state == JOBQ_DEAD ? print_dead : print_jobs);
+    count = print_page(cli, list, state == JOBQ_DEAD ? print_dead : print_jobs);
     if (count == 0 && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(cli->parsed.state),
+        jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(state),
                          queue);
     return count ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/admin/flows.h"
+#include "core/flows/failure.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -15,13 +16,14 @@ enum { MAX_LIST = 1000 };
 
 struct jobq_flow_members {
     jobq__arena arena;
-    size_t count;
+    size_t count, limit;
     jobq_flow_member items[];
 };
 
 typedef struct {
     jobq__txn txn;
     const jobq__flow_summary *summary;
+    const char *state; /* NULL = all */
     jobq_flow_members *out;
 } listing;
 
@@ -33,13 +35,19 @@ static int64_t index_at(const jobq__flow_summary *summary, int64_t position)
 }
 
 /* Returns NULL for an absent slice, or after recording that memory ran out. */
-static const char *copy_text(listing *list, jobq_slice text)
+static const char *copy_to(listing *list, jobq__arena *arena, jobq_slice text)
 {
-    const char *copy = text.p ? jobq__arena_copy(&list->out->arena, text.p, text.n) : NULL;
+    const char *copy = text.p ? jobq__arena_copy(arena, text.p, text.n) : NULL;
 
     if (text.p && !copy)
         jobq__txn_fail(&list->txn, jobq__error_nomem());
     return copy;
+}
+
+/* The copy lives as long as the transaction, because the member may not be selected. */
+static const char *copy_text(listing *list, jobq_slice text)
+{
+    return copy_to(list, &list->txn.batch.arena, text);
 }
 
 static jobq__outline_entry read_outline(listing *list, int64_t index)
@@ -51,12 +59,7 @@ static jobq__outline_entry read_outline(listing *list, int64_t index)
 
 static const char *copy_key(listing *list, int64_t index, jobq_slice key)
 {
-    const bool is_added = index >= JOBQ__FIRST_ADDED_INDEX;
-    char position[24];
-
-    jobq__format(position, sizeof(position), "%s%lld", is_added ? "#" : "",
-                 (long long)(is_added ? index - JOBQ__FIRST_ADDED_INDEX : index));
-    return copy_text(list, key.p ? key : jobq__slice_text(position));
+    return copy_text(list, key.p ? key : jobq__member_default_key(&list->txn, index));
 }
 
 static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
@@ -72,13 +75,11 @@ static void describe_member(listing *list, jobq_flow_member *member, int64_t ind
 {
     const jobq__outline_entry entry = read_outline(list, index);
     const size_t count = entry.dependencies.n / sizeof(int64_t);
-    const char **after = jobq__arena_alloc(&list->out->arena, (count + 1) * sizeof(*after));
+    const char **after = jobq__txn_alloc(&list->txn, count * sizeof(*after));
     jobq__decoder dependencies = jobq__decoder_of(entry.dependencies);
 
-    if (!after) {
-        jobq__txn_fail(&list->txn, jobq__error_nomem());
+    if (!after)
         return;
-    }
     for (size_t i = 0; i < count; i++) {
         const int64_t dependency = jobq__decode_int(&dependencies);
 
@@ -108,6 +109,7 @@ static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index
     if (is_found) {
         member->state = jobq_state_name((jobq_state)batch.first->state);
         member->name = copy_text(list, batch.first->name);
+        member->error = copy_text(list, jobq__failure_text(&list->txn, batch.first));
         set_queue(list, member, index, queue);
     } else if (rc != JOBQ_ENOTFOUND) {
         jobq__txn_fail(&list->txn, rc);
@@ -143,8 +145,15 @@ static jobq_slice result_key(listing *list, const jobq_flow_member *member, int6
                                    index);
 }
 
-static void read_state(listing *list, jobq_flow_member *member, int64_t position)
+static bool selects_failures(const listing *list)
 {
+    return list->state && (strcmp(list->state, "dead") == 0 || strcmp(list->state, "deleted") == 0);
+}
+
+/* May leave the state NULL if it is not the selected one. */
+static void read_state(listing *list, jobq_flow_member *member)
+{
+    const int64_t position = member->position;
     const jobq__flow_summary *summary = list->summary;
     const int64_t index = index_at(summary, position);
     const jobq_slice result = jobq__txn_get(&list->txn, result_key(list, member, index));
@@ -153,6 +162,8 @@ static void read_state(listing *list, jobq_flow_member *member, int64_t position
     const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
     const bool is_held = node.push.n > 0;
 
+    if (selects_failures(list) && !has_failed)
+        return;
     if (jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED))) {
         member->state = "skipped";
         return;
@@ -168,49 +179,83 @@ static void read_state(listing *list, jobq_flow_member *member, int64_t position
         member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
 }
 
-/* Appends `count` members. Their results and nodes are read in one round trip. */
+static void append_member(listing *list, jobq_flow_member member)
+{
+    const char **const strings[] = {&member.key, &member.name, &member.queue, &member.job_id,
+                                    &member.error};
+    jobq__arena *arena = &list->out->arena;
+    const char **after = jobq__arena_alloc(arena, (member.after_count + 1) * sizeof(*after));
+
+    if (!after) {
+        jobq__txn_fail(&list->txn, jobq__error_nomem());
+        return;
+    }
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+        *strings[i] = copy_to(list, arena, jobq__slice_text(*strings[i]));
+    for (size_t i = 0; i < member.after_count; i++)
+        after[i] = copy_to(list, arena, jobq__slice_text(member.after[i]));
+    member.after = after;
+    list->out->items[list->out->count++] = member;
+}
+
+/* Examines `count` members. Their results and nodes are read in one round trip. */
 static void read_members(listing *list, int64_t first_position, size_t count)
 {
-    jobq_flow_member *members = list->out->items + list->out->count;
+    jobq_flow_member members[JOBQ__OUTLINE_PAGE] = {0};
 
-    for (size_t i = 0; i < count; i++)
-        describe_member(list, &members[i], index_at(list->summary, first_position + (int64_t)i));
     for (size_t i = 0; i < count; i++) {
-        const int64_t index = index_at(list->summary, first_position + (int64_t)i);
+        members[i].position = first_position + (int64_t)i;
+        describe_member(list, &members[i], index_at(list->summary, members[i].position));
+    }
+    for (size_t i = 0; i < count; i++) {
+        const int64_t index = index_at(list->summary, members[i].position);
 
         jobq__txn_prefetch(&list->txn, result_key(list, &members[i], index));
         jobq__txn_prefetch(&list->txn, jobq__member_node_key(&list->txn, list->summary->id, index));
     }
-    for (size_t i = 0; i < count; i++)
-        read_state(list, &members[i], first_position + (int64_t)i);
-    list->out->count += count;
+    for (size_t i = 0; i < count && list->out->count < list->out->limit; i++) {
+        read_state(list, &members[i]);
+        if (members[i].state && (!list->state || strcmp(members[i].state, list->state) == 0))
+            append_member(list, members[i]);
+    }
 }
 
 /* Results and nodes can be large, so each transaction holds those of only a few members. */
-static int read_page(jobq__txn *home, const jobq__flow_summary *summary, int64_t offset,
-                     size_t limit, jobq_flow_members *out)
+static int read_page(jobq__txn *home, listing *list, int64_t after)
 {
-    const int64_t available = summary->created + summary->added - offset;
-    const size_t count = available <= 0               ? 0
-                         : available < (int64_t)limit ? (size_t)available
-                                                      : limit;
+    const int64_t last = list->summary->created + list->summary->added - 1;
     int rc = 0;
 
-    while (out->count < count && rc == 0) {
-        const size_t left = count - out->count;
-        listing list = {.summary = summary, .out = out};
+    if (selects_failures(list) && list->summary->failed == 0)
+        return 0;
+    while (after < last && list->out->count < list->out->limit && rc == 0) {
+        const int64_t count = last - after < JOBQ__OUTLINE_PAGE ? last - after : JOBQ__OUTLINE_PAGE;
 
-        jobq__txn_init(&list.txn, home->store, home->queue);
-        read_members(&list, offset + (int64_t)out->count,
-                     left < JOBQ__OUTLINE_PAGE ? left : JOBQ__OUTLINE_PAGE);
-        rc = list.txn.error;
-        jobq__txn_free(&list.txn);
+        jobq__txn_init(&list->txn, home->store, home->queue);
+        read_members(list, after + 1, (size_t)count);
+        rc = list->txn.error;
+        jobq__txn_free(&list->txn);
+        after += count;
     }
     return rc;
 }
 
-int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, int64_t offset,
-                            size_t limit, jobq_flow_members **members_out)
+static int check_state(const char *state)
+{
+    static const char *const names[] = {"waiting", "ready", "delayed", "blocked", "reserved",
+                                        "done",    "dead",  "deleted", "skipped"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(state, names[i]) == 0)
+            return 0;
+    return jobq__error_invalid("state",
+                               "the state of a member must be waiting, ready, delayed, blocked, "
+                               "reserved, done, dead, deleted or skipped, got \"%.64s\"",
+                               state);
+}
+
+int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const char *state,
+                            int64_t after, size_t limit, jobq_flow_members **members_out)
 {
     jobq_flow_status status = {0};
     jobq__flow_summary summary;
@@ -221,9 +266,11 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, int64_t
     jobq__error_clear();
     if (!queue || !members_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and members_out must not be NULL");
-    if (offset < 0)
-        return jobq__error_invalid("offset", "offset must be 0 or more, got %lld",
-                                   (long long)offset);
+    if (state && (rc = check_state(state)) < 0)
+        return rc;
+    if (after < -1)
+        return jobq__error_invalid("after", "after must be the position of a member, got %lld",
+                                   (long long)after);
     if (limit < 1 || limit > MAX_LIST)
         return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
                                    (ptrdiff_t)limit);
@@ -232,9 +279,10 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, int64_t
     members = jobq__zalloc(sizeof(*members) + limit * sizeof(members->items[0]));
     if (!members)
         return jobq__error_nomem();
+    members->limit = limit;
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
     if (jobq__flow_summary_get(&txn, jobq__slice(id, n), &summary))
-        rc = read_page(&txn, &summary, offset, limit, members);
+        rc = read_page(&txn, &(listing){.summary = &summary, .state = state, .out = members}, after);
     else
         rc = txn.error ? txn.error : jobq__flow_not_found(jobq__slice(id, n));
     jobq__txn_free(&txn);
@@ -258,4 +306,27 @@ void jobq_flow_members_free(jobq_flow_members *members)
         return;
     jobq__arena_free(&members->arena);
     jobq__free(members);
+}
+
+static void visit_text(const jobq_field_visitor *visitor, const char *name, const char *text)
+{
+    visitor->visit(visitor->user_data,
+                   &(jobq_field){name, text ? JOBQ_FIELD_STRING : JOBQ_FIELD_NULL, .string = text,
+                                 .length = text ? strlen(text) : 0});
+}
+
+void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_visitor *visitor)
+{
+    visitor->visit(visitor->user_data,
+                   &(jobq_field){"position", JOBQ_FIELD_INT, .integer = member->position});
+    visit_text(visitor, "key", member->key);
+    visit_text(visitor, "state", member->state);
+    visit_text(visitor, "name", member->name);
+    visit_text(visitor, "queue", member->queue);
+    visit_text(visitor, "job_id", member->job_id);
+    visit_text(visitor, "error", member->error);
+    visitor->visit(visitor->user_data, &(jobq_field){.name = "after", .type = JOBQ_FIELD_LIST});
+    for (size_t i = 0; i < member->after_count; i++)
+        visit_text(visitor, NULL, member->after[i]);
+    visitor->visit(visitor->user_data, &(jobq_field){.type = JOBQ_FIELD_LIST_END});
 }

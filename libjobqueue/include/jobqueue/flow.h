@@ -146,6 +146,7 @@ JOBQ_API int jobq_queue_wait_flow(jobq_queue *queue, const char *id, size_t n, i
 typedef struct jobq_flow_members jobq_flow_members; /* a page of members; it owns their strings */
 
 typedef struct {
+    int64_t position; /* counts from 0 in the order in which the members were added */
     const char *key;
     /* The member's job. A flow does not record these for the members of a batch and for members
      * that were added while it ran, so they may be NULL once such a job has been deleted. */
@@ -153,16 +154,26 @@ typedef struct {
     /* "waiting" (not enqueued yet), "skipped" (the flow ended without it), "deleted" (it failed and
      * its job is gone), or a name from jobq_state_name. The job of a done member may be gone. */
     const char *state;
+    const char *error; /* the start of the job's last error, as "Class: message", or NULL */
     const char *const *after; /* the keys of the members that it depends on; at most 100 */
     size_t after_count;
 } jobq_flow_member;
 
-/* Lists up to `limit` (1 to 1000) members of a flow in the order in which they were added, skipping
- * the first `offset`. There are more while offset + limit is less than the status's `total`. A
- * member may cost a query in each of the flow's queues. Free *members_out with
- * jobq_flow_members_free. Returns 0, JOBQ_EINVAL, JOBQ_ENOTFOUND or a store error. @since 0.1 */
-JOBQ_API int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, int64_t offset,
-                                     size_t limit, jobq_flow_members **members_out);
+/* Visits the fields of a member (see fields.h). @since 0.1 */
+JOBQ_API void jobq_flow_member_fields(const jobq_flow_member *member,
+                                      const jobq_field_visitor *visitor);
+
+/* Lists up to `limit` (1 to 1000) members of a flow by position. `state` is NULL, or selects the
+ * members in that state. `after` is -1, or the position of the last member of the previous page. A
+ * page that is not full is the last.
+ *
+ * The call examines members until the page is full, and each may cost a query in each of the flow's
+ * queues. The states "dead" and "deleted" need that only for the members that have failed.
+ *
+ * Free *members_out with jobq_flow_members_free. Returns 0, JOBQ_EINVAL, JOBQ_ENOTFOUND or a store
+ * error. @since 0.1 */
+JOBQ_API int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const char *state,
+                                     int64_t after, size_t limit, jobq_flow_members **members_out);
 /* Returns the i-th member of the page (borrowed), or NULL if `i` is out of range. */
 JOBQ_API const jobq_flow_member *jobq_flow_members_get(const jobq_flow_members *members, size_t i);
 JOBQ_API void jobq_flow_members_free(jobq_flow_members *members);

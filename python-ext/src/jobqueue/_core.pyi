@@ -168,6 +168,9 @@ class Queue:
     def flows(
         self, queue: str | None = None, limit: int = 50, after: str | None = None
     ) -> list[FlowInfo]: ...
+    def flow_members(
+        self, id: str, state: str | None = None, limit: int = 50, after: int | None = None
+    ) -> list[dict[str, Any]]: ...
     def flow_result(self, id: str, key: str | int | None = None) -> Any: ...
     def _store_flow(
         self,

@@ -450,6 +450,7 @@ class Queue(_core.Queue):
     aflow = _async_variant(flow)
     afind_flow = _async_variant(_core.Queue.find_flow)
     aflows = _async_variant(_core.Queue.flows)
+    aflow_members = _async_variant(_core.Queue.flow_members)
     aflow_result = _async_variant(_core.Queue.flow_result)
     aqueues = _async_variant(_core.Queue.queues)
     afind = _async_variant(_core.Queue.find)

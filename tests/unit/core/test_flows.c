@@ -756,7 +756,7 @@ static void assert_members(int64_t offset, size_t limit, const char *expected)
     jobq_flow_members *members;
     jobq__buf text = {0};
 
-    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), offset, limit, &members));
+    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), NULL, offset - 1, limit, &members));
     for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
         jobq__buf_addf(&text, "%s%s=%s@%s:%s", i ? " " : "", m->key, m->name ? m->name : "?",
                        m->queue ? m->queue : "?", m->state);
@@ -783,7 +783,7 @@ static void test_members_of_a_graph_keep_their_dependencies(void **state)
     assert_members(0, 2, "r=root@a:ready j=join@default:waiting<x<y");
     job = reserve("a");
     assert_members(0, 1, "r=root@a:reserved");
-    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), 0, 1, &members));
+    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), NULL, -1, 1, &members));
     assert_string_equal(jobq_flow_members_get(members, 0)->job_id, jobq_job_id(job));
     jobq_flow_members_free(members);
     finish(job, NULL);
@@ -805,15 +805,15 @@ static void test_members_are_listed_in_pages(void **state)
     commit();
     assert_members(63, 2, "63=step@default:waiting<62 64=last@a:waiting<63");
     assert_members(130, 1, "");
-    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), 1, 1000, &members));
+    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), NULL, 0, 1000, &members));
     assert_string_equal(jobq_flow_members_get(members, 128)->key, "129");
     assert_null(jobq_flow_members_get(members, 129));
     jobq_flow_members_free(members);
-    assert_error(jobq_queue_flow_members(queue, id, strlen(id), -1, 1, &members), JOBQ_EINVAL,
-                 "offset must be");
-    assert_error(jobq_queue_flow_members(queue, id, strlen(id), 0, 1001, &members), JOBQ_EINVAL,
+    assert_error(jobq_queue_flow_members(queue, id, strlen(id), NULL, -2, 1, &members), JOBQ_EINVAL,
+                 "after must be");
+    assert_error(jobq_queue_flow_members(queue, id, strlen(id), NULL, -1, 1001, &members), JOBQ_EINVAL,
                  "limit must be");
-    assert_error(jobq_queue_flow_members(queue, "x", 1, 0, 1, &members), JOBQ_ENOTFOUND, "no flow");
+    assert_error(jobq_queue_flow_members(queue, "x", 1, NULL, -1, 1, &members), JOBQ_ENOTFOUND, "no flow");
 }
 
 static void test_members_of_a_batch_are_found_by_their_jobs(void **state)

@@ -227,6 +227,31 @@ PyObject *core_queue_flows(core_queue *self, PyObject *args, PyObject *kwargs)
     return list;
 }
 
+PyObject *core_queue_flow_members(core_queue *self, PyObject *args, PyObject *kwargs)
+{
+    static char *keys[] = {"id", "state", "limit", "after", NULL};
+    core_str_arg id = {.name = "id"};
+    core_int_arg limit = {.name = "limit", .value = 50}, after = {.name = "after", .value = -1};
+    PyObject *after_object = Py_None;
+    const char *state = NULL;
+    const jobq_flow_member *member;
+    jobq_flow_members *members = NULL;
+    int rc = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&|zO&O:flow_members", keys, core_str_arg_read, &id, &state, core_int_arg_read, &limit, &after_object) ||
+        (after_object != Py_None && !core_int_arg_read(after_object, &after))) {
+        return NULL;
+    }
+    CORE_CALL(self, rc, jobq_queue_flow_members(self->queue, id.p, id.n, state, after.value, (size_t)limit.value, &members));
+    PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
+    for (size_t i = 0; list && (member = jobq_flow_members_get(members, i)) != NULL; i++) {
+        core_record record;
+        jobq_flow_member_fields(member, core_record_begin(&record, self->state));
+        core_list_add(&list, record.dict);
+    }
+    jobq_flow_members_free(members);
+    return list;
+}
+
 PyObject *core_member_key(PyObject *key, const char **string_out)
 {
     *string_out = NULL;

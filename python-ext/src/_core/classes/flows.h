@@ -18,6 +18,7 @@ PyObject *core_flow_result_make(core_state *state, int rc, const jobq_flow_resul
 PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
 PyObject *core_queue_find_flow(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_flows(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_flow_members(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_flow_result(core_queue *self, PyObject *args, PyObject *kwargs);
 
 #endif

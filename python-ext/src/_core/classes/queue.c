@@ -303,6 +303,7 @@ static PyMethodDef methods[] = {
     {"_store_flow", METHOD(core_queue_store_flow), METH_VARARGS, NULL},
     {"find_flow", METHOD(core_queue_find_flow), KEYWORDS, DOC_FIND_FLOW},
     {"flows", METHOD(core_queue_flows), KEYWORDS, DOC_FLOWS},
+    {"flow_members", METHOD(core_queue_flow_members), KEYWORDS, DOC_FLOW_MEMBERS},
     {"flow_result", METHOD(core_queue_flow_result), KEYWORDS, DOC_FLOW_RESULT},
     {"_wait", METHOD(core_queue_wait), METH_VARARGS, NULL},
     {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
