@@ -60,8 +60,9 @@ static const jobq__command commands[] = {
         .name = "flows",
         .arguments = "[QUEUE]",
         .summary = "list flows and their progress, newest first",
-        .details = "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
-                   "cancel, retry and forget accept the id of a flow.",
+        .details =
+            "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
+            "cancel, retry and forget accept the id of a flow.",
         .options = JOBQ__OPTS_PAGE,
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,

@@ -128,7 +128,8 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 
 #define FIELD(member) offsetof(jobq__cli_args, member)
 static const cli_option options[] = {
-    {"state", "STATE", "ready (default), delayed, blocked, reserved, done or dead; for a flow also "
+    {"state", "STATE",
+     "ready (default), delayed, blocked, reserved, done or dead; for a flow also "
      "waiting, skipped or deleted (default: all)",
      JOBQ__OPTS_STATE, FIELD(state), set_string},
     {"group", "GROUP", "with --state=blocked: only jobs of this group", JOBQ__OPTS_STATE,

@@ -128,8 +128,8 @@ static int get_flow(jobq__request *request)
 
     if (rc < 0)
         return rc;
-    rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL, /* after */ -1,
-                                 JOBQ__API_MAX_ITEMS, &members);
+    rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL,
+                                 /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
     if (rc < 0)
         return rc;
     jobq_flow_fields(&status, JOBQ__JSON_FIELDS(json));

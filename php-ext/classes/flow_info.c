@@ -91,7 +91,9 @@ ZEND_METHOD(JobQueue_Queue, flowMembers)
         Z_PARAM_LONG_OR_NULL(after, is_first_page)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || php_jobq_check(jobq_queue_flow_members(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), state, is_first_page ? -1 : after, (size_t)limit, &members)) == FAILURE) {
+    if (!queue || php_jobq_check(jobq_queue_flow_members(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id),
+                                                         state, is_first_page ? -1 : after,
+                                                         (size_t)limit, &members)) == FAILURE) {
         RETURN_THROWS();
     }
     array_init(return_value);

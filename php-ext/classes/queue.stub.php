@@ -111,6 +111,9 @@ final class Queue
      * @param string|array|object|null $finally a job to enqueue when no more members can run
      * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
      * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @param string|null $id your own id for the flow, which prevents creating it twice while it is retained
+     * @param bool|null $idempotent if a flow has that id, store nothing and return what its creation returned
+     * @throws DuplicateJob a flow has that id, and $idempotent is not set or that flow was abandoned
      * @throws QueueFull
      * @phpstan-param iterable<array<mixed>|object|string> $jobs
      * @phpstan-param array<mixed>|object|string|null $then
@@ -118,7 +121,7 @@ final class Queue
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
@@ -129,7 +132,7 @@ final class Queue
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
@@ -142,7 +145,7 @@ final class Queue
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function flow(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+    public function flow(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /** Returns the status of a flow, or null if it does not exist. */
     public function findFlow(string $id): ?FlowInfo {}

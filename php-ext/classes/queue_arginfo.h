@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: b484fcdadc84c12cbfdfaf2d54afff7fd3f61e14 */
+ * Stub hash: da7aee3c7c7a0d7c18ca25c2e1b62b9fd24d919e */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -52,6 +52,8 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_batch, 0, 1
 	ZEND_ARG_TYPE_MASK(0, finally, MAY_BE_STRING|MAY_BE_ARRAY|MAY_BE_OBJECT|MAY_BE_NULL, "null")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, onFailure, IS_STRING, 1, "null")
 	ZEND_ARG_TYPE_MASK(0, keepFor, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, id, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, idempotent, _IS_BOOL, 1, "null")
 ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Queue_chain arginfo_class_JobQueue_Queue_batch

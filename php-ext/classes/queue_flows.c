@@ -131,13 +131,26 @@ static void add_members(builder *b, zval *jobs)
 
 /* ---- the methods ----------------------------------------------------------------------------- */
 
-static zend_result begin_flow(builder *b, zval *on_failure, zval *keep_for)
+/* In the order of the parameters. */
+static const char *const option_names[] = {"onFailure", "keepFor", "id", "idempotent"};
+enum { OPTION_COUNT = sizeof(option_names) / sizeof(option_names[0]) };
+
+static zend_result set_options(jobq_conf *conf, zval *const *options)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (options[i] && php_jobq_conf_set(conf, option_names[i], options[i]) == FAILURE) {
+            return FAILURE;
+        }
+    }
+    return SUCCESS;
+}
+
+static zend_result begin_flow(builder *b, zval *const *options)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_FLOW, JOBQ_STYLE_CAMEL);
     if (!conf || !(b->message = jobq_message_new())) {
         php_jobq_throw_last();
-    } else if ((!on_failure || php_jobq_conf_set(conf, "onFailure", on_failure) == SUCCESS) &&
-               (!keep_for || php_jobq_conf_set(conf, "keepFor", keep_for) == SUCCESS)) {
+    } else if (set_options(conf, options) == SUCCESS) {
         php_jobq_check(jobq_flow_new(b->queue->queue, b->kind, conf, &b->flow));
     }
     jobq_conf_free(conf);
@@ -166,10 +179,11 @@ static zend_result set_callbacks(builder *b, zval *const *callbacks)
 
 static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
 {
-    zval *jobs, *callbacks[JOBQ_FLOW_CALLBACKS] = {NULL}, *on_failure = NULL, *keep_for = NULL;
-    if (zend_parse_parameters(ZEND_NUM_ARGS(), "z|z!z!z!z!z!", &jobs, &callbacks[JOBQ_FLOW_THEN],
-                              &callbacks[JOBQ_FLOW_CATCH], &callbacks[JOBQ_FLOW_FINALLY],
-                              &on_failure, &keep_for) == FAILURE) {
+    zval *jobs, *callbacks[JOBQ_FLOW_CALLBACKS] = {NULL}, *options[OPTION_COUNT] = {NULL};
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "z|z!z!z!z!z!z!z!", &jobs,
+                              &callbacks[JOBQ_FLOW_THEN], &callbacks[JOBQ_FLOW_CATCH],
+                              &callbacks[JOBQ_FLOW_FINALLY], &options[0], &options[1], &options[2],
+                              &options[3]) == FAILURE) {
         RETURN_THROWS();
     }
     if (!zend_is_iterable(jobs)) {
@@ -178,8 +192,7 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
         RETURN_THROWS();
     }
     builder b = {.queue = php_jobq_queue_get(ZEND_THIS), .kind = kind};
-    if (b.queue && begin_flow(&b, on_failure, keep_for) == SUCCESS &&
-        set_callbacks(&b, callbacks) == SUCCESS) {
+    if (b.queue && begin_flow(&b, options) == SUCCESS && set_callbacks(&b, callbacks) == SUCCESS) {
         add_members(&b, jobs);
     }
     if (!EG(exception) && php_jobq_check(jobq_flow_commit(b.flow)) == SUCCESS) {

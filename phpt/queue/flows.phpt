@@ -83,6 +83,11 @@ attempt(fn () => $queue->flows(limit: -1));
 $queue->push('plain', queue: 'plain');
 attempt(fn () => $queue->reserve('plain')->resultOf('a'));
 var_dump(count($queue->flows()));
+
+echo "-- id\n";
+$create = fn () => $queue->chain(['x'], id: 'order-42', idempotent: true);
+echo 'same flow: ', var_export($create() === $create(), true), "\n";
+attempt(fn () => $queue->batch(['x'], id: 'order-42'));
 ?>
 --EXPECTF--
 -- graph
@@ -98,10 +103,10 @@ int(4)
 Queue job bad %s failed permanently: no
 hook flow~
 JobQueue\JobDead: flow "flow~%s" was cancelled: 0 done, 1 failed, 1 skipped (cancelled)
-member 0: dead, error: %sException: no
+member 0: dead, error: no
 member 1: skipped, error:%w
 dead after the first: 0
-cause: %sException: no
+cause: no
 -- batch
 added true
 int(25)
@@ -116,3 +121,6 @@ ValueError: option "onFailure" must be continue or cancel, got "stop"
 ValueError: limit must be 1 to 1000, got -1
 ValueError: job "%s" is not in a flow, so it cannot read results
 int(5)
+-- id
+same flow: true
+JobQueue\DuplicateJob: the id "order-42" belongs to flow "flow~%s"

@@ -15,7 +15,17 @@ from typing import Any
 
 import pytest
 
-from jobqueue import Job, JobDead, NotFound, PayloadError, Queue, WaitTimeout, Worker, task
+from jobqueue import (
+    DuplicateJob,
+    Job,
+    JobDead,
+    NotFound,
+    PayloadError,
+    Queue,
+    WaitTimeout,
+    Worker,
+    task,
+)
 
 seen: list[Any] = []
 
@@ -143,6 +153,29 @@ def test_members_are_listed_by_state_in_pages(store: Queue) -> None:
     assert len(store.flow_members(id, "delayed", limit=100)) == 77
     with pytest.raises(ValueError, match='deleted or skipped, got "lost"'):
         store.flow_members(id, "lost")
+
+
+@pytest.mark.parametrize("size", [2, 501])
+def test_flow_with_an_id_is_created_once(store: Queue, size: int) -> None:
+    """Rule V2: the second creation overtakes the first, which has already looked up the id."""
+    pushed: list[Any] = []
+    ids = []
+
+    def members() -> Iterator[str]:
+        yield "slow"
+        ids.append(store.batch(["fast"] * size, id="order-42", idempotent=True))
+        yield from ["slow"] * (size - 1)
+
+    store.on("job.pushed", lambda event: pushed.append(event.data["name"]))
+    ids.append(store.batch(members(), id="order-42", idempotent=True))
+    ids.append(store.chain(["late"], id="order-42", idempotent=True))
+    assert ids == [flow.id for flow in store.flows()] * 3
+    assert pushed == ["fast"] * size and store.flows()[0].total == size
+    with pytest.raises(DuplicateJob, match='"order-42" belongs to flow') as caught:
+        store.chain(["late"], id="order-42")
+    assert caught.value.id == ids[0]
+    with pytest.raises(ValueError, match='"idempotent" requires "id"'):
+        store.chain(["late"], idempotent=True)
 
 
 def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:

@@ -58,6 +58,13 @@ create() {
     assert_stdout '{"flows":[],"next":null}'
 }
 
+@test "flow with an idempotent id is created once" {
+    id=$("$JOBQUEUE_BIN" flow chain --id=order-42 <<<'{"name": "x"}')
+    run_jobqueue 0 flow chain --id=order-42 --idempotent <<<'{"name": "x"}'
+    assert_stdout "$id"
+    assert_error 1 'belongs to flow' flow chain --id=order-42 <<<'{"name": "x"}'
+}
+
 @test "flow rejects invalid input and stores nothing" {
     assert_error 2 'must be chain, batch or graph' flow tree </dev/null
     assert_error 2 'cycle: "a" after "a"' flow graph <<<'{"key": "a", "name": "x", "after": ["a"]}'

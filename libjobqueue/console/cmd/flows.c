@@ -224,27 +224,14 @@ static void print_members_json(const jobq_flow_members *members, const char *nex
     jobq__json_close(&j, '}');
 }
 
-int jobq__flow_list_members(jobq__cli *cli, const char *id)
+/* Returns the exit code. */
+static int print_page(jobq__cli *cli, const jobq_flow_members *members)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    const size_t limit = (size_t)parsed->limit;
-    const jobq_flow_member *last;
-    jobq_flow_members *members;
-    int64_t after = -1;
+    const jobq_flow_member *last = jobq_flow_members_get(members, (size_t)parsed->limit - 1);
+    const int code = jobq_flow_members_get(members, 0) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
     char next[24];
-    int code;
 
-    if (parsed->group)
-        return jobq__cli_usage(cli, "--group needs a queue, not the id of a flow");
-    if (parsed->after && !jobq__str_int(parsed->after, strlen(parsed->after), &after))
-        return jobq__cli_usage(cli, "--after must be the position of a member, got \"%s\"",
-                               jobq__cli_sanitize(cli, parsed->after));
-    if ((code = jobq__cli_open(cli)) != 0)
-        return code;
-    if (jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->state, after, limit, &members) < 0)
-        return jobq__cli_fail(cli);
-    last = jobq_flow_members_get(members, limit - 1);
-    code = jobq_flow_members_get(members, 0) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
     jobq__format(next, sizeof(next), "%" PRId64, last ? last->position : 0);
     if (jobq__cli_prints_json(cli))
         print_members_json(members, last ? next : NULL);
@@ -254,6 +241,28 @@ int jobq__flow_list_members(jobq__cli *cli, const char *id)
         jobq__cli_notice(cli, "no members%s", parsed->state || parsed->after ? " match" : "");
     if (last && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+    return code;
+}
+
+int jobq__flow_list_members(jobq__cli *cli, const char *id)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const size_t limit = (size_t)parsed->limit;
+    jobq_flow_members *members;
+    int64_t after = -1;
+    int code;
+
+    if (parsed->group)
+        return jobq__cli_usage(cli, "--group needs a queue, not the id of a flow");
+    if (parsed->after && !jobq__str_int(parsed->after, strlen(parsed->after), &after))
+        return jobq__cli_usage(cli, "--after must be the position of a member, got \"%s\"",
+                               jobq__cli_sanitize(cli, parsed->after));
+    if ((code = jobq__cli_open(cli)) != 0)
+        return code;
+    if (jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->state, after, limit, &members) <
+        0)
+        return jobq__cli_fail(cli);
+    code = print_page(cli, members);
     jobq_flow_members_free(members);
     return code;
 }

@@ -128,14 +128,13 @@ int jobq__cmd_jobs(jobq__cli *cli)
     code = cli->parsed.group
                ? jobq_queue_blocked(cli->queue, queue, strlen(queue), cli->parsed.group, limit,
                                     cli->parsed.after, &list)
-               : jobq_queue_jobs(cli->queue, queue, strlen(queue), state, limit,
-                                 cli->parsed.after, &list);
+               : jobq_queue_jobs(cli->queue, queue, strlen(queue), state, limit, cli->parsed.after,
+                                 &list);
     if (code < 0)
         return jobq__cli_fail(cli);
     count = print_page(cli, list, state == JOBQ_DEAD ? print_dead : print_jobs);
     if (count == 0 && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(state),
-                         queue);
+        jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(state), queue);
     return count ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 

@@ -282,7 +282,8 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     members->limit = limit;
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
     if (jobq__flow_summary_get(&txn, jobq__slice(id, n), &summary))
-        rc = read_page(&txn, &(listing){.summary = &summary, .state = state, .out = members}, after);
+        rc =
+            read_page(&txn, &(listing){.summary = &summary, .state = state, .out = members}, after);
     else
         rc = txn.error ? txn.error : jobq__flow_not_found(jobq__slice(id, n));
     jobq__txn_free(&txn);

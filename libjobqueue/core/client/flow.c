@@ -3,7 +3,8 @@
  * Creates flows. A flow is stored in chunks, each of which is one commit in its home queue (the
  * queue of its first member). The first chunk includes the flow's summary, and the last one seals
  * the flow. These commits only add keys, jobs and journal messages. They need no claim (the lock of
- * the coordinator), so a web request never waits for a worker.
+ * the coordinator), so a web request never waits for a worker. The exception is the first chunk of
+ * a flow with the option `id`, which must find that id unused.
  */
 #include "core/client/flow.h"
 
@@ -55,6 +56,9 @@ struct jobq_flow {
     bool is_closed, is_committed;
     bool is_dry_run, tracks_members;
     char given_id[JOBQ_FLOW_ID_SIZE]; /* empty unless jobq_flow_set_id was called */
+    char alias[JOBQ__ID_SIZE];        /* the option `id`, or "" */
+    bool is_idempotent;
+    bool is_repeated; /* `id` is that of an earlier flow with the alias, and nothing is stored */
     /* For jobq_flow_next_stored, oldest first. The first `tracked_stored` members are stored. */
     tracked_member *first_tracked, *last_tracked;
     size_t tracked_count, tracked_stored;
@@ -147,6 +151,56 @@ static used_queue *use_queue(jobq_flow *flow, jobq_slice name)
     flow->queue_count++;
     jobq__format(used->name, sizeof(used->name), "%.*s", (int)name.n, (const char *)name.p);
     return used;
+}
+
+/* ---- the option `id` ------------------------------------------------------------------------- */
+
+/* Sets `is_repeated`, or fails the transaction, if another flow has the alias. */
+static void check_alias(jobq_flow *flow, jobq__txn *txn)
+{
+    jobq__flow_summary summary = {0};
+    jobq_slice owner;
+    const jobq__record_state state = jobq__flow_alias_get(txn, flow->summary.alias, &owner);
+
+    if (state == JOBQ__RECORD_UNREADABLE)
+        jobq__txn_fail(txn,
+                       jobq__error_set(JOBQ_EPAYLOAD,
+                                       "cannot create a flow with the id \"%s\": the record of "
+                                       "that id is damaged or was written by a later version",
+                                       flow->alias));
+    if (state != JOBQ__RECORD_READABLE ||
+        !jobq__txn_get(txn, jobq__flow_summary_key(txn, owner)).p ||
+        (jobq__flow_summary_get(txn, owner, &summary) &&
+         jobq__flow_is_expired(&summary, txn->now_ms)))
+        return;
+    /* Success would hide that the rest of an abandoned flow never runs, and a new flow would repeat
+     * the members that did run. */
+    if (!flow->is_idempotent || summary.state == JOBQ_FLOW_ABANDONED) {
+        jobq__txn_fail(
+            txn, jobq__error_set_subject(
+                     JOBQ_EEXISTS, owner.p, owner.n, "the id \"%s\" belongs to flow \"%.*s\"%s",
+                     flow->alias, (int)owner.n, (const char *)owner.p,
+                     summary.state == JOBQ_FLOW_ABANDONED
+                         ? ", which was abandoned while it was being stored; check which of its "
+                           "members ran, and use another id"
+                         : ""));
+        return;
+    }
+    memcpy(flow->id, owner.p, owner.n);
+    flow->is_repeated = flow->is_dry_run = true;
+}
+
+/* Commits the first chunk together with the alias. */
+static void store_with_alias(jobq__txn *txn, void *user_data)
+{
+    jobq_flow *flow = user_data;
+
+    check_alias(flow, txn);
+    if (flow->is_repeated)
+        return;
+    jobq__flow_alias_put(txn, flow->summary.alias, flow->summary.id);
+    jobq__txn_merge(txn, &flow->txn);
+    txn->commit.must_fit = true;
 }
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
@@ -256,10 +310,17 @@ static int commit_chunk(jobq_flow *flow)
     if (!flow->is_stored && !flow->txn.error)
         jobq__txn_fail(&flow->txn,
                        jobq__index_add_queue(queue->store, JOBQ__KEY_FLOW, flow->txn.queue));
-    rc = jobq__txn_commit(&flow->txn);
+    if (flow->alias[0] && !flow->is_stored && !flow->txn.error)
+        rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
+    else
+        rc = jobq__txn_commit(&flow->txn);
+    if (flow->is_repeated)
+        return 0;
     flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
     if (rc == JOBQ_EFULL)
         return jobq__capacity_error(queue, flow->txn.queue, &(jobq__full_queue){0});
+    if (rc == JOBQ_EEXISTS)
+        return rc;
     if (rc == JOBQ_ENOMEM) /* validating a later job may have cleared the last error */
         return jobq__error_nomem();
     if (rc == 0) {
@@ -374,6 +435,8 @@ int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
         (conf && conf->scope != JOBQ_SCOPE_FLOW))
         return jobq__error_set(JOBQ_EINVAL, "expected a queue, a JOBQ_FLOW_* kind, options with "
                                             "JOBQ_SCOPE_FLOW or NULL, and flow_out");
+    if (conf && conf->s.idempotent && !conf->s.id)
+        return jobq__error_invalid("idempotent", "option \"idempotent\" requires \"id\"");
     flow = jobq__zalloc(sizeof(*flow));
     if (!flow)
         return jobq__error_nomem();
@@ -381,9 +444,13 @@ int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
         settings = conf->s;
     else
         jobq__settings_default(&settings);
+    if (settings.id)
+        jobq__format(flow->alias, sizeof(flow->alias), "%s", settings.id);
+    flow->is_idempotent = settings.idempotent;
     flow->queue = queue;
     flow->summary =
-        (jobq__flow_summary){.kind = kind,
+        (jobq__flow_summary){.alias = jobq__slice_text(settings.id ? flow->alias : NULL),
+                             .kind = kind,
                              .cancels_on_failure = settings.on_failure == JOBQ__ON_FAILURE_CANCEL,
                              .keep_for_ms = settings.keep_for_ms,
                              .dead_retention_ms = queue->conf->s.dead_retention_ms};
@@ -480,7 +547,9 @@ static int choose_home(jobq_flow *flow, const char *queue, const char *name)
         return jobq__error_invalid("id", "the flow's id was not made for the queue \"%s\"", queue);
     flow->summary.id = jobq__slice_text(flow->id);
     begin_chunk(flow);
-    return 0;
+    if (flow->alias[0]) /* a repetition then succeeds even if the queue is full */
+        check_alias(flow, &flow->txn);
+    return jobq__count_if_failed(flow->queue, flow->txn.error);
 }
 
 static int add_to_batch(jobq_flow *flow, const jobq_push *push)
@@ -515,7 +584,7 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char 
         rc = add_to_batch(flow, &push);
     else
         rc = jobq__graph_add(&flow->graph, &push, key, after, after_count);
-    if (rc == 0 && flow->tracks_members)
+    if (rc == 0 && flow->tracks_members && !flow->is_dry_run)
         rc = track_member(flow, &push, after_count);
     flow->summary.created += rc == 0;
     return rc;

@@ -394,13 +394,14 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
         return false;
     if (jobq__envelope_read(entry->header, &txn->batch.arena, &header) == JOBQ_ENOMEM)
         jobq__txn_fail(txn, JOBQ_ENOMEM);
-    *out = (jobq__flow_event){.type = entry->event,
-                              .to = header.flow.home,
-                              .flow = header.flow.id,
-                              .index = jobq__member_index(header.flow.id, entry->id),
-                              .job_id = entry->id,
-                              .key = header.flow.key,
-                              .data = entry->event == JOBQ_JOB_EVENT_DONE ? entry->data : txn->queue};
+    *out =
+        (jobq__flow_event){.type = entry->event,
+                           .to = header.flow.home,
+                           .flow = header.flow.id,
+                           .index = jobq__member_index(header.flow.id, entry->id),
+                           .job_id = entry->id,
+                           .key = header.flow.key,
+                           .data = entry->event == JOBQ_JOB_EVENT_DONE ? entry->data : txn->queue};
     return out->index >= 0;
 }
 

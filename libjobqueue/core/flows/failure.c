@@ -35,10 +35,10 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
 
 jobq__flow_failure jobq__failure_read(jobq__txn *txn, const jobq__flow_event *event)
 {
-    jobq__flow_failure failure = {
-        .job_id = event->job_id,
-        .key = event->key.p ? event->key : jobq__member_default_key(txn, event->index),
-        .error = jobq__slice_text("the job was deleted")};
+    jobq__flow_failure failure = {.job_id = event->job_id,
+                                  .key = event->key.p ? event->key
+                                                      : jobq__member_default_key(txn, event->index),
+                                  .error = jobq__slice_text("the job was deleted")};
     jobq_batch found = {0};
     int rc;
 

@@ -64,7 +64,8 @@ typedef struct {
 
 typedef struct {
     jobq_slice id, name;
-    jobq_slice queues;        /* the queues of all members, each followed by a newline */
+    jobq_slice alias;  /* the option `id`, or absent */
+    jobq_slice queues; /* the queues of all members, each followed by a newline */
     jobq__flow_failure failure;
     int64_t kind, state;
     int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
@@ -102,6 +103,27 @@ static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summa
 {
     return summary->started > summary->done + summary->failed + summary->skipped;
 }
+
+/* A finished flow is deleted after keep_for, unless one of its jobs may still need it. */
+static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
+{
+    return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0;
+}
+
+/* Whether the flow is due to be deleted. Only a round of its home queue does that. */
+static inline bool jobq__flow_is_expired(const jobq__flow_summary *summary, int64_t now_ms)
+{
+    return jobq__flow_may_expire(summary) && summary->expires_at_ms > 0 &&
+           summary->expires_at_ms <= now_ms;
+}
+
+/* ---- aliases --------------------------------------------------------------------------------- */
+
+/* An alias is the option `id` of a flow. Its record has the generated id of that flow. */
+jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out);
+void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow);
+/* Deletes the flow's alias, unless a later flow has it. */
+void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary);
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 

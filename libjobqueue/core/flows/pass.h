@@ -83,12 +83,6 @@ void jobq__sweep_continue(jobq__flow_pass *pass, jobq_slice subject);
 
 /* ---- retention ------------------------------------------------------------------------------- */
 
-/* A finished flow is deleted after keep_for, unless one of its jobs may still need it. */
-static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
-{
-    return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0;
-}
-
 /* How long a flow may remain unsealed without a new chunk. */
 enum { JOBQ__ABANDON_AFTER_MS = 3600 * 1000 };
 

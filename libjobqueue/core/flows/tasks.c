@@ -205,6 +205,8 @@ static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
         flow->summary.expires_at_ms = 0;
         return true;
     }
+    if (flow->exists)
+        jobq__flow_alias_release(txn, &flow->summary);
     flow->exists = false;
     jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
     jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id));

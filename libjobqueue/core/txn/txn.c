@@ -318,6 +318,7 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     jobq_kv_read read = {.claim_ms = RUN_CLAIM_MS, .force = force};
     const int claimed = jobq__txn_try_claim(txn, &read);
     const int64_t old_wake_at_ms = txn->wake_at_ms;
+    int rc;
 
     if (claimed <= 0)
         return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
@@ -328,7 +329,10 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
         txn->wake_at_ms = txn->now_ms;
     if (txn->error)
         release_claim(txn, &read);
-    return jobq__txn_commit(txn);
+    rc = jobq__txn_commit(txn);
+    if (txn->commit.result == JOBQ_EFULL)
+        release_claim(txn, &read);
+    return rc;
 }
 
 int jobq__txn_run(jobq__store *store, jobq_slice queue,
@@ -405,6 +409,24 @@ void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission)
 {
     jobq__buf_add(&txn->admissions, admission, sizeof(*admission));
     txn->commit.admission_count++;
+}
+
+void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other)
+{
+    const jobq_push *pushes = (const void *)other->pushes.p;
+    const jobq_slice *messages = (const void *)other->messages.p;
+
+    jobq__txn_fail(txn, other->error);
+    if (other->pushes.failed || other->messages.failed)
+        fail_out_of_memory(txn);
+    if (txn->error)
+        return;
+    for (const item *changed = other->changed; changed; changed = changed->next_changed)
+        jobq__txn_put(txn, changed->kv.key, changed->kv.value);
+    for (size_t i = 0; i < other->commit.push_count; i++)
+        jobq__txn_push(txn, &pushes[i]);
+    for (size_t i = 0; i < other->commit.message_count; i++)
+        jobq__txn_append(txn, messages[i]);
 }
 
 bool jobq__txn_has_room(const jobq__txn *txn)

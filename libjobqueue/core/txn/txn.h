@@ -38,6 +38,7 @@ typedef enum {
     JOBQ__KEY_FLOW = 'f',
     JOBQ__KEY_FLOW_DATA = 'F',
     JOBQ__KEY_DAMAGED_FLOW = 'D',
+    JOBQ__KEY_FLOW_ALIAS = 'A',
     /* txn/outbox.c */
     JOBQ__KEY_OUTBOX = 'o',
     JOBQ__KEY_LAST_SENT = 'O',
@@ -131,6 +132,8 @@ void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
 void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
+/* Adds the writes, pushes and messages of `other`, which must outlive the commit. */
+void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other);
 /* Returns false once the commit is large, well before any size limit. Work of unbounded size
  * must then continue in a later transaction. */
 bool jobq__txn_has_room(const jobq__txn *txn);

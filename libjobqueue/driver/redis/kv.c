@@ -161,7 +161,7 @@ static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bo
     jobq__redis_add_int(conn, commit->flags);
     jobq__redis_add_int(conn, commit->must_fit);
     jobq__redis_add_int(conn, registered);
-    jobq__redis_add_int(conn, commit->claim != 0 || commit->helps_to_drain);
+    jobq__redis_add_int(conn, (commit->claim != 0 && !commit->must_fit) || commit->helps_to_drain);
     add_writes(conn, commit, deletions);
     jobq__redis_add_journal_deletions(conn, commit);
     jobq__redis_add_int(conn, (int64_t)commit->message_count);

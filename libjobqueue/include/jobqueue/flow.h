@@ -39,7 +39,12 @@ typedef struct jobq_flow jobq_flow; /* a flow that is being created */
 
 /* Begins a flow without contacting the store. `conf` has the scope JOBQ_SCOPE_FLOW and may be NULL.
  * Set the callbacks, add the members, call jobq_flow_commit, and free *flow_out with jobq_flow_free
- * before `queue` is freed. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM. @since 0.1 */
+ * before `queue` is freed. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM.
+ *
+ * The option `id` prevents creating a flow twice. If a retained flow with the same first queue has
+ * that `id`, adding a member or committing fails with JOBQ_EEXISTS. With `idempotent`, they instead
+ * succeed and store nothing, unless that flow was abandoned. After the commit, jobq_flow_id then
+ * returns the id of the existing flow. @since 0.1 */
 JOBQ_API int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
                            jobq_flow **flow_out);
 /* Adds a callback and returns its message (borrowed), which the caller must fill in before adding
@@ -64,6 +69,7 @@ JOBQ_API int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key,
  * within a minute is stored atomically. Returns 0 or:
  *
  *     JOBQ_EINVAL     a graph has a cycle, a duplicate key or an unknown key; nothing was stored
+ *     JOBQ_EEXISTS    the option `id` is in use; jobq_error_subject is the id of that flow
  *     JOBQ_EFULL      a queue has no room for the members that depend on no other member
  *     JOBQ_ENOTFOUND  the flow was abandoned, because no chunk was stored for an hour
  *     JOBQ_EUNKNOWN   the reply was lost, so the flow may have been stored (see jobq_flow_id)
@@ -72,7 +78,7 @@ JOBQ_API int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key,
 JOBQ_API int jobq_flow_commit(jobq_flow *flow);
 /* Returns the flow's id (borrowed), or NULL before the first member or the commit. */
 JOBQ_API const char *jobq_flow_id(const jobq_flow *flow);
-/* Makes the flow validate its members and callbacks without contacting the store. A dry run and
+/* Makes the flow validate its members and callbacks without changing the store. A dry run and
  * jobq_flow_set_id let a caller report errors and the id at once, but store the flow after its own
  * database transaction. Has no effect after the first member. @since 0.1 */
 JOBQ_API void jobq_flow_set_dry_run(jobq_flow *flow);
@@ -154,7 +160,7 @@ typedef struct {
     /* "waiting" (not enqueued yet), "skipped" (the flow ended without it), "deleted" (it failed and
      * its job is gone), or a name from jobq_state_name. The job of a done member may be gone. */
     const char *state;
-    const char *error; /* the start of the job's last error, as "Class: message", or NULL */
+    const char *error;        /* the start of the job's last error, as "Class: message", or NULL */
     const char *const *after; /* the keys of the members that it depends on; at most 100 */
     size_t after_count;
 } jobq_flow_member;

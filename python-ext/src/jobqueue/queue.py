@@ -368,6 +368,8 @@ class Queue(_core.Queue):
         finally_: Member | None = None,
         on_failure: str | None = None,
         keep_for: Seconds | None = None,
+        id: str | None = None,
+        idempotent: bool | None = None,
     ) -> str:
         """Creates a flow whose jobs (its members) run independently, and returns its id.
 
@@ -379,10 +381,14 @@ class Queue(_core.Queue):
         The context of `catch` has failed_job_id, failed_key, failed_name and failed_error.
         The finished flow is retained for `keep_for`, which is a day by default.
 
+        `id` is your own id for the flow. While a flow with that id is retained, creating it again
+        raises DuplicateJob. With `idempotent`, it instead stores nothing and returns what the first
+        call returned, unless that flow was abandoned.
+
         A generator is consumed in constant memory. Up to 500 members are stored atomically. If an
         exception interrupts a larger batch, the flow is abandoned and its members are cancelled.
         """
-        options = {"on_failure": on_failure, "keep_for": keep_for}
+        options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
         return self._create_flow(_Flow(_BATCH, _members(jobs), (then, catch, finally_), options))
 
     def chain(
@@ -394,9 +400,11 @@ class Queue(_core.Queue):
         finally_: Member | None = None,
         on_failure: str | None = None,
         keep_for: Seconds | None = None,
+        id: str | None = None,
+        idempotent: bool | None = None,
     ) -> str:
         """Like batch(), but each job runs after the previous one is done."""
-        options = {"on_failure": on_failure, "keep_for": keep_for}
+        options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
         return self._create_flow(_Flow(_CHAIN, _members(jobs), (then, catch, finally_), options))
 
     def flow(
@@ -408,6 +416,8 @@ class Queue(_core.Queue):
         finally_: Member | None = None,
         on_failure: str | None = None,
         keep_for: Seconds | None = None,
+        id: str | None = None,
+        idempotent: bool | None = None,
     ) -> str:
         """Like batch(), but each job has a key and can wait for the jobs with other keys.
 
@@ -417,7 +427,7 @@ class Queue(_core.Queue):
         if not isinstance(jobs, Mapping):
             raise TypeError(f"jobs: expected a dict of keys and jobs, got {type(jobs).__name__}")
         members = (_graph_member(key, job) for key, job in jobs.items())
-        options = {"on_failure": on_failure, "keep_for": keep_for}
+        options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
         return self._create_flow(_Flow(_GRAPH, members, (then, catch, finally_), options))
 
     def _create_flow(self, flow: _Flow) -> str:

@@ -17,6 +17,7 @@
 #include "core/txn/outbox.h"
 #include "driver/store.h"
 #include "util/alloc.h"
+#include "util/error.h"
 
 enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
 
@@ -632,6 +633,70 @@ static void test_v4_sender_may_die_at_any_commit(void **state)
     }
 }
 
+static void begin_idempotent(void)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_FLOW, JOBQ_STYLE_SNAKE);
+
+    jobq_flow_free(flow);
+    assert_ok(jobq_conf_set(conf, "id", "order", 5));
+    assert_ok(jobq_conf_set(conf, "idempotent", "true", 4));
+    assert_ok(jobq_flow_new(queue, JOBQ_FLOW_BATCH, conf, &flow));
+    jobq_conf_free(conf);
+}
+
+static int lose_reply_of_pushes(void *store, jobq_kv_commit *c)
+{
+    const int rc = real_commit(store, c);
+
+    return c->push_count > 0 ? jobq__error_set(JOBQ_EUNKNOWN, "the reply was lost") : rc;
+}
+
+/* rule V2 */
+static void test_idempotent_flow_can_be_repeated_after_a_lost_reply(void **state)
+{
+    const jobq_driver *real = queue->store->driver;
+    jobq_driver faulty = *real;
+    char first[JOBQ_FLOW_ID_SIZE];
+
+    (void)state;
+    real_commit = real->kv_commit;
+    faulty.kv_commit = lose_reply_of_pushes;
+    assert_ok(jobq_queue_set_capacity(queue, "default", 7, 1));
+    begin_idempotent();
+    add("x", 2);
+    assert_error(jobq_flow_commit(flow), JOBQ_EFULL, "is full"); /* the id remains unused */
+    begin_idempotent();
+    add("x", 1);
+    strcpy(first, id);
+    queue->store->driver = &faulty;
+    assert_int_equal(jobq_flow_commit(flow), JOBQ_EUNKNOWN);
+    queue->store->driver = real;
+    begin_idempotent();
+    add("x", 1);
+    commit();
+    assert_string_equal(id, first);
+    assert_runs("x");
+    advance(DAY_MS + 1); /* no round has deleted the first flow yet */
+    begin_idempotent();
+    add("again", 1);
+    commit();
+    assert_runs("again");
+    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_ALIAS), 1);
+    advance(DAY_MS + 1);
+    assert_runs("");
+    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_ALIAS), 0);
+}
+
+/* rule V2 */
+static void test_repeating_an_abandoned_flow_fails(void **state)
+{
+    (void)state;
+    begin_idempotent();
+    add("x", 501);
+    begin_idempotent();
+    assert_error(try_add("x", NULL, NULL, NULL), JOBQ_EEXISTS, "was abandoned");
+}
+
 /* The n-th allocation of the commit or of the rounds after it fails. */
 static void test_v4_allocation_failure_loses_nothing(void **state)
 {
@@ -811,9 +876,10 @@ static void test_members_are_listed_in_pages(void **state)
     jobq_flow_members_free(members);
     assert_error(jobq_queue_flow_members(queue, id, strlen(id), NULL, -2, 1, &members), JOBQ_EINVAL,
                  "after must be");
-    assert_error(jobq_queue_flow_members(queue, id, strlen(id), NULL, -1, 1001, &members), JOBQ_EINVAL,
-                 "limit must be");
-    assert_error(jobq_queue_flow_members(queue, "x", 1, NULL, -1, 1, &members), JOBQ_ENOTFOUND, "no flow");
+    assert_error(jobq_queue_flow_members(queue, id, strlen(id), NULL, -1, 1001, &members),
+                 JOBQ_EINVAL, "limit must be");
+    assert_error(jobq_queue_flow_members(queue, "x", 1, NULL, -1, 1, &members), JOBQ_ENOTFOUND,
+                 "no flow");
 }
 
 static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
@@ -859,6 +925,8 @@ int main(void)
         TEST(test_v9_flow_is_kept_while_a_job_needs_it),
         TEST(test_flows_are_listed_newest_first),
         TEST(test_v4_sender_may_die_at_any_commit),
+        TEST(test_idempotent_flow_can_be_repeated_after_a_lost_reply),
+        TEST(test_repeating_an_abandoned_flow_fails),
         TEST(test_v4_allocation_failure_loses_nothing),
         TEST(test_doctor_reports_lost_messages),
         TEST(test_v5_damaged_record_affects_only_its_flow),

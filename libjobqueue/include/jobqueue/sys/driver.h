@@ -606,7 +606,7 @@ typedef struct {
     size_t push_count;
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
     /* The commit advances work that is already stored, so a store that is out of memory should
-     * accept it. A claim implies this. */
+     * accept it. A claim implies this, unless `must_fit` is set. */
     bool helps_to_drain;
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;

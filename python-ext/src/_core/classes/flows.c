@@ -237,11 +237,14 @@ PyObject *core_queue_flow_members(core_queue *self, PyObject *args, PyObject *kw
     const jobq_flow_member *member;
     jobq_flow_members *members = NULL;
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&|zO&O:flow_members", keys, core_str_arg_read, &id, &state, core_int_arg_read, &limit, &after_object) ||
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&|zO&O:flow_members", keys, core_str_arg_read,
+                                     &id, &state, core_int_arg_read, &limit, &after_object) ||
         (after_object != Py_None && !core_int_arg_read(after_object, &after))) {
         return NULL;
     }
-    CORE_CALL(self, rc, jobq_queue_flow_members(self->queue, id.p, id.n, state, after.value, (size_t)limit.value, &members));
+    CORE_CALL(self, rc,
+              jobq_queue_flow_members(self->queue, id.p, id.n, state, after.value,
+                                      (size_t)limit.value, &members));
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
     for (size_t i = 0; list && (member = jobq_flow_members_get(members, i)) != NULL; i++) {
         core_record record;

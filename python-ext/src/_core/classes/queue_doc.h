@@ -98,12 +98,12 @@
     "flows($self, /, queue=None, limit=50, after=None)\n--\n\n"                                  \
     "Returns up to `limit` (1 to 1000) flows, newest first. `queue` selects those whose first\n" \
     "member is in that queue. `after` is the id of the last flow of the previous page."
-#define DOC_FLOW_MEMBERS \
-    "flow_members($self, /, id, state=None, limit=50, after=None)\n--\n\n" \
-    "Returns up to `limit` (1 to 1000) members of a flow, in the order in which they were\n" \
-    "added. Each is a dict with position, key, state, name, queue, job_id, error and after\n" \
-    "(the keys of its dependencies). A batch does not record the job of a member that is gone.\n\n" \
-    "`state` selects waiting (for other members), ready, delayed, blocked, reserved, done,\n" \
+#define DOC_FLOW_MEMBERS                                                                       \
+    "flow_members($self, /, id, state=None, limit=50, after=None)\n--\n\n"                     \
+    "Returns up to `limit` (1 to 1000) members of a flow, in the order in which they were\n"   \
+    "added. Each is a dict with position, key, state, name, queue, job_id, error and after\n"  \
+    "(the keys of its dependencies). A batch does not record a job that is gone.\n\n"          \
+    "`state` selects waiting (for other members), ready, delayed, blocked, reserved, done,\n"  \
     "dead, deleted (failed, and the job is gone) or skipped. `after` is the position of the\n" \
     "last member of the previous page. Raises NotFound if the flow does not exist."
 #define DOC_FLOW_RESULT                                                                       \
