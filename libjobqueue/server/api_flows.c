@@ -122,14 +122,15 @@ static int get_flow(jobq__request *request)
 {
     jobq__json *json = request->json;
     const jobq_flow_member *member;
-    jobq_flow_members *members;
+    jobq_flow_members *members = NULL;
     jobq_flow_status status;
     int rc = find_flow(request, &status);
 
     if (rc < 0)
         return rc;
-    rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL,
-                                 /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
+    if (status.state != JOBQ_FLOW_UNREADABLE)
+        rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* state */ NULL,
+                                     /* after */ -1, JOBQ__API_MAX_ITEMS, &members);
     if (rc < 0)
         return rc;
     jobq_flow_fields(&status, JOBQ__JSON_FIELDS(json));

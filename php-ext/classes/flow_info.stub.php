@@ -12,13 +12,13 @@ namespace JobQueue;
 final class FlowInfo
 {
     public readonly string $id;
-    /** "chain", "batch" or "graph" */
+    /** "chain", "batch" or "graph"; "unknown" if the flow is or was unreadable */
     public readonly string $kind;
     /** The job name of the first member. */
     public readonly string $name;
     /** The queue of the first member. */
     public readonly string $queue;
-    /** "running", "done", "failed", "cancelled" or "abandoned" */
+    /** "running", "done", "failed", "cancelled", "abandoned" or "unreadable" */
     public readonly string $state;
     /** pending + done + failed + skipped */
     public readonly int $total;

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 6e6bcf59a0b948c163ba1d73f8c65f0044a51bfa */
+ * Stub hash: e1f0f1273e9212464b418dca845b49b3a316c1e2 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_FlowInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

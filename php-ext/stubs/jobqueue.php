@@ -264,13 +264,13 @@ class RetryAfter extends QueueException
 final class FlowInfo
 {
     public readonly string $id;
-    /** "chain", "batch" or "graph" */
+    /** "chain", "batch" or "graph"; "unknown" if the flow is or was unreadable */
     public readonly string $kind;
     /** The job name of the first member. */
     public readonly string $name;
     /** The queue of the first member. */
     public readonly string $queue;
-    /** "running", "done", "failed", "cancelled" or "abandoned" */
+    /** "running", "done", "failed", "cancelled", "abandoned" or "unreadable" */
     public readonly string $state;
     /** pending + done + failed + skipped */
     public readonly int $total;
@@ -688,7 +688,7 @@ final class Queue
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
      * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
      * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
-     * @param ?bool $idempotent ignore the push if a job with this id already exists; requires an id (default false)
+     * @param ?bool $idempotent do nothing if a job or flow with this id already exists; requires an id (default false)
      * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
      * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
@@ -726,7 +726,7 @@ final class Queue
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
      * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
      * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
-     * @param ?bool $idempotent ignore the push if a job with this id already exists; requires an id (default false)
+     * @param ?bool $idempotent do nothing if a job or flow with this id already exists; requires an id (default false)
      * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
      * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set

@@ -151,7 +151,7 @@ def test_members_are_listed_by_state_in_pages(store: Queue) -> None:
         "delayed",
     ]
     assert len(store.flow_members(id, "delayed", limit=100)) == 77
-    with pytest.raises(ValueError, match='deleted or skipped, got "lost"'):
+    with pytest.raises(ValueError, match='skipped or unreadable, got "lost"'):
         store.flow_members(id, "lost")
 
 

@@ -28,6 +28,7 @@ const STATE_TONES: Record<string, Tone> = {
     unsupported_version: "danger",
     full: "danger",
     overdue: "danger",
+    unreadable: "danger",
     problem: "danger",
 };
 

@@ -46,6 +46,7 @@ function CancelDialog({ flow }: { flow: Flow }) {
         const { pending } = await post<Cancelled>(path`flows/${flow.id}/cancel`);
         return `Cancelled the flow.${pending ? " Its running jobs have been asked to stop." : ""}`;
     }
+    const jobs = flow.state === "unreadable" ? "all members" : plural(flow.pending, "pending job");
     return (
         <Dialog
             title="Cancel this flow?"
@@ -55,8 +56,7 @@ function CancelDialog({ flow }: { flow: Flow }) {
             onSubmit={cancel}
         >
             <p>
-                This cancels <strong>{plural(flow.pending, "pending job")}</strong>. A cancelled
-                flow cannot be resumed.
+                This cancels <strong>{jobs}</strong>. A cancelled flow cannot be resumed.
             </p>
         </Dialog>
     );
@@ -91,6 +91,14 @@ const COLUMNS: Column<FlowMember>[] = [
 
 function Body({ flow }: { flow: FlowDetails }) {
     const { members } = flow;
+    if (flow.state === "unreadable") {
+        return (
+            <Notice tone="info">
+                This flow is damaged or was written by a later version. Its members wait until you
+                upgrade or cancel it.
+            </Notice>
+        );
+    }
     return (
         <>
             <Stats stats={flowStats(flow)} />
@@ -158,7 +166,7 @@ export function FlowScreen({ id }: { id: string }) {
                         dialog={<RetryDialog flow={flow} />}
                     />
                 )}
-                {flow?.state === "running" && (
+                {(flow?.state === "running" || flow?.state === "unreadable") && (
                     <DialogButton
                         label="Cancel flow"
                         icon={Ban}

@@ -13,6 +13,7 @@
 #include "util/str.h"
 
 enum { DEAD_PAGE = 500 };
+#define KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
 
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
 {
@@ -37,6 +38,19 @@ static int fail_finished(jobq_slice id, jobq_flow_state state)
                                    (const char *)id.p, jobq_flow_state_name(state));
 }
 
+/* The members of an unreadable flow are unknown, so no sweep can delete them. This summary makes
+ * workers skip them, and is kept long enough for delayed members. */
+static jobq__flow_summary discarded_summary(jobq_slice id)
+{
+    return (jobq__flow_summary){.id = id,
+                                .kind = JOBQ_FLOW_UNKNOWN,
+                                .state = JOBQ_FLOW_CANCELLED,
+                                .keep_for_ms = KEEP_DISCARDED_MS,
+                                .is_discarded = true,
+                                .is_sealed = true,
+                                .created_at_ms = jobq__flow_id_time_ms(id)};
+}
+
 /* Workers read the state before they start a member, so it must not wait for the journal's backlog.
  * The event makes a round start the sweeps. */
 static void store_cancellation(jobq__txn *txn, void *user_data)
@@ -45,10 +59,12 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
     jobq__event_list list = {.count = 1};
     jobq__flow_summary summary;
 
-    if (!jobq__flow_summary_get(txn, event->flow, &summary)) {
+    if (!jobq__flow_exists(txn, event->flow)) {
         jobq__txn_fail(txn, txn->error ? txn->error : jobq__flow_not_found(event->flow));
         return;
     }
+    if (!jobq__flow_summary_get(txn, event->flow, &summary))
+        summary = discarded_summary(event->flow);
     if (summary.finished_at_ms > 0) {
         jobq__txn_fail(txn, fail_finished(event->flow, (jobq_flow_state)summary.state));
         return;
@@ -110,7 +126,8 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
                                           range.items[i].key.n - prefix.n);
 
         jobq__format(walk->last_id, sizeof(walk->last_id), "%.*s", (int)id.n, (const char *)id.p);
-        if (!walk->skips_members || jobq__member_index(walk->id, id) >= JOBQ__FIRST_CALLBACK_INDEX)
+        if (jobq__member_index(walk->id, id) >=
+            (walk->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
             ids[update.count++] = id;
     }
     update.ids = ids;

@@ -85,6 +85,7 @@ static void describe_member(listing *list, jobq_flow_member *member, int64_t ind
 
         after[i] = copy_key(list, dependency, read_outline(list, dependency).key);
     }
+    member->state = entry.is_damaged ? "unreadable" : NULL;
     member->after = after;
     member->after_count = count;
     member->key = copy_key(list, index, entry.key);
@@ -150,30 +151,35 @@ static bool selects_failures(const listing *list)
     return list->state && (strcmp(list->state, "dead") == 0 || strcmp(list->state, "deleted") == 0);
 }
 
+/* Returns NULL if the state depends on the member's job. */
+static const char *state_without_job(jobq_slice result, jobq__node node)
+{
+    if (node.is_damaged || jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
+        return "unreadable";
+    return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)) ? "skipped" : NULL;
+}
+
 /* May leave the state NULL if it is not the selected one. */
 static void read_state(listing *list, jobq_flow_member *member)
 {
     const int64_t position = member->position;
     const jobq__flow_summary *summary = list->summary;
     const int64_t index = index_at(summary, position);
-    const jobq_slice result = jobq__txn_get(&list->txn, result_key(list, member, index));
+    const jobq_slice result = jobq__member_result_get(&list->txn, result_key(list, member, index));
     const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     const bool is_done = result.p && !has_failed;
     const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
     const bool is_held = node.push.n > 0;
 
-    if (selects_failures(list) && !has_failed)
+    member->state = member->state ? member->state : state_without_job(result, node);
+    if (member->state || (selects_failures(list) && !has_failed))
         return;
-    if (jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED))) {
-        member->state = "skipped";
-        return;
-    }
     /* The job of a done member is needed only for its name. */
     if (!is_held && !(is_done && member->name) && find_job(list, member, index))
         return;
     if (has_failed)
         member->state = "deleted";
-    else if (is_done || (!is_held && !node.is_damaged && was_started(summary, position)))
+    else if (is_done || (!is_held && was_started(summary, position)))
         member->state = "done";
     else
         member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
@@ -243,15 +249,16 @@ static int read_page(jobq__txn *home, listing *list, int64_t after)
 static int check_state(const char *state)
 {
     static const char *const names[] = {"waiting", "ready", "delayed", "blocked", "reserved",
-                                        "done",    "dead",  "deleted", "skipped"};
+                                        "done",    "dead",  "deleted", "skipped", "unreadable"};
 
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (strcmp(state, names[i]) == 0)
             return 0;
-    return jobq__error_invalid("state",
-                               "the state of a member must be waiting, ready, delayed, blocked, "
-                               "reserved, done, dead, deleted or skipped, got \"%.64s\"",
-                               state);
+    return jobq__error_invalid(
+        "state",
+        "the state of a member must be waiting, ready, delayed, blocked, "
+        "reserved, done, dead, deleted, skipped or unreadable, got \"%.64s\"",
+        state);
 }
 
 int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const char *state,
@@ -281,11 +288,9 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
         return jobq__error_nomem();
     members->limit = limit;
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
-    if (jobq__flow_summary_get(&txn, jobq__slice(id, n), &summary))
+    if ((rc = jobq__flow_load(&txn, jobq__slice(id, n), &summary)) == 0)
         rc =
             read_page(&txn, &(listing){.summary = &summary, .state = state, .out = members}, after);
-    else
-        rc = txn.error ? txn.error : jobq__flow_not_found(jobq__slice(id, n));
     jobq__txn_free(&txn);
     if (rc < 0) {
         jobq_flow_members_free(members);

@@ -27,9 +27,10 @@ const char *jobq_flow_kind_name(jobq_flow_kind kind)
 
 const char *jobq_flow_state_name(jobq_flow_state state)
 {
-    static const char *const names[] = {"running", "done", "failed", "cancelled", "abandoned"};
+    static const char *const names[] = {"running",   "done",      "failed",
+                                        "cancelled", "abandoned", "unreadable"};
 
-    return (unsigned)state <= JOBQ_FLOW_ABANDONED ? names[state] : "unknown";
+    return (unsigned)state <= JOBQ_FLOW_UNREADABLE ? names[state] : "unknown";
 }
 
 static jobq_field string_field(const char *name, const char *value)
@@ -57,7 +58,8 @@ void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *visit
         {"skipped", JOBQ_FIELD_INT, .integer = s->skipped},
         {"dead", JOBQ_FIELD_INT, .integer = s->dead},
         {"progress", JOBQ_FIELD_REAL,
-         .real = s->total > 0 ? 100.0 * (double)(s->total - s->pending) / (double)s->total : 100},
+         .real = s->total > 0 ? 100.0 * (double)(s->total - s->pending) / (double)s->total
+                              : 100 * (s->state != JOBQ_FLOW_UNREADABLE)},
         {"created_at", JOBQ_FIELD_TIME, .integer = s->created_at_ms},
         {"finished_at", s->finished_at_ms ? JOBQ_FIELD_TIME : JOBQ_FIELD_NULL,
          .integer = s->finished_at_ms},
@@ -101,6 +103,19 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
     return s;
 }
 
+/* `value` is the stored summary. */
+static jobq_flow_status describe_stored(jobq_slice id, jobq_slice value, jobq_slice home)
+{
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_decode(id, value, &summary))
+        summary = (jobq__flow_summary){.id = id,
+                                       .kind = JOBQ_FLOW_UNKNOWN,
+                                       .state = JOBQ_FLOW_UNREADABLE,
+                                       .created_at_ms = jobq__flow_id_time_ms(id)};
+    return describe(&summary, home);
+}
+
 int jobq__flow_not_found(jobq_slice id)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
@@ -109,15 +124,25 @@ int jobq__flow_not_found(jobq_slice id)
                                    (int)(id.n < 128 ? id.n : 128), (const char *)id.p);
 }
 
+int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out)
+{
+    if (jobq__flow_summary_get(txn, id, out))
+        return 0;
+    if (jobq__flow_exists(txn, id))
+        return jobq__flow_unreadable(id);
+    return txn->error ? txn->error : jobq__flow_not_found(id);
+}
+
 static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_flow_status *out)
 {
-    jobq__flow_summary summary;
+    jobq_slice value;
     jobq__txn txn;
     int rc = 0;
 
     jobq__txn_init(&txn, store, home);
-    if (jobq__flow_summary_get(&txn, id, &summary))
-        *out = describe(&summary, home);
+    value = jobq__txn_get(&txn, jobq__flow_summary_key(&txn, id));
+    if (value.p)
+        *out = describe_stored(id, value, home);
     else
         rc = txn.error ? txn.error : jobq__flow_not_found(id);
     jobq__txn_free(&txn);
@@ -185,7 +210,7 @@ static void insert_sorted(flow_list *list, const jobq_flow_status *status)
 
 static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
 {
-    jobq__flow_summary summary;
+    char id[JOBQ_FLOW_ID_SIZE];
     jobq_kv_range range;
     jobq__txn txn;
     int rc;
@@ -204,8 +229,9 @@ static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
     jobq__txn_prefetch_range(&txn, &range);
     rc = jobq__txn_fetch(&txn);
     for (size_t i = 0; i < range.count; i++) {
-        if (jobq__flow_summary_decode(range.items[i].value, &summary)) {
-            const jobq_flow_status status = describe(&summary, name);
+        if (jobq__flow_id_of_summary_key(range.items[i].key, id)) {
+            const jobq_flow_status status =
+                describe_stored(jobq__slice_text(id), range.items[i].value, name);
 
             insert_sorted(list, &status);
         }
@@ -331,6 +357,9 @@ static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_
         return fail_result(JOBQ_ENOTFOUND, id, key, "has failed, so it has no result", "");
     if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)))
         return fail_result(JOBQ_ENOTFOUND, id, key, "was skipped, so it has no result", "");
+    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
+        return fail_result(JOBQ_EPAYLOAD, id, key,
+                           "has a result that is damaged or was written by a later version", "");
     if (value.p && !jobq__stored_result_read(value, &out->arena, &stored))
         return fail_result(JOBQ_EPAYLOAD, id, key, "is done, but its result was not recorded", "");
     if (stored.error.p)
@@ -350,14 +379,15 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
     jobq__flow_summary summary;
     jobq_slice value;
     char previous[24];
+    int rc;
 
     if (key && strlen(key) > MAX_KEY_BYTES)
         return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist", "");
     if (key || is_step) /* the summary and the result then need only one round trip */
         jobq__txn_prefetch(txn,
                            jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
-    if (!jobq__flow_summary_get(txn, id, &summary))
-        return txn->error ? txn->error : jobq__flow_not_found(id);
+    if ((rc = jobq__flow_load(txn, id, &summary)) < 0)
+        return rc;
     if (!key) {
         const int64_t position = (is_step ? reader : summary.created) - 1;
 
@@ -367,7 +397,8 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
         jobq__format(previous, sizeof(previous), "%lld", (long long)position);
         key = previous;
     }
-    value = jobq__txn_get(txn, jobq__member_result_key(txn, id, jobq__slice_text(key), 0));
+    value =
+        jobq__member_result_get(txn, jobq__member_result_key(txn, id, jobq__slice_text(key), 0));
     if (txn->error)
         return txn->error;
     if (!value.p && !is_batch_member(&summary, key))

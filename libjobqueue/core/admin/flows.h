@@ -13,6 +13,9 @@
 
 /* Sets and returns JOBQ_ENOTFOUND. */
 int jobq__flow_not_found(jobq_slice id);
+/* Reads a summary. Returns 0, JOBQ_ENOTFOUND, JOBQ_EPAYLOAD if it is unreadable, or a store
+ * error. */
+int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out);
 /* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
 /* Implements jobq_queue_flow_result in a transaction on the home queue. `reader` is the index of

@@ -168,8 +168,7 @@ static void check_alias(jobq_flow *flow, jobq__txn *txn)
                                        "cannot create a flow with the id \"%s\": the record of "
                                        "that id is damaged or was written by a later version",
                                        flow->alias));
-    if (state != JOBQ__RECORD_READABLE ||
-        !jobq__txn_get(txn, jobq__flow_summary_key(txn, owner)).p ||
+    if (state != JOBQ__RECORD_READABLE || !jobq__flow_exists(txn, owner) ||
         (jobq__flow_summary_get(txn, owner, &summary) &&
          jobq__flow_is_expired(&summary, txn->now_ms)))
         return;
@@ -290,6 +289,8 @@ static int check_still_wanted(jobq_flow *flow)
 
     if (flow->txn.error)
         return flow->txn.error;
+    if (!exists && jobq__flow_exists(&flow->txn, flow->summary.id))
+        return jobq__flow_unreadable(flow->summary.id);
     if (!exists || stored.is_sealed)
         return jobq__error_set_subject(JOBQ_ENOTFOUND, flow->id, strlen(flow->id),
                                        "flow \"%s\" was abandoned, because no members were added "

@@ -16,7 +16,6 @@
 #include "util/str.h"
 
 enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
-enum { KEEP_DAMAGED_MS = 7 * 24 * 3600 * 1000 };
 
 typedef struct pending_event {
     struct pending_event *next;
@@ -52,6 +51,7 @@ jobq__live_flow *jobq__pass_flow(jobq__flow_pass *pass, jobq_slice id)
     *flow = (jobq__live_flow){.next = pass->flows, .id = id};
     pass->flows = flow;
     jobq__txn_prefetch(pass->txn, jobq__flow_summary_key(pass->txn, id));
+    jobq__txn_prefetch(pass->txn, jobq__postponed_count_key(pass->txn, id));
     return flow;
 }
 
@@ -118,8 +118,8 @@ static void report_damage(jobq__flow_pass *pass, const jobq__live_flow *flow, co
 {
     jobq__txn *txn = pass->txn;
 
-    jobq__txn_put(txn, jobq__flow_damage_key(txn, flow->id),
-                  jobq__txn_copy(txn, jobq__slice_text(record)));
+    jobq__buf_addf(jobq__txn_encoder(txn), "%s", record);
+    jobq__txn_put(txn, jobq__flow_damage_key(txn, flow->id), jobq__txn_sealed(txn));
     jobq__format(pass->warning, pass->warning_size,
                  "flow \"%.*s\" in queue \"%.*s\" cannot complete: %s is damaged", (int)flow->id.n,
                  (const char *)flow->id.p, (int)txn->queue.n, (const char *)txn->queue.p, record);
@@ -138,21 +138,6 @@ void jobq__pass_set_aside(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t 
     report_damage(pass, flow, record);
     if (!jobq__flow_is_stopped(&flow->summary))
         trigger_callback(pass, flow, JOBQ_FLOW_CATCH);
-}
-
-/* A flow with a damaged summary can never finish, so a timer deletes it. */
-static void load_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
-{
-    jobq__txn *txn = pass->txn;
-
-    flow->exists = jobq__flow_summary_get(txn, flow->id, &flow->summary);
-    if (flow->exists || !jobq__txn_get(txn, jobq__flow_summary_key(txn, flow->id)).p ||
-        jobq__slice_equal(jobq__txn_get(txn, jobq__flow_damage_key(txn, flow->id)),
-                          jobq__slice_text("its summary")))
-        return;
-    report_damage(pass, flow, "its summary");
-    jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = flow},
-                     txn->now_ms + KEEP_DAMAGED_MS);
 }
 
 /* ---- events of jobs -------------------------------------------------------------------------- */
@@ -178,9 +163,10 @@ static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
 
     flow->summary.done++;
     if (event->data.n == 0)
-        jobq__txn_put(txn, result_key(txn, event), jobq__slice_text(JOBQ__RESULT_UNKNOWN));
+        jobq__member_result_put(txn, result_key(txn, event),
+                                jobq__slice_text(JOBQ__RESULT_UNKNOWN));
     else if (!is_batch || !is_nil_result(txn, event->data))
-        jobq__txn_put(txn, result_key(txn, event), event->data);
+        jobq__member_result_put(txn, result_key(txn, event), event->data);
     if (is_batch || event->index >= JOBQ__FIRST_ADDED_INDEX)
         return;
     flow->summary.notifying++;
@@ -193,8 +179,8 @@ static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
 static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
 {
     flow->summary.failed++;
-    jobq__txn_put(pass->txn, result_key(pass->txn, event),
-                  jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    jobq__member_result_put(pass->txn, result_key(pass->txn, event),
+                            jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     if (jobq__flow_is_stopped(&flow->summary))
         return;
     if (!flow->summary.has_failure)
@@ -236,8 +222,8 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
             flow->summary.open_callbacks--;
     } else if (is_skip(flow, event)) {
         flow->summary.skipped++;
-        jobq__txn_put(pass->txn, result_key(pass->txn, event),
-                      jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+        jobq__member_result_put(pass->txn, result_key(pass->txn, event),
+                                jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
     } else if (event->type == JOBQ_JOB_EVENT_DONE) {
         complete_member(pass, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_DEAD || event->type == JOBQ_JOB_EVENT_CLEARED) {
@@ -309,6 +295,8 @@ static void add_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq_
 
 static void apply_event(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
 {
+    if (flow->summary.is_discarded)
+        return;
     switch (event->type) {
     case JOBQ__FLOW_EVENT_CHUNK:
     case JOBQ__FLOW_EVENT_SEAL:
@@ -365,6 +353,34 @@ static void schedule_expiry(jobq__flow_pass *pass, jobq__live_flow *flow)
 }
 
 /* ---- the round ------------------------------------------------------------------------------- */
+
+static void load_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+
+    flow->exists = jobq__flow_summary_get(txn, flow->id, &flow->summary);
+    flow->is_unreadable = !flow->exists && jobq__flow_exists(txn, flow->id);
+    if (flow->is_unreadable)
+        jobq__format(pass->warning, pass->warning_size,
+                     "flow \"%.*s\" in queue \"%.*s\" is damaged or was written by a later "
+                     "version; upgrade, or cancel the flow",
+                     (int)flow->id.n, (const char *)flow->id.p, (int)txn->queue.n,
+                     (const char *)txn->queue.p);
+    if (!jobq__events_replay(pass, flow, apply_event))
+        report_damage(pass, flow, "the record of a postponed event");
+}
+
+static void dispatch_event(jobq__flow_pass *pass, const pending_event *pending)
+{
+    jobq__live_flow *flow = pending->flow;
+
+    if (!flow)
+        jobq__pass_send(pass, &pending->event);
+    else if (flow->is_unreadable || (flow->exists && flow->postponed_count > 0))
+        jobq__event_postpone(pass, flow, &pending->event);
+    else if (flow->exists)
+        apply_event(pass, flow, &pending->event);
+}
 
 /* Appends the event to the list that ends at `end`, and returns the new end. */
 static pending_event **queue_event(jobq__flow_pass *pass, pending_event **end,
@@ -455,12 +471,8 @@ void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warni
     events = collect_events(&pass, round);
     for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
         load_flow(&pass, flow);
-    for (; events; events = events->next) {
-        if (!events->flow)
-            jobq__pass_send(&pass, &events->event);
-        else if (events->flow->exists)
-            apply_event(&pass, events->flow, &events->event);
-    }
+    for (; events; events = events->next)
+        dispatch_event(&pass, events);
     jobq__tasks_run(&pass);
     for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
         if (flow->exists)

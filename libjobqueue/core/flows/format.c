@@ -10,6 +10,7 @@
 
 #include "core/job/id.h"
 #include "driver/queue_tag.h"
+#include "util/error.h"
 #include "util/str.h"
 
 /* ---- ids ------------------------------------------------------------------------------------- */
@@ -43,6 +44,16 @@ void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
     memcpy(out, ID_PREFIX, sizeof(ID_PREFIX));
     jobq__id_new_job(out + PREFIX_LENGTH);
     jobq__queue_tag(home, out + PREFIX_LENGTH + JOBQ__TAG_OFFSET);
+}
+
+int64_t jobq__flow_id_time_ms(jobq_slice flow)
+{
+    int64_t ms = 0;
+
+    for (size_t i = 0; i < sizeof("00000000-0000") - 1; i++)
+        if (uuid_of(flow)[i] != '-')
+            ms = ms << 4 | ((uint32_t)jobq__hex_digit(uuid_of(flow)[i]) & 15);
+    return ms;
 }
 
 bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
@@ -88,6 +99,17 @@ jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_key(txn, JOBQ__KEY_FLOW, jobq__slice(inverted, sizeof(inverted)));
 }
 
+bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
+{
+    if (key.n != 1 + JOBQ__TAGGED_ID_LENGTH)
+        return false;
+    memcpy(out, ID_PREFIX, sizeof(ID_PREFIX));
+    for (size_t i = 0; i < JOBQ__TAGGED_ID_LENGTH; i++)
+        out[PREFIX_LENGTH + i] = (char)~((const unsigned char *)key.p)[1 + i];
+    out[JOBQ_FLOW_ID_SIZE - 1] = '\0';
+    return strspn(out + PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
+}
+
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
@@ -121,6 +143,21 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
     return jobq__txn_encoded(txn);
 }
 
+jobq_slice jobq__postponed_event_key(jobq__txn *txn, jobq_slice flow, int64_t number)
+{
+    jobq__buf *key = begin_data_key(txn, flow, 'p');
+
+    if (number >= 0)
+        jobq__encode_int(key, number);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__postponed_count_key(jobq__txn *txn, jobq_slice flow)
+{
+    begin_data_key(txn, flow, 'P');
+    return jobq__txn_encoded(txn);
+}
+
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
 {
     jobq__buf *key = begin_data_key(txn, flow, 'd');
@@ -138,12 +175,71 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice k
     return jobq__txn_encoded(txn);
 }
 
+/* ---- results and dependencies ---------------------------------------------------------------- */
+
+jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
+    const jobq_slice result = jobq__decode_rest(&in);
+
+    return jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE
+               ? jobq__slice_text(JOBQ__RESULT_UNREADABLE)
+               : result;
+}
+
+void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result)
+{
+    jobq__buf_add(jobq__txn_encoder(txn), result.p, result.n);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in =
+        jobq__record_open(jobq__txn_get(txn, jobq__member_unmet_key(txn, flow, index)));
+    const int64_t count = jobq__decode_int_in(&in, 1, JOBQ__FIRST_ADDED_INDEX);
+    const jobq__record_state state = jobq__record_close(&in);
+
+    return state == JOBQ__RECORD_ABSENT ? 1 : state == JOBQ__RECORD_READABLE ? count : 0;
+}
+
+void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count)
+{
+    const jobq_slice key = jobq__member_unmet_key(txn, flow, index);
+
+    jobq__encode_int(jobq__txn_encoder(txn), count);
+    jobq__txn_put(txn, key, count > 0 ? jobq__txn_sealed(txn) : jobq__slice(NULL, 0));
+}
+
 /* ---- the summary ----------------------------------------------------------------------------- */
 
 /* The fields from `kind` to the end are all of type int64_t, and are stored in that order. */
 enum { NUMBERS_OFFSET = offsetof(jobq__flow_summary, kind) };
 
-bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
+/* No sum of a few such numbers overflows. A counter can be negative after the store lost writes. */
+#define MAX_NUMBER (INT64_C(1) << 53)
+enum { MAX_QUEUE_BYTES = sizeof(((jobq_flow_status *)NULL)->queue) - 1 };
+
+static bool is_between(int64_t value, int64_t min, int64_t max)
+{
+    return value >= min && value <= max;
+}
+
+static bool is_valid_summary(const jobq__flow_summary *s)
+{
+    jobq_slice queues = s->queues, queue;
+
+    while (jobq__flow_next_queue(&queues, &queue))
+        if (!is_between((int64_t)queue.n, 1, MAX_QUEUE_BYTES))
+            return false;
+    return is_between(s->kind, 0, JOBQ_FLOW_UNKNOWN) &&
+           is_between(s->state, 0, JOBQ_FLOW_ABANDONED) &&
+           is_between(s->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
+           is_between(s->added, 0, JOBQ__FIRST_ADDED_INDEX) && s->alias.n < JOBQ__ID_SIZE &&
+           s->keep_for_ms >= 0 && s->dead_retention_ms >= 0;
+}
+
+bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out)
 {
     jobq__decoder in = jobq__record_open(value);
 
@@ -156,17 +252,31 @@ bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
     out->failure.name = jobq__decode_bytes(&in);
     out->failure.error = jobq__decode_bytes(&in);
     for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*out); offset += sizeof(int64_t)) {
-        const int64_t number = jobq__decode_int(&in);
+        const int64_t number = jobq__decode_int_in(&in, -MAX_NUMBER, MAX_NUMBER);
 
         memcpy((char *)out + offset, &number, sizeof(number));
     }
-    return jobq__record_close(&in) == JOBQ__RECORD_READABLE &&
-           jobq_id_is_flow(out->id.p, out->id.n);
+    return jobq__record_close(&in) == JOBQ__RECORD_READABLE && jobq__slice_equal(out->id, flow) &&
+           is_valid_summary(out);
 }
 
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out)
 {
-    return jobq__flow_summary_decode(jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)), out);
+    return jobq__flow_summary_decode(flow, jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)),
+                                     out);
+}
+
+bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)).p != NULL;
+}
+
+int jobq__flow_unreadable(jobq_slice flow)
+{
+    return jobq__error_set_subject(JOBQ_EPAYLOAD, flow.p, flow.n,
+                                   "flow \"%.*s\" is damaged or was written by a later version; "
+                                   "upgrade, or cancel the flow",
+                                   (int)flow.n, (const char *)flow.p);
 }
 
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
@@ -235,11 +345,12 @@ jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     const jobq_slice value = jobq__txn_get(txn, jobq__member_node_key(txn, flow, index));
     jobq__decoder in = jobq__record_open(value);
-    jobq__node node;
+    jobq__node node = {0};
 
     node.successors = jobq__decode_bytes(&in);
     node.push = jobq__decode_rest(&in);
-    node.is_damaged = value.p && in.failed;
+    if (value.p && (in.failed || node.successors.n % JOBQ__SUCCESSOR_SIZE != 0))
+        return (jobq__node){.is_damaged = true};
     return node;
 }
 
@@ -270,8 +381,8 @@ jobq__successor jobq__successor_at(jobq_slice successors, int64_t i)
     jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__SUCCESSOR_SIZE));
     jobq__successor successor;
 
-    successor.index = jobq__decode_int(&in);
-    successor.bytes = jobq__decode_int(&in);
+    successor.index = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
+    successor.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
     return successor;
 }
 
@@ -293,7 +404,7 @@ void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry)
 
 jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
-    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, jobq__outline_key(txn, flow, index)));
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__outline_key(txn, flow, index)));
     jobq__outline_entry entry = {0};
 
     for (int64_t i = 0; i <= index % JOBQ__OUTLINE_PAGE; i++) {
@@ -302,7 +413,7 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
         entry.queue = jobq__decode_bytes(&in);
         entry.dependencies = jobq__decode_bytes(&in);
     }
-    return entry;
+    return in.failed ? (jobq__outline_entry){.is_damaged = !in.is_absent} : entry;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -323,8 +434,11 @@ void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
     jobq_slice *const strings[] = {&out->to, &out->flow, &out->job_id, &out->key, &out->data};
 
     out->type = jobq__decode_byte(in);
-    out->index = jobq__decode_int(in);
-    out->count = jobq__decode_int(in);
+    out->index = jobq__decode_int_in(in, 0, UINT32_MAX);
+    out->count = jobq__decode_int_in(in, 0, JOBQ__FIRST_ADDED_INDEX);
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
         *strings[i] = jobq__decode_bytes(in);
+    in->failed |= !is_between((int64_t)out->to.n, 1, MAX_QUEUE_BYTES) ||
+                  !(is_between(out->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED) ||
+                    is_between(out->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_SWEEP));
 }

@@ -20,6 +20,8 @@
 #define JOBQ__FIRST_CALLBACK_INDEX INT64_C(0xfffffff0)
 
 void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE]);
+/* Returns the time at which the id was generated. */
+int64_t jobq__flow_id_time_ms(jobq_slice flow);
 /* Whether `queue` has the hash that is part of the id. Several queues may have it. */
 bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue);
 enum { JOBQ__MEMBER_ID_SIZE = 37 };
@@ -35,6 +37,8 @@ jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index);
 
 /* Summaries sort from the newest flow to the oldest. */
 jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
+/* The inverse. Returns false if no flow has that key. */
+bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
 /* A key that names a damaged record of the flow, for `doctor`. An absent `flow` gives the common
  * prefix of these keys. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
@@ -45,6 +49,10 @@ jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 /* The key of a member's number of unfinished dependencies. If it is absent, that number is 1. */
 jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* The key of a postponed event (postponed.c). A negative `number` gives their common prefix. */
+jobq_slice jobq__postponed_event_key(jobq__txn *txn, jobq_slice flow, int64_t number);
+/* The key of the next such number. It exists only while there are postponed events. */
+jobq_slice jobq__postponed_count_key(jobq__txn *txn, jobq_slice flow);
 /* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
@@ -54,6 +62,14 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice k
 #define JOBQ__RESULT_OF_FAILED "failed"
 #define JOBQ__RESULT_UNKNOWN "unknown" /* the settlement had no stored_result */
 #define JOBQ__MSGPACK_NIL "\xc0"
+#define JOBQ__RESULT_UNREADABLE "unreadable" /* never stored; returned for a damaged record */
+/* `key` is from jobq__member_result_key. The result is absent if there is none. */
+jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key);
+void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result);
+
+/* Returns a member's number of unfinished dependencies, or 0 if the record is unreadable. */
+int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count);
 
 /* ---- the summary ----------------------------------------------------------------------------- */
 
@@ -71,9 +87,10 @@ typedef struct {
     int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
     int64_t cancels_on_failure, keep_for_ms;
     int64_t dead_retention_ms, cancels_hard; /* for cancelling the members */
-    int64_t is_sealed;                       /* the creator will store no more members */
-    int64_t created, added;                  /* the members of the creator, and the others */
-    int64_t started, done, failed;           /* a member is started when it is enqueued */
+    int64_t is_discarded;          /* replaces an unreadable summary; the flow ignores its events */
+    int64_t is_sealed;             /* the creator will store no more members */
+    int64_t created, added;        /* the members of the creator, and the others */
+    int64_t started, done, failed; /* a member is started when it is enqueued */
     int64_t skipped;        /* started members that were deleted because the flow was stopped */
     int64_t dead;           /* includes callbacks */
     int64_t notifying;      /* done members whose successors have not all been notified */
@@ -83,10 +100,14 @@ typedef struct {
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
 } jobq__flow_summary;
 
-/* Returns false if the flow does not exist or its summary is damaged. The slices live as long as
+/* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
  * the transaction. */
 bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
-bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out);
+bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out);
+/* Whether the flow has a summary, be it readable or not. */
+bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
+/* Sets and returns JOBQ_EPAYLOAD. */
+int jobq__flow_unreadable(jobq_slice flow);
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
 
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
@@ -155,6 +176,7 @@ typedef struct {
     jobq_slice key; /* absent in a chain */
     jobq_slice name, queue;
     jobq_slice dependencies; /* the encoded indexes of up to JOBQ__OUTLINE_DEPENDENCIES members */
+    bool is_damaged;         /* the slices are then absent */
 } jobq__outline_entry;
 enum { JOBQ__OUTLINE_PAGE = 64, JOBQ__OUTLINE_DEPENDENCIES = 100 };
 

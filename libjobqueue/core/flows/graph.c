@@ -257,9 +257,10 @@ static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn,
             jobq__txn_fail(txn, jobq__error_nomem());
         jobq__outline_encode(
             page, &(jobq__outline_entry){jobq__slice_text(member->key), push.name, push.queue,
-                                         jobq__slice(dependencies->p, dependencies->n)});
+                                         jobq__slice(dependencies->p, dependencies->n),
+                                         .is_damaged = false});
     }
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow)
@@ -284,11 +285,7 @@ size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jo
         node.push = member->push;
     if (node.successors.n + node.push.n > 0)
         jobq__node_put(txn, flow, (int64_t)i, node);
-    if (member->dependency_count > 1) {
-        const jobq_slice key = jobq__member_unmet_key(txn, flow, (int64_t)i);
-
-        jobq__encode_int(jobq__txn_encoder(txn), (int64_t)member->dependency_count);
-        jobq__txn_put(txn, key, jobq__txn_encoded(txn));
-    }
+    if (member->dependency_count > 1)
+        jobq__member_unmet_put(txn, flow, (int64_t)i, (int64_t)member->dependency_count);
     return node.successors.n + node.push.n;
 }

@@ -14,7 +14,9 @@
 typedef struct jobq__live_flow {
     struct jobq__live_flow *next;
     jobq_slice id;
-    bool exists;
+    bool exists; /* and is readable */
+    bool is_unreadable;
+    int64_t postponed_count; /* see jobq__postponed_count_key */
     jobq__flow_summary summary;
 } jobq__live_flow;
 
@@ -25,6 +27,7 @@ typedef enum {
     JOBQ__TASK_STOP = 's',     /* start a sweep in each queue of a stopped flow */
     JOBQ__TASK_ABANDON = 'a',  /* check whether the creator is still storing chunks */
     JOBQ__TASK_EXPIRE = 'e',   /* delete the flow */
+    JOBQ__TASK_REPLAY = 'r',   /* load the flow again while it has postponed events */
     JOBQ__TASK_SWEEP = 'w'     /* see sweep.c; its subject has a different format */
 } jobq__task_type;
 
@@ -41,7 +44,8 @@ typedef struct {
     jobq__outbox *outbox;
     char *warning; /* for the log */
     size_t warning_size;
-    bool has_backlog; /* the journal may have entries that this round has not read */
+    bool has_backlog;  /* the journal may have entries that this round has not read */
+    bool has_replayed; /* a round applies postponed events of only one flow */
     jobq__live_flow *flows;
     jobq__task *tasks, **tasks_end;
     size_t read_nodes, read_bytes; /* what the tasks have prefetched */
@@ -73,6 +77,20 @@ void jobq__tasks_run(jobq__flow_pass *pass);
 /* Whether the round may make another store call for cancelling or deleting. It spends at most 50 ms
  * on those, because the worker does not fetch jobs meanwhile. The first call returns true. */
 bool jobq__pass_has_time(jobq__flow_pass *pass);
+
+/* ---- postponed.c ----------------------------------------------------------------------------- */
+
+/* How often the tasks of an unreadable flow are tried again. */
+enum { JOBQ__UNREADABLE_RETRY_MS = 10000 };
+
+/* Stores an event that cannot be applied yet. */
+void jobq__event_postpone(jobq__flow_pass *pass, jobq__live_flow *flow,
+                          const jobq__flow_event *event);
+/* Sets `postponed_count`. If the flow is readable, passes its oldest postponed events to `apply`
+ * and deletes them. Returns false if a record was damaged. */
+bool jobq__events_replay(jobq__flow_pass *pass, jobq__live_flow *flow,
+                         void (*apply)(jobq__flow_pass *, jobq__live_flow *,
+                                       const jobq__flow_event *));
 
 /* ---- sweep.c --------------------------------------------------------------------------------- */
 

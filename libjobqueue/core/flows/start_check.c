@@ -8,7 +8,7 @@
 #include "core/flows/format.h"
 #include "util/error.h"
 
-enum { RECHECK_MS = 1000 };
+enum { RECHECK_MS = 1000, UNREADABLE_RECHECK_MS = 30000 };
 
 typedef struct fetched_member {
     struct fetched_member *next;
@@ -36,12 +36,23 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     return 0;
 }
 
+static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
+{
+    jobq__flow_summary summary;
+
+    if (jobq__flow_summary_get(txn, flow, &summary))
+        return jobq__flow_is_stopped(&summary) ? JOBQ__FLOW_CHECK_STOPPED : JOBQ__FLOW_CHECK_PASSED;
+    if (jobq__flow_exists(txn, flow)) /* it may have been cancelled */
+        return JOBQ__FLOW_CHECK_UNREADABLE;
+    return txn->error ? JOBQ__FLOW_CHECK_FAILED : JOBQ__FLOW_CHECK_PASSED;
+}
+
 /* Checks the members that have the same home queue as the first, and removes them from the list. */
 static int check_home(jobq__store *store, fetched_member **list)
 {
     const jobq_slice home = (*list)->home;
     jobq__txn txn;
-    int rc;
+    int rc = 0;
 
     jobq__txn_init(&txn, store, home);
     for (const fetched_member *member = *list; member; member = member->next)
@@ -49,19 +60,17 @@ static int check_home(jobq__store *store, fetched_member **list)
             jobq__txn_prefetch(&txn, jobq__flow_summary_key(&txn, member->flow));
     while (*list) {
         const fetched_member *member = *list;
-        jobq__flow_summary summary;
 
         if (!jobq__slice_equal(member->home, home)) {
             list = &(*list)->next;
             continue;
         }
-        if (jobq__flow_summary_get(&txn, member->flow, &summary) && jobq__flow_is_stopped(&summary))
-            member->record->flow_check = JOBQ__FLOW_CHECK_STOPPED;
-        else if (!txn.error)
-            member->record->flow_check = JOBQ__FLOW_CHECK_PASSED;
+        member->record->flow_check = check_flow(&txn, member->flow);
+        if (member->record->flow_check == JOBQ__FLOW_CHECK_UNREADABLE)
+            rc = jobq__flow_unreadable(member->flow);
         *list = member->next;
     }
-    rc = txn.error;
+    rc = txn.error ? txn.error : rc;
     jobq__txn_free(&txn);
     return rc;
 }
@@ -86,13 +95,14 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
 bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
                             const jobq_counters *counters, jobq__start_rejection *out)
 {
-    if (flow_check != JOBQ__FLOW_CHECK_STOPPED && flow_check != JOBQ__FLOW_CHECK_FAILED)
+    if (flow_check <= JOBQ__FLOW_CHECK_PASSED)
         return true;
     *out = (jobq__start_rejection){
         .outcome = JOBQ_OUTCOME_UNSTARTED, .decided = true, .disposition = {.counters = *counters}};
-    if (flow_check == JOBQ__FLOW_CHECK_FAILED) {
+    if (flow_check != JOBQ__FLOW_CHECK_STOPPED) {
         out->disposition.op = JOBQ_OP_RETRY;
-        out->disposition.delay_ms = RECHECK_MS;
+        out->disposition.delay_ms =
+            flow_check == JOBQ__FLOW_CHECK_FAILED ? RECHECK_MS : UNREADABLE_RECHECK_MS;
     } else if (jobq__job_was_attempted(counters)) {
         out->outcome = JOBQ_OUTCOME_STOPPED;
         jobq__retry_reject(policy, counters, JOBQ__START_DEAD, JOBQ__REASON_CANCELLED,

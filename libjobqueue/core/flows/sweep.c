@@ -40,14 +40,16 @@ static bool decode_sweep(jobq_slice subject, sweep *s)
     jobq__decode_byte(&in); /* JOBQ__TASK_SWEEP */
     s->flow = jobq__decode_bytes(&in);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-        *numbers[i] = jobq__decode_int(&in);
-    return !in.failed && jobq_id_is_flow(s->flow.p, s->flow.n) && s->created + s->added > 0;
+        *numbers[i] = jobq__decode_int_in(&in, 0, INT64_MAX / 2);
+    return !in.failed && jobq_id_is_flow(s->flow.p, s->flow.n) && s->created + s->added > 0 &&
+           s->end - s->position <= s->created + s->added;
 }
 
 void jobq__sweeps_start(jobq__flow_pass *pass, const jobq__flow_summary *summary)
 {
     /* Members run roughly in order, so the sweep begins with those that are about to start. */
-    const int64_t finished = summary->done + summary->failed + summary->skipped;
+    const int64_t sum = summary->done + summary->failed + summary->skipped;
+    const int64_t finished = sum > 0 ? sum : 0;
     const sweep s = {.flow = summary->id,
                      .created = summary->created,
                      .added = summary->added,

@@ -45,13 +45,13 @@ void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
     jobq__task task = {.type = (jobq__task_type)jobq__decode_byte(&in)};
 
     task.flow = jobq__pass_flow(pass, jobq__decode_bytes(&in));
-    task.index = jobq__decode_int(&in);
-    task.position = jobq__decode_int(&in);
+    task.index = jobq__decode_int_in(&in, 0, UINT32_MAX);
+    task.position = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
     if (task.type == JOBQ__TASK_CALLBACK &&
         (task.index < JOBQ__FIRST_CALLBACK_INDEX ||
          task.index >= JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS))
         return;
-    if (task.flow && !in.failed && task.position >= 0 && task.position < JOBQ__FIRST_ADDED_INDEX)
+    if (task.flow && !in.failed)
         jobq__task_add(pass, task);
 }
 
@@ -100,24 +100,18 @@ static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t i
 }
 
 /* Counts one finished dependency of a member. Returns true if that was the last. */
-static bool meet_dependency(jobq__txn *txn, const jobq__live_flow *flow, int64_t index)
+static bool meet_dependency(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
 {
-    jobq_slice key;
-    jobq__decoder in;
     int64_t unmet;
 
     if (flow->summary.kind != JOBQ_FLOW_GRAPH)
         return true;
-    key = jobq__member_unmet_key(txn, flow->id, index);
-    in = jobq__decoder_of(jobq__txn_get(txn, key));
-    unmet = jobq__decode_int(&in) - 1;
-    if (unmet <= 0) {
-        jobq__txn_delete(txn, key);
-        return true;
-    }
-    jobq__encode_int(jobq__txn_encoder(txn), unmet);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
-    return false;
+    unmet = jobq__member_unmet_get(pass->txn, flow->id, index);
+    if (unmet == 0)
+        jobq__pass_set_aside(pass, flow, index);
+    else
+        jobq__member_unmet_put(pass->txn, flow->id, index, unmet - 1);
+    return unmet == 1;
 }
 
 static jobq_slice successors_of(jobq__txn *txn, const jobq__task *task)
@@ -159,7 +153,7 @@ static bool notify_successors(jobq__flow_pass *pass, jobq__task *task)
 
         if (task->position >= task->end || !jobq__txn_has_room(pass->txn))
             return false;
-        if (meet_dependency(pass->txn, flow, index))
+        if (meet_dependency(pass, flow, index))
             flow->summary.started += enqueue_node(pass, flow, index);
     }
     if (successors.n == 0 && jobq__node_get(pass->txn, flow->id, task->index).is_damaged)
@@ -189,7 +183,7 @@ static void check_creator(jobq__flow_pass *pass, const jobq__task *task)
         return;
     if (deadline_ms > pass->txn->now_ms)
         jobq__task_defer(pass, task, deadline_ms);
-    else if (pass->has_backlog) /* the next chunk may be among the unread entries */
+    else if (pass->has_backlog || task->flow->postponed_count > 0) /* a chunk may be unread */
         jobq__task_defer(pass, task, pass->txn->now_ms + ABANDON_RECHECK_MS);
     else
         jobq__pass_abandon(pass, task->flow);
@@ -226,7 +220,15 @@ static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
 
 static bool run_task(jobq__flow_pass *pass, jobq__task *task)
 {
-    if (!task->flow->exists && task->type != JOBQ__TASK_EXPIRE)
+    const jobq__live_flow *flow = task->flow;
+
+    if (flow->is_unreadable) {
+        jobq__task_defer(pass, task, pass->txn->now_ms + JOBQ__UNREADABLE_RETRY_MS);
+        return true;
+    }
+    if (task->type == JOBQ__TASK_REPLAY)
+        return !flow->exists || flow->postponed_count == 0;
+    if ((!flow->exists || flow->summary.is_discarded) && task->type != JOBQ__TASK_EXPIRE)
         return true;
     if (!jobq__txn_has_room(pass->txn))
         return false;

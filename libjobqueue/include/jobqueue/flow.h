@@ -15,9 +15,10 @@
 JOBQ_BEGIN_DECLS
 
 typedef enum {
-    JOBQ_FLOW_CHAIN, /* each member depends on the one before it */
-    JOBQ_FLOW_BATCH, /* the members are independent */
-    JOBQ_FLOW_GRAPH  /* each member has a key, and lists the keys that it depends on */
+    JOBQ_FLOW_CHAIN,  /* each member depends on the one before it */
+    JOBQ_FLOW_BATCH,  /* the members are independent */
+    JOBQ_FLOW_GRAPH,  /* each member has a key, and lists the keys that it depends on */
+    JOBQ_FLOW_UNKNOWN /* only in the status of a flow that is or was unreadable */
 } jobq_flow_kind;
 
 /* A callback is an ordinary job that the flow enqueues at most once. */
@@ -102,7 +103,10 @@ typedef enum {
     JOBQ_FLOW_DONE,      /* all members are done */
     JOBQ_FLOW_FAILED,    /* a member failed and no other can run; a retry resumes the flow */
     JOBQ_FLOW_CANCELLED, /* by jobq_queue_cancel or by on_failure=cancel; this is final */
-    JOBQ_FLOW_ABANDONED  /* its creation was not completed; this is final */
+    JOBQ_FLOW_ABANDONED, /* its creation was not completed; this is final */
+    /* Its record is damaged or was written by a later version. Its members wait until the record
+     * can be read or the flow is cancelled. The status has only the id, queue and creation time. */
+    JOBQ_FLOW_UNREADABLE
 } jobq_flow_state;
 
 typedef struct {
@@ -158,7 +162,8 @@ typedef struct {
      * that were added while it ran, so they may be NULL once such a job has been deleted. */
     const char *name, *queue, *job_id;
     /* "waiting" (not enqueued yet), "skipped" (the flow ended without it), "deleted" (it failed and
-     * its job is gone), or a name from jobq_state_name. The job of a done member may be gone. */
+     * its job is gone), "unreadable" (its record is damaged), or a name from jobq_state_name. The
+     * job of a done member may be gone. */
     const char *state;
     const char *error;        /* the start of the job's last error, as "Class: message", or NULL */
     const char *const *after; /* the keys of the members that it depends on; at most 100 */
@@ -176,8 +181,8 @@ JOBQ_API void jobq_flow_member_fields(const jobq_flow_member *member,
  * The call examines members until the page is full, and each may cost a query in each of the flow's
  * queues. The states "dead" and "deleted" need that only for the members that have failed.
  *
- * Free *members_out with jobq_flow_members_free. Returns 0, JOBQ_EINVAL, JOBQ_ENOTFOUND or a store
- * error. @since 0.1 */
+ * Free *members_out with jobq_flow_members_free. Returns 0, JOBQ_EINVAL, JOBQ_ENOTFOUND,
+ * JOBQ_EPAYLOAD if the flow is unreadable, or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const char *state,
                                      int64_t after, size_t limit, jobq_flow_members **members_out);
 /* Returns the i-th member of the page (borrowed), or NULL if `i` is out of range. */
@@ -198,7 +203,8 @@ typedef struct {
  * result of its pending members is nil.
  *
  * Returns 0, JOBQ_ENOTFOUND if the flow or member does not exist or the member is not done,
- * JOBQ_EPAYLOAD if its result could not be stored, JOBQ_EINVAL or a store error. @since 0.1 */
+ * JOBQ_EPAYLOAD if its result could not be stored or read, JOBQ_EINVAL or a store error.
+ * @since 0.1 */
 JOBQ_API int jobq_queue_flow_result(jobq_queue *queue, const char *id, size_t n, const char *key,
                                     jobq_flow_result *result_out);
 

@@ -104,10 +104,10 @@ class FlowInfo:
     """The status of a flow: a chain, batch or graph of jobs, which are called its members."""
 
     id: str
-    kind: str  # chain, batch or graph
+    kind: str  # chain, batch or graph; unknown if the flow is or was unreadable
     name: str  # the job name of the first member
     queue: str  # the queue of the first member
-    state: str  # running, done, failed, cancelled or abandoned
+    state: str  # running, done, failed, cancelled, abandoned or unreadable
     total: int  # pending + done + failed + skipped
     pending: int  # running, waiting in a queue or waiting for other members
     done: int

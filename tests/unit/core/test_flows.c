@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
+enum { MINUTE_MS = 60000, HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
 
 static jobq_queue *queue;
 static jobq_flow *flow;
@@ -756,60 +756,154 @@ static void test_doctor_reports_lost_messages(void **state)
 /* ---- damaged records ------------------------------------------------------------------------- */
 
 typedef struct {
-    int64_t index; /* of a node, or -1 for the summary */
-    size_t offset;
-    bool is_past_end;
+    jobq_slice (*key)(jobq__txn *txn, jobq_slice flow, int64_t index);
+    int64_t index;
+    size_t offset, size;
 } damage;
 
-static void damage_byte(jobq__txn *txn, void *user_data)
+static jobq_slice summary_key(jobq__txn *txn, jobq_slice flow_id, int64_t index)
+{
+    (void)index;
+    return jobq__flow_summary_key(txn, flow_id);
+}
+
+static jobq_slice result_key(jobq__txn *txn, jobq_slice flow_id, int64_t index)
+{
+    return jobq__member_result_key(txn, flow_id, jobq__slice(NULL, 0), index);
+}
+
+static void flip_bits(jobq__txn *txn, void *user_data)
 {
     damage *d = user_data;
-    const jobq_slice key = d->index < 0
-                               ? jobq__flow_summary_key(txn, jobq__slice_text(id))
-                               : jobq__member_node_key(txn, jobq__slice_text(id), d->index);
+    const jobq_slice key = d->key(txn, jobq__slice_text(id), d->index);
     const jobq_slice value = jobq__txn_get(txn, key);
     char *copy = jobq__txn_alloc(txn, value.n);
 
     memcpy(copy, value.p, value.n);
     copy[d->offset] ^= 10;
-    d->is_past_end = ++d->offset == value.n;
+    d->size = value.n;
     jobq__txn_put(txn, key, jobq__slice(copy, value.n));
 }
 
-/* Damages each byte of the record in turn. `status` is NULL if the flow cannot be read. */
-static void assert_damage_is_confined(int64_t index, const char *runs, const char *status)
+/* A second call repairs the record. */
+static void toggle_damage(damage *d)
 {
-    for (damage d = {.index = index}; !d.is_past_end;) {
-        int findings = 0;
+    assert_ok(jobq__txn_run(queue->store, jobq__slice_text("default"), flip_bits, d));
+}
 
-        begin(JOBQ_FLOW_CHAIN);
-        add("one", 1);
-        add("two", 1);
+static int count_findings(void)
+{
+    int findings = 0;
+
+    jobq_queue_doctor(queue, count_flow_findings, &findings);
+    return findings;
+}
+
+/* Damages each byte of the record in turn. */
+static void assert_damage_is_confined(damage d, const char *runs, const char *status)
+{
+    do {
+        begin(JOBQ_FLOW_GRAPH);
+        assert_ok(try_add("one", "one", NULL, NULL));
+        assert_ok(try_add("two", "two", NULL, NULL));
+        assert_ok(try_add("join", "join", "one", "two"));
         commit();
-        assert_ok(jobq__txn_run(queue->store, jobq__slice_text("default"), damage_byte, &d));
+        toggle_damage(&d);
         assert_runs(runs);
-        if (status)
-            assert_status(status);
-        jobq_queue_doctor(queue, count_flow_findings, &findings);
-        assert_int_equal(findings, 1);
+        assert_status(status);
+        assert_int_equal(count_findings(), 1);
         begin(JOBQ_FLOW_CHAIN);
         add("healthy", 2);
         commit();
         assert_runs("healthy healthy then finally");
-        advance(8 * DAY_MS);
+        advance(2 * DAY_MS);
         assert_runs("");
         assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), 0);
-    }
+    } while (++d.offset < d.size);
 }
 
 static void test_v5_damaged_record_affects_only_its_flow(void **state)
 {
+    const damage records[] = {{jobq__member_node_key, .index = 2},
+                              {jobq__member_unmet_key, .index = 2}};
+
     (void)state;
-    assert_damage_is_confined(1, "one catch finally", "failed 0 1 0 1");
-    assert_damage_is_confined(0, "one catch finally", "failed 0 1 0 1");
-    assert_damage_is_confined(JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_FINALLY, "one two then",
-                              "done 0 2 0 0");
-    assert_damage_is_confined(-1, "one", NULL);
+    for (size_t i = 0; i < 2; i++)
+        assert_damage_is_confined(records[i], "one two catch finally", "failed 0 2 0 1");
+    assert_damage_is_confined((damage){jobq__member_node_key, .index = 0}, "one two catch finally",
+                              "failed 0 2 0 1");
+    assert_damage_is_confined(
+        (damage){jobq__member_node_key, .index = JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_FINALLY},
+        "one two join then", "done 0 3 0 0");
+}
+
+/* rule V5: there are more postponed events than one round applies. */
+static void test_unreadable_flow_continues_once_it_is_readable(void **state)
+{
+    damage d = {.key = summary_key};
+    jobq_flow_status list[2];
+    jobq_job *running[150];
+
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 151);
+    commit();
+    for (size_t i = 0; i < 150; i++)
+        running[i] = reserve("default");
+    toggle_damage(&d);
+    for (size_t i = 0; i < 150; i++)
+        finish(running[i], NULL);
+    assert_runs("");
+    advance(8 * DAY_MS);
+    assert_runs("");
+    assert_int_equal(jobq_queue_flows(queue, NULL, NULL, 2, list), 1);
+    assert_string_equal(list[0].id, id);
+    assert_status("unreadable 0 0 0 0");
+    toggle_damage(&d);
+    advance(MINUTE_MS);
+    assert_runs("x then finally");
+    assert_status("done 0 151 0 0");
+}
+
+/* rule V5 */
+static void test_unreadable_flow_can_be_cancelled(void **state)
+{
+    damage d = {.key = summary_key};
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("x", 2);
+    commit();
+    toggle_damage(&d);
+    assert_runs("");
+    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCELLED);
+    advance(MINUTE_MS);
+    assert_runs("");
+    assert_status("cancelled 0 0 0 0");
+    assert_int_equal(count_findings(), 0);
+    advance(INT64_C(31) * DAY_MS);
+    assert_runs("");
+    assert_int_equal(
+        count_keys("default", JOBQ__KEY_FLOW) + count_keys("default", JOBQ__KEY_FLOW_DATA), 0);
+}
+
+/* rule V5 */
+static void test_damaged_result_is_not_returned(void **state)
+{
+    damage d = {.key = result_key};
+    jobq_flow_result result;
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("x", 1);
+    commit();
+    finish(reserve("default"), "1234");
+    do {
+        toggle_damage(&d);
+        assert_error(jobq_queue_flow_result(queue, id, strlen(id), "0", &result), JOBQ_EPAYLOAD,
+                     "damaged");
+        toggle_damage(&d);
+    } while (++d.offset < d.size);
 }
 
 /* ---- listing members ------------------------------------------------------------------------- */
@@ -930,6 +1024,9 @@ int main(void)
         TEST(test_v4_allocation_failure_loses_nothing),
         TEST(test_doctor_reports_lost_messages),
         TEST(test_v5_damaged_record_affects_only_its_flow),
+        TEST(test_unreadable_flow_continues_once_it_is_readable),
+        TEST(test_unreadable_flow_can_be_cancelled),
+        TEST(test_damaged_result_is_not_returned),
         TEST(test_members_of_a_graph_keep_their_dependencies),
         TEST(test_members_are_listed_in_pages),
         TEST(test_members_of_a_batch_are_found_by_their_jobs),
