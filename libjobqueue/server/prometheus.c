@@ -186,6 +186,8 @@ static void print_store(FILE *out, const jobq__snapshot *snapshot)
 {
     print_value(out, "store_up", "gauge", "1 if the store answered the last check.",
                 snapshot->is_store_up);
+    print_value(out, "flows_stalled", "gauge",
+                "Flows that are stalled or have an unreadable record.", snapshot->stalled_flows);
     print_value(out, "sample_complete", "gauge", "1 once every queue has been sampled.",
                 snapshot->sampled_at_ms != 0);
     print_value(out, "sample_errors_total", "counter", "Reads from the store that failed.",

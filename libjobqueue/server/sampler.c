@@ -11,6 +11,7 @@
 
 #include <jobqueue/control.h>
 #include <jobqueue/error.h>
+#include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -162,6 +163,24 @@ static int read_schedules(jobq__sampler *sampler)
     return 0;
 }
 
+static void ignore_finding(void *user_data, const jobq_finding *finding)
+{
+    (void)user_data;
+    (void)finding;
+}
+
+static int read_flows(jobq__sampler *sampler)
+{
+    const int problems = jobq_queue_check_flows(sampler->queue, ignore_finding, NULL);
+
+    if (problems < 0)
+        return problems;
+    pthread_mutex_lock(&sampler->lock);
+    sampler->snapshot.stalled_flows = problems;
+    pthread_mutex_unlock(&sampler->lock);
+    return 0;
+}
+
 /* Returns 1, 0 or an error code. The store does not count done jobs. */
 static int has_done_jobs(jobq__sampler *sampler, const char *name)
 {
@@ -259,7 +278,8 @@ static bool read_all_queues(jobq__sampler *sampler)
             !note_failure(sampler))
             return false;
     }
-    return read_schedules(sampler) == 0 || note_failure(sampler);
+    return (read_schedules(sampler) == 0 || note_failure(sampler)) &&
+           (read_flows(sampler) == 0 || note_failure(sampler));
 }
 
 static void run_pass(jobq__sampler *sampler)

@@ -53,7 +53,7 @@ typedef struct {
     jobq__queue_sample **queues; /* sorted by name, as by strcmp */
     size_t count;
     int64_t listed_at_ms; /* when the names were read; 0 = never */
-    int64_t workers;
+    int64_t workers, stalled_flows;
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
     jobq__backlog_history backlog;           /* likewise */
 

@@ -91,6 +91,19 @@ def test_unreadable_schedule_is_overdue(dsn, queue, server):
     assert samples['schedule_skipped_runs{queue="healthy"}'] == 0
 
 
+def test_unreadable_flow_is_stalled_and_can_be_cancelled(dsn, queue, server):
+    """rule V5"""
+    flow = queue.chain(["job"])
+    path = dsn.removeprefix("sqlite://").partition("?")[0]
+    with closing(sqlite3.connect(path, timeout=60)) as database, database:
+        database.execute(
+            "UPDATE jobqueue_key SET value = x'02' WHERE hex(key) LIKE '66__%' AND queue = 'default'"
+        )
+    assert await_sample(server)["flows_stalled"] == 1
+    assert queue.flows()[0].state == "unreadable"
+    assert queue.cancel(flow) and queue.reserve() is None
+
+
 def test_counters_start_at_zero_and_never_decrease(dsn, queue, serve):
     """rule X3"""
     queue.push("job", queue="a")

@@ -4,6 +4,7 @@
  * eviction and disk space.
  */
 #include <inttypes.h>
+#include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +13,6 @@
 #include "core/admin/blocked.h"
 #include "core/admin/list.h"
 #include "core/admin/records.h"
-#include "core/flows/format.h"
 #include "core/txn/index.h"
 #include "core/txn/outbox.h"
 #include "util/clock.h"
@@ -33,7 +33,7 @@ typedef struct {
     jobq_queue *queue;
     void (*found)(void *user_data, const jobq_finding *finding);
     void *user_data;
-    int problems;
+    int problems, flow_findings;
     int64_t slowest_us, skew_ms, uncertainty_ms;
     bool schema_broken; /* the driver reported missing schema objects */
     bool incomplete;    /* a check failed while the schema was broken */
@@ -312,26 +312,6 @@ static void check_flow_messages(doctor *d, const char *name)
                        health.undelivered_ms / 1000);
 }
 
-static void check_damaged_flows(doctor *d, const char *name)
-{
-    enum { MAX_REPORTED = 20 };
-    jobq_kv_range range;
-    jobq__txn txn;
-
-    jobq__txn_init(&txn, d->queue->store, jobq__slice_text(name));
-    range = jobq__txn_prefix_range(&txn, jobq__flow_damage_key(&txn, jobq__slice(NULL, 0)),
-                                   MAX_REPORTED);
-    jobq__txn_prefetch_range(&txn, &range);
-    jobq__txn_fetch(&txn); /* the other checks report a store that cannot be read */
-    for (const jobq_kv *item = range.items; range.count > 0; range.count--, item++)
-        report_finding(
-            d, JOBQ_FINDING_PROBLEM, "flows",
-            "push the jobs that did not run again, and find out what changed the store's data",
-            "flow \"%.*s\" in queue \"%s\" cannot complete: %.*s is damaged", (int)item->key.n - 1,
-            (const char *)item->key.p + 1, name, (int)item->value.n, (const char *)item->value.p);
-    jobq__txn_free(&txn);
-}
-
 static int check_queue(doctor *d, const char *name)
 {
     int64_t stats[JOBQ_STATS], age, waiting;
@@ -350,7 +330,6 @@ static int check_queue(doctor *d, const char *name)
     d->problems +=
         jobq__records_check(d->queue->store, jobq__slice_text(name), d->found, d->user_data);
     check_flow_messages(d, name);
-    check_damaged_flows(d, name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
         !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
@@ -454,6 +433,32 @@ static int check_schedules(doctor *d)
     return 0;
 }
 
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+enum { MAX_FLOW_FINDINGS = 20 };
+
+static void report_flow(void *user_data, const jobq_finding *finding)
+{
+    doctor *d = user_data;
+
+    if (++d->flow_findings <= MAX_FLOW_FINDINGS)
+        report_finding(d, finding->severity, finding->check, finding->advice, "%s", finding->text);
+}
+
+static int check_flows(doctor *d)
+{
+    const int problems = jobq_queue_check_flows(d->queue, report_flow, d);
+
+    if (problems < 0)
+        return report_error(d, "flows", problems);
+    if (d->flow_findings > MAX_FLOW_FINDINGS)
+        report_finding(d, problems > 0 ? JOBQ_FINDING_PROBLEM : JOBQ_FINDING_NOTE, "flows",
+                       "resolve the findings above, then run doctor again",
+                       "only %d of %d findings about flows are shown", MAX_FLOW_FINDINGS,
+                       d->flow_findings);
+    return 0;
+}
+
 /* ---- driver-specific checks ------------------------------------------------------------------ */
 
 _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
@@ -510,6 +515,7 @@ int jobq_queue_doctor(jobq_queue *queue,
         rc = report_error(&d, "store", rc);
     rc = rc < 0 ? rc : check_workers(&d);
     rc = rc < 0 ? rc : check_schedules(&d);
+    rc = rc < 0 ? rc : check_flows(&d);
     jobq_workers_free(d.workers);
     if (rc == 0)
         jobq__error_clear();

@@ -33,4 +33,9 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
  * which is 0 if there is no such flow, or an error code. */
 int64_t jobq__flow_resolve_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run);
 
+/* ---- flow_health.c --------------------------------------------------------------------------- */
+
+/* Deletes the expired flows that no worker has deleted. Returns 0 or an error code. */
+int jobq__flows_prune(jobq__store *store);
+
 #endif

@@ -5,6 +5,7 @@
  */
 #include "core/admin/prune.h"
 
+#include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "core/job/retry.h"
@@ -103,7 +104,7 @@ static int purge_expired(jobq_queue *queue)
         m = (jobq_maintenance){.limit = PAGE_LIMIT};
         rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &m));
     } while (rc == 0 && m.more && m.handled);
-    return rc;
+    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
 }
 
 int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,

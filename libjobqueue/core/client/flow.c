@@ -278,6 +278,8 @@ static int add_summary(jobq_flow *flow, bool is_last)
     summary->is_sealed = is_last;
     summary->created_at_ms = jobq__clock_wall_ms();
     jobq__flow_summary_put(&flow->txn, summary);
+    jobq__txn_put(&flow->txn, jobq__flow_unfinished_key(&flow->txn, summary->id),
+                  jobq__slice_text(""));
     return 0;
 }
 

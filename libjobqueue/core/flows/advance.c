@@ -52,6 +52,7 @@ jobq__live_flow *jobq__pass_flow(jobq__flow_pass *pass, jobq_slice id)
     pass->flows = flow;
     jobq__txn_prefetch(pass->txn, jobq__flow_summary_key(pass->txn, id));
     jobq__txn_prefetch(pass->txn, jobq__postponed_count_key(pass->txn, id));
+    jobq__txn_prefetch(pass->txn, jobq__flow_unfinished_key(pass->txn, id));
     return flow;
 }
 
@@ -370,6 +371,21 @@ static void load_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
         report_damage(pass, flow, "the record of a postponed event");
 }
 
+static void store_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+    const bool is_unfinished =
+        flow->is_unreadable || (flow->exists && flow->summary.finished_at_ms == 0);
+
+    jobq__txn_put(txn, jobq__flow_unfinished_key(txn, flow->id),
+                  jobq__slice_text(is_unfinished ? "" : NULL));
+    if (!flow->exists)
+        return;
+    schedule_expiry(pass, flow);
+    flow->summary.changed_at_ms = txn->now_ms;
+    jobq__flow_summary_put(txn, &flow->summary);
+}
+
 static void dispatch_event(jobq__flow_pass *pass, const pending_event *pending)
 {
     jobq__live_flow *flow = pending->flow;
@@ -478,11 +494,7 @@ void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warni
         if (flow->exists)
             update_state(&pass, flow);
     jobq__tasks_run(&pass); /* the callbacks of the flows that have just finished */
-    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next) {
-        if (!flow->exists)
-            continue;
-        schedule_expiry(&pass, flow);
-        jobq__flow_summary_put(txn, &flow->summary);
-    }
+    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
+        store_flow(&pass, flow);
     visit_timers(&pass, round, /* sweeps */ true, jobq__sweep_continue);
 }

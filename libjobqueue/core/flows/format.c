@@ -115,6 +115,11 @@ jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
     return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
 }
 
+jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_UNFINISHED_FLOW, flow);
+}
+
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
 {
     return jobq__txn_key(txn, JOBQ__KEY_FLOW_DATA,

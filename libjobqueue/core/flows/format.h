@@ -43,6 +43,10 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
  * prefix of these keys. */
 jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
 
+/* An empty key that exists while the flow is unfinished or unreadable, so that `doctor` need not
+ * read all summaries. These keys sort from the oldest flow to the newest. */
+jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
+
 /* All other keys of a flow start with this prefix. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
 /* The key of a jobq__node, which exists until the node's successors have been notified. */
@@ -98,6 +102,7 @@ typedef struct {
     int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
     int64_t triggered;                           /* a bit for each callback */
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
+    int64_t changed_at_ms; /* the last round that concerned the flow; 0 = none */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as

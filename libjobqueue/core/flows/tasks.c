@@ -4,6 +4,7 @@
  * A round of the coordinator does as much of it as its commit has room for, and stores the rest in
  * timers. A node is the stored form of a job that has not been enqueued yet (format.h).
  */
+#include "core/flows/advance.h"
 #include "core/flows/failure.h"
 #include "core/flows/pass.h"
 #include "util/clock.h"
@@ -53,6 +54,18 @@ void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
         return;
     if (task.flow && !in.failed)
         jobq__task_add(pass, task);
+}
+
+jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
+{
+    jobq__decoder in = jobq__decoder_of(timer->subject);
+    const uint8_t type = jobq__decode_byte(&in);
+    const jobq_slice id = jobq__decode_bytes(&in);
+
+    return timer->owner == JOBQ__OWNER_FLOWS && type == JOBQ__TASK_EXPIRE &&
+                   jobq_id_is_flow(id.p, id.n)
+               ? id
+               : jobq__slice(NULL, 0);
 }
 
 bool jobq__pass_has_time(jobq__flow_pass *pass)

@@ -38,6 +38,7 @@ typedef enum {
     JOBQ__KEY_FLOW = 'f',
     JOBQ__KEY_FLOW_DATA = 'F',
     JOBQ__KEY_DAMAGED_FLOW = 'D',
+    JOBQ__KEY_UNFINISHED_FLOW = 'U',
     JOBQ__KEY_FLOW_ALIAS = 'A',
     /* txn/outbox.c */
     JOBQ__KEY_OUTBOX = 'o',

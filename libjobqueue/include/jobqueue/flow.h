@@ -151,6 +151,14 @@ JOBQ_API int jobq_queue_flows(jobq_queue *queue, const char *name, const char *a
 JOBQ_API int jobq_queue_wait_flow(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
                                   jobq_flow_status *status_out);
 
+/* Calls `found` for each flow that needs attention, as jobq_queue_doctor does. A flow that is
+ * stalled or unreadable is a problem, and one that is overdue for deletion is a note. Examines the
+ * 500 oldest unfinished flows of each queue. Returns the number of problems or an error code.
+ * @since 0.1 */
+JOBQ_API int jobq_queue_check_flows(jobq_queue *queue,
+                                    void (*found)(void *user_data, const jobq_finding *finding),
+                                    void *user_data);
+
 /* ---- listing members ------------------------------------------------------------------------- */
 
 typedef struct jobq_flow_members jobq_flow_members; /* a page of members; it owns their strings */

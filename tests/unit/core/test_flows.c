@@ -906,6 +906,85 @@ static void test_damaged_result_is_not_returned(void **state)
     } while (++d.offset < d.size);
 }
 
+/* ---- stalled flows --------------------------------------------------------------------------- */
+
+static void append_finding(void *text, const jobq_finding *finding)
+{
+    if (strcmp(finding->check, "flows") == 0)
+        jobq__buf_addf(text, "%s\n", finding->text);
+}
+
+static void assert_diagnosis(const char *expected)
+{
+    jobq__buf text = {0};
+
+    jobq_queue_doctor(queue, append_finding, &text);
+    if (!strstr(jobq__buf_text(&text), id) || !strstr(jobq__buf_text(&text), expected))
+        fail_msg("the flow or \"%s\" is not in: %s", expected, jobq__buf_text(&text));
+    jobq__buf_free(&text);
+}
+
+/* rule V1 */
+static void test_doctor_names_a_flow_that_waits_for_a_worker(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("one", 1);
+    add("two@a", 1);
+    commit();
+    finish(reserve("default"), NULL);
+    advance(HOUR_MS);
+    assert_int_equal(count_findings(), 0); /* its job is waiting */
+    assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
+    assert_diagnosis("queue \"a\" has changes to process and no live worker");
+    run();
+    advance(HOUR_MS);
+    assert_int_equal(count_findings() + (int)count_keys("default", JOBQ__KEY_UNFINISHED_FLOW), 0);
+}
+
+static void count_a_lost_member(jobq__txn *txn, void *unused)
+{
+    jobq__flow_summary summary;
+
+    (void)unused;
+    assert_true(jobq__flow_summary_get(txn, jobq__slice_text(id), &summary));
+    summary.created++;
+    summary.started++;
+    jobq__flow_summary_put(txn, &summary);
+}
+
+/* rules V1 and V5 */
+static void test_doctor_names_a_flow_that_nothing_can_advance(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 1);
+    commit();
+    assert_ok(jobq__txn_run(queue->store, jobq__slice_text("default"), count_a_lost_member, NULL));
+    assert_runs("x");
+    assert_int_equal(count_findings(), 0);
+    advance(2 * MINUTE_MS);
+    assert_diagnosis("its queues have no jobs");
+    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(count_findings(), 0);
+    toggle_damage(&(damage){.key = summary_key});
+    assert_diagnosis("is damaged or was written by a later version");
+}
+
+/* rule V9 */
+static void test_prune_deletes_an_expired_flow_of_a_queue_without_a_worker(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("x@a", 1);
+    commit();
+    assert_runs("x then finally");
+    advance(2 * DAY_MS);
+    assert_diagnosis("has expired");
+    assert_int_equal(jobq_queue_prune(queue, NULL, false, NULL, NULL), 0);
+    assert_int_equal(count_keys("a", JOBQ__KEY_FLOW) + count_keys("a", JOBQ__KEY_FLOW_DATA), 0);
+}
+
 /* ---- listing members ------------------------------------------------------------------------- */
 
 /* A member is written as key=name@queue:state, followed by <key for each dependency. */
@@ -1027,6 +1106,9 @@ int main(void)
         TEST(test_unreadable_flow_continues_once_it_is_readable),
         TEST(test_unreadable_flow_can_be_cancelled),
         TEST(test_damaged_result_is_not_returned),
+        TEST(test_doctor_names_a_flow_that_waits_for_a_worker),
+        TEST(test_doctor_names_a_flow_that_nothing_can_advance),
+        TEST(test_prune_deletes_an_expired_flow_of_a_queue_without_a_worker),
         TEST(test_members_of_a_graph_keep_their_dependencies),
         TEST(test_members_are_listed_in_pages),
         TEST(test_members_of_a_batch_are_found_by_their_jobs),
