@@ -178,6 +178,22 @@ def test_flow_with_an_id_is_created_once(store: Queue, size: int) -> None:
         store.chain(["late"], idempotent=True)
 
 
+def test_cancel_is_final_in_queues_that_are_paused_and_full(store: Queue) -> None:
+    """Rule V6."""
+    names = ["default", "other"]
+    id = store.batch([note.using(queue=name).message() for name in names * 10], finally_="end")
+    for name in names:
+        store.pause(name)
+        store.set_capacity(name, 10)
+    assert store.cancel(id) and store.flows()[0].state == "cancelled"
+    for name in names:
+        store.resume(name)
+    worker = Worker(store, tasks=[note], processes=0, output="quiet")
+    worker.handle("end", lambda job, payload: seen.append("end"))
+    assert worker.run(names, stop_when_empty=True) == 0
+    assert (seen, store.flows()[0].skipped, store.dead()) == (["end"], 20, [])
+
+
 def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:
     id = asyncio.run(store.abatch([split, odd]))
     work(store)
