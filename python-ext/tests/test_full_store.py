@@ -119,6 +119,18 @@ def test_jobs_and_flows_are_cancelled(store: Store) -> None:
         assert {job.id for job in queue.dead()} == set(jobs)
 
 
+def test_a_flow_with_an_id_is_refused_like_any_other(store: Store) -> None:
+    with Queue(store.dsn) as queue:
+        stored = queue.chain(["ok"], id="stored")
+    store.fill()
+    with Queue(store.dsn) as queue:
+        with pytest.raises(StoreError, match="disk is full|maxmemory"):
+            for n in range(100_000):
+                queue.chain([("ok", PAYLOAD * 20)], id=f"order-{n}")
+        assert queue.chain(["ok"], id="stored", idempotent=True) == stored
+        drain(queue)
+
+
 def test_jobs_are_deleted(store: Store) -> None:
     with Queue(store.dsn) as queue:
         dead = queue.push("fail", id="custom-id")

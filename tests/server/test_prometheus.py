@@ -97,7 +97,7 @@ def test_unreadable_flow_is_stalled_and_can_be_cancelled(dsn, queue, server):
     path = dsn.removeprefix("sqlite://").partition("?")[0]
     with closing(sqlite3.connect(path, timeout=60)) as database, database:
         database.execute(
-            "UPDATE jobqueue_key SET value = x'02' WHERE hex(key) LIKE '66__%' AND queue = 'default'"
+            "UPDATE jobqueue_key SET value = x'02' WHERE hex(key) LIKE '66%' AND length(key) = 37"
         )
     assert await_sample(server)["flows_stalled"] == 1
     assert queue.flows()[0].state == "unreadable"

@@ -220,7 +220,7 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
     commit->result = 0;
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
     rc = rc ? rc : check_and_commit(store, commit, &notify);
-    if (rc == 0 && !commit->claim && !commit->helps_to_drain)
+    if (rc == 0 && (!commit->claim || commit->must_fit) && !commit->helps_to_drain)
         rc = jobq__sqlite_check_room(store);
     rc = jobq__sqlite_finish(store, rc);
     if (rc == 0 && notify)
