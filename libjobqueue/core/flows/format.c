@@ -418,7 +418,9 @@ jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t i
         entry.queue = jobq__decode_bytes(&in);
         entry.dependencies = jobq__decode_bytes(&in);
     }
-    return in.failed ? (jobq__outline_entry){.is_damaged = !in.is_absent} : entry;
+    if (in.failed)
+        entry = (jobq__outline_entry){.is_damaged = !in.is_absent};
+    return entry;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
