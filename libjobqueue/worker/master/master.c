@@ -408,16 +408,19 @@ static void log_shutdown(jobq__master *master, int *code_out)
 
 /* Returns in the master after shutdown, and also in each newly forked child. A child does not free
  * the master's allocations: free() would write to copy-on-write pages and so increase the child's
- * memory use. */
+ * memory use. It keeps the pointers, so that leak checkers do not report that memory. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
+    static volatile jobq__master inherited __attribute__((unused));
     jobq__master master = {.worker = worker, .spawn_fd = -1};
     const int rc = prepare(&master);
 
     if (rc >= 0) {
         jobq__preflight_warn(worker, master.logger);
-        if (run_loop(&master) == JOBQ_ROLE_CHILD)
+        if (run_loop(&master) == JOBQ_ROLE_CHILD) {
+            inherited = master;
             return JOBQ_ROLE_CHILD;
+        }
         log_shutdown(&master, code_out);
         if (master.rolling)
             wait_for_successors(&master, code_out);
