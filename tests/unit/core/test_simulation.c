@@ -2,12 +2,14 @@
  *
  * A seeded simulation of the coordinator (doc/internals/coordination.md) on the memory store with a
  * frozen clock. Simulated workers fetch, start and settle jobs and run rounds in a random order,
- * while jobs are pushed, cancelled and cleared and limits change. Rounds are abandoned, lose the
- * reply to their commit, or freeze while everything else continues. Workers lose their leases.
+ * while jobs are pushed, cancelled and cleared and limits change. Each worker is a coordinator. At
+ * any store call of a round it may crash, lose the request or the reply, or freeze while the others
+ * continue. Workers lose their leases, and with even seeds the wall clock steps in both directions.
+ * Flows have jobs in a second queue too.
  *
  * A ledger that shares no code with the coordinator checks every start against the limits (rules U2
  * to U6 in doc/reference/behaviour.md). It also counts the jobs that a schedule and flows push
- * (rules T1, V1, V4). At the end every job must have finished, and the store must have no state
+ * (rules T1, T9, V1, V4). At the end every job must have finished, and the store must have no state
  * left. JOBQUEUE_TEST_SEEDS=N runs N seeds instead of the default number.
  */
 #include <stdlib.h>
@@ -16,6 +18,7 @@
 #include "core/coordinator/round.h"
 #include "core/queue.h"
 #include "core/txn/round.h"
+#include "driver/memory/memory.h"
 #include "driver/store.h"
 #include "limit_options.h"
 #include "store.h"
@@ -24,13 +27,16 @@
 #include "util/rng.h"
 
 enum { DEFAULT_SEEDS = 40, STEPS = 2500, MAX_JOBS = 4000, MAX_STARTS = 20000 };
-enum { WORKERS = 4, MAX_HELD = 4, LEASE_MS = 2000 };
+enum { WORKERS = 4, MAX_HELD = 4, LEASE_MS = 2000, MAX_FROZEN = 3, MAX_CLOCK_STEP_MS = 5000 };
 enum { TICK_MS = 1000, MAX_FLOWS = 100, MEMBERS = 3, KEEP_FLOW_S = 2 };
 
 /* Rules 0 to GROUPS - 1 are for single groups. NO_GROUP is also the index of the queue's rule. */
 enum { ORDERED_GROUP = 4, GROUPS = 5, NO_GROUP = GROUPS, PREFIX_RULE, RULES };
 static const char *const rule_names[RULES] = {"g0", "g1", "g2", "g3", "ordered", NULL, "g*"};
 static const jobq_slice queue_name = {"q", 1};
+/* In place of a group, REMOTE selects the second queue, which has no limits. */
+enum { REMOTE = RULES };
+static const jobq_slice remote_queue = {"r", 1};
 
 typedef struct {
     int concurrency, rate, per_ms;
@@ -66,11 +72,11 @@ typedef struct {
 } held_job;
 
 typedef struct {
-    char id[8];
+    char id[16];
     held_job held[MAX_HELD];
     size_t held_count;
     int64_t stalled_until_ms; /* the worker does nothing and renews no lease until then */
-    bool is_in_round;
+    bool is_in_round, has_crashed;
 } worker;
 
 static struct {
@@ -78,21 +84,27 @@ static struct {
     jobq_queue *queue;
     const jobq_driver *memory;
     worker workers[WORKERS];
-    bool inject_faults, is_frozen; /* is_frozen: a round is waiting while other steps run */
-    bool has_failures;             /* jobs may fail, and workers may stall */
+    worker *coordinator; /* the worker whose round is running, or NULL for a call without faults */
+    int frozen_rounds;   /* those that are waiting while other steps run */
+    int started_workers;
+    bool has_failures;       /* jobs may fail, and workers may stall or crash */
+    int64_t stepped_back_ms; /* the sum of the wall clock's backward steps */
+    int steps_back;
     /* The ledger: */
     limit_values rules[RULES];
     int64_t changed_ms[GROUPS + 1]; /* when the limits of each group and the queue last changed */
     job_entry jobs[MAX_JOBS];
+    int64_t admitted_ms[MAX_JOBS + 1]; /* by the store's number of the job */
     start_entry starts[MAX_STARTS];
     flow_entry flows[MAX_FLOWS];
     int job_count, start_count, flow_count, tick_count;
-    int64_t first_tick_ms;
+    int64_t first_tick_ms, admitted_count;
 } sim;
 
 /* Totals over all seeds, which show that the simulation reaches the cases that it is meant for. */
 static struct {
     int lost_claims, lost_leases, at_concurrency, at_rate, then_callbacks, catch_callbacks;
+    int crashes, lost_replies, several_frozen, steps_back, steps_forward, remote_starts;
 } reached;
 
 #define check(condition)                                                                  \
@@ -112,12 +124,16 @@ static int random_below(int n)
     return (int)((sim.random >> 16) % (uint64_t)n);
 }
 
+/* The ledger's clock never goes back. It does follow forward steps of the wall clock, because the
+ * store cannot distinguish those from time that has passed. */
 static int64_t now(void)
 {
-    int64_t now_ms;
+    return jobq__clock_wall_ms() + sim.stepped_back_ms;
+}
 
-    assert_ok(jobq__store_now(sim.queue->store, &now_ms));
-    return now_ms;
+static jobq_slice queue_of(int group)
+{
+    return group == REMOTE ? remote_queue : queue_name;
 }
 
 /* ---- the ledger ------------------------------------------------------------------------------ */
@@ -141,7 +157,7 @@ static limit_values limits_of(int group)
 /* `scope` is a group, or NO_GROUP for the whole queue. */
 static bool is_in_scope(int group, int scope)
 {
-    return scope == NO_GROUP || group == scope;
+    return scope == NO_GROUP ? group != REMOTE : group == scope;
 }
 
 /* A job that was admitted before a limit changed may still start, so it is not checked. */
@@ -171,12 +187,14 @@ static void record_start(const worker *w, const held_job *held)
 
     check(++sim.start_count < MAX_STARTS);
     check(!job->is_finished && !job->running_on);
-    check(held->admission || job->group == NO_GROUP);
+    check(held->admission || job->group >= NO_GROUP);
     job->running_on = 1 + (int)(w - sim.workers);
     job->was_admitted = held->admission != 0;
     *start = (start_entry){job->group, job->was_admitted ? held->admitted_ms : 0, now()};
-    check_limits(NO_GROUP, start);
-    if (job->group != NO_GROUP)
+    reached.remote_starts += job->group == REMOTE;
+    if (job->group != REMOTE)
+        check_limits(NO_GROUP, start);
+    if (job->group < NO_GROUP)
         check_limits(job->group, start);
     for (const job_entry *earlier = sim.jobs; job->group == ORDERED_GROUP && earlier < job;
          earlier++)
@@ -205,9 +223,10 @@ static job_entry *find_job(jobq_slice id)
     return &sim.jobs[i];
 }
 
+/* This is exact until the clock steps back, and an upper bound afterwards. */
 static int count_due_ticks(void)
 {
-    return (int)((now() - sim.first_tick_ms + TICK_MS) / TICK_MS);
+    return (int)((now() - sim.first_tick_ms + TICK_MS) / TICK_MS) + sim.steps_back;
 }
 
 /* Records a job that a commit has stored, which is either a tick or part of a flow. */
@@ -220,6 +239,8 @@ static void record_committed_push(const jobq_push *push)
 
     snprintf(name, sizeof(name), "%.*s", (int)push->name.n, (const char *)push->name.p);
     check(push->result == 0);
+    if (jobq__slice_equal(push->queue, remote_queue))
+        job->group = REMOTE;
     if (sscanf(name, "flow.%d.%d", &flow_index, &index) != 2) {
         check(++sim.tick_count <= count_due_ticks());
         return;
@@ -248,6 +269,14 @@ static void check_callbacks(void)
     }
 }
 
+static bool has_open_flow(void)
+{
+    for (const flow_entry *flow = sim.flows; flow < sim.flows + sim.flow_count; flow++)
+        if (!flow->pushes[MEMBERS + JOBQ_FLOW_FINALLY])
+            return true;
+    return false;
+}
+
 static int count_unfinished(void)
 {
     int count = 0;
@@ -261,7 +290,7 @@ static int count_unfinished(void)
 
 static bool is_stalled(const worker *w)
 {
-    return w->stalled_until_ms > now();
+    return w->stalled_until_ms > jobq__clock_mono_ms();
 }
 
 static void renew_lease(const worker *w)
@@ -285,55 +314,109 @@ static void pass_time(int64_t ms)
     assert_ok(jobq__store_maintain(sim.queue->store, &maintenance));
 }
 
+static void step_clock(void)
+{
+    const int ms = 1 + random_below(MAX_CLOCK_STEP_MS);
+    const bool is_back = random_below(2);
+
+    jobq__clock_shift(is_back ? -ms : ms, /* mono_ms */ 0);
+    sim.stepped_back_ms += is_back ? ms : 0;
+    sim.steps_back += is_back;
+    reached.steps_back += is_back;
+    reached.steps_forward += !is_back;
+}
+
 /* Sometimes lets the rest of the system run in the middle of a round. */
 static void maybe_freeze(void)
 {
-    if (!sim.inject_faults || sim.is_frozen || random_below(20) > 0)
+    worker *coordinator = sim.coordinator;
+
+    if (sim.frozen_rounds == MAX_FROZEN || random_below(20) > 0)
         return;
-    sim.is_frozen = true;
+    reached.several_frozen += ++sim.frozen_rounds > 1;
+    sim.coordinator = NULL;
     for (int steps = random_below(40); steps > 0; steps--)
         step();
-    sim.is_frozen = false;
-    sim.inject_faults = true;
+    sim.coordinator = coordinator;
+    sim.frozen_rounds--;
+}
+
+typedef enum { NO_FAULT, LOST_REQUEST, LOST_REPLY } fault_kind;
+
+/* Decides the fate of a store call. After a crash, the rest of the round does not reach the store.
+ */
+static fault_kind choose_fault(void)
+{
+    if (!sim.coordinator)
+        return NO_FAULT;
+    if (sim.coordinator->has_crashed)
+        return LOST_REQUEST;
+    maybe_freeze();
+    if (random_below(30) > 0)
+        return NO_FAULT;
+    sim.coordinator->has_crashed = sim.has_failures && random_below(4) == 0;
+    return random_below(2) ? LOST_REQUEST : LOST_REPLY;
+}
+
+static int finish_call(fault_kind fault, int rc)
+{
+    reached.lost_replies += fault == LOST_REPLY;
+    return fault == NO_FAULT ? rc : jobq__error_set(JOBQ_EUNKNOWN, "the connection was lost");
 }
 
 static int faulty_read(void *store, jobq_kv_read *read)
 {
-    int rc;
+    const fault_kind fault = choose_fault();
+    const int rc = fault == LOST_REQUEST ? 0 : sim.memory->kv_read(store, read);
 
-    maybe_freeze();
-    rc = sim.memory->kv_read(store, read);
-    if (rc == 0 && read->busy && !sim.inject_faults)
+    if (rc == 0 && read->busy && !sim.coordinator)
         pass_time(100); /* an API call would otherwise wait for the claim forever */
-    return rc;
+    return finish_call(fault, rc);
 }
 
 static int faulty_commit(void *store, jobq_kv_commit *commit)
 {
-    const int fault = sim.inject_faults ? random_below(40) : -1;
+    const fault_kind fault = choose_fault();
     int rc;
 
-    maybe_freeze();
-    if (fault == 0)
-        return jobq__error_set(JOBQ_EUNKNOWN, "the commit was not sent");
+    if (fault == LOST_REQUEST)
+        return finish_call(fault, 0);
+    /* The last commit that finds a job blocked is the one that admits it. */
+    for (const mem_job *job = ((mem_store *)store)->first; job; job = job->next)
+        if (job->state == MEM_BLOCKED)
+            sim.admitted_ms[job->seq] = now();
     rc = sim.memory->kv_commit(store, commit);
     reached.lost_claims += commit->result == JOBQ_COMMIT_CLAIM_LOST;
     for (size_t i = 0; rc == 0 && commit->result == 0 && i < commit->push_count; i++)
         record_committed_push(&commit->pushes[i]);
-    return fault == 1 ? jobq__error_set(JOBQ_EUNKNOWN, "the reply was lost") : rc;
+    for (size_t i = 0; rc == 0 && commit->result == 0 && i < commit->admission_count; i++)
+        sim.admitted_count += commit->admissions[i].count;
+    return finish_call(fault, rc);
 }
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-static jobq__round_params run_round(size_t demand, bool with_faults)
+/* Also replaces a worker that has crashed. Its jobs stay reserved until their lease expires. */
+static void start_worker(worker *w)
 {
-    jobq__round_params round = {.queue = queue_name, .demand = demand};
+    for (size_t i = 0; i < w->held_count; i++)
+        w->held[i].job->running_on = 0;
+    reached.crashes += w->has_crashed;
+    *w = (worker){0};
+    snprintf(w->id, sizeof(w->id), "w%d", sim.started_workers++);
+    renew_lease(w);
+}
+
+/* Faults are injected if `w` is not NULL. */
+static jobq__round_params run_round(worker *w, jobq_slice queue, size_t demand)
+{
+    jobq__round_params round = {.queue = queue, .demand = demand};
     int rc;
 
-    sim.inject_faults = with_faults;
+    sim.coordinator = w;
     rc = jobq__coordinator_run_round(sim.queue->store, &round);
-    sim.inject_faults = false;
-    check(rc == 0 || rc == JOBQ_EUNKNOWN);
+    sim.coordinator = NULL;
+    check(rc == 0 || (w && rc == JOBQ_EUNKNOWN));
     return round;
 }
 
@@ -344,10 +427,10 @@ static void hold_job(worker *w, const jobq_record *record, uint8_t queue_flags)
 
     *held = (held_job){.token = record->token,
                        .admission = record->admission,
-                       .admitted_ms = record->available_at_ms,
+                       .admitted_ms = sim.admitted_ms[record->token.word[0]],
                        .must_block = jobq__job_must_block(record, queue_flags)};
     held->job = find_job(record->id);
-    check(held->admission || held->must_block ||
+    check(held->admission || held->must_block || held->job->group == REMOTE ||
           !(queue_limits->concurrency || queue_limits->rate));
 }
 
@@ -357,10 +440,11 @@ static void fetch_jobs(worker *w)
     jobq_batch batch = {0};
     jobq_queue_status status = {0};
     jobq__queue_demand demand;
+    const jobq_slice queue = random_below(6) ? queue_name : remote_queue;
     const size_t want = (size_t)random_below(1 + (int)(MAX_HELD - w->held_count));
     jobq_exchange exchange = {.worker = jobq__slice_text(w->id),
                               .lease_ms = LEASE_MS,
-                              .queues = &queue_name,
+                              .queues = &queue,
                               .queue_count = 1,
                               .status = &status,
                               .want = want,
@@ -376,8 +460,10 @@ static void fetch_jobs(worker *w)
     if (!jobq__round_has_work(&status, demand.demand, exchange.now_ms))
         return;
     w->is_in_round = true;
-    run_round(demand.demand, /* with_faults */ true);
+    run_round(w, queue, demand.demand);
     w->is_in_round = false;
+    if (w->has_crashed)
+        start_worker(w);
 }
 
 /* Returns false if the lease was lost. */
@@ -385,7 +471,7 @@ static bool send_settlement(const worker *w, const held_job *held, uint8_t op)
 {
     jobq_settlement settlement = {.token = held->token,
                                   .id = jobq__slice_text(held->job->id),
-                                  .queue = queue_name,
+                                  .queue = queue_of(held->job->group),
                                   .op = op,
                                   .reason = op == JOBQ_OP_DEAD,
                                   .delay_ms = op == JOBQ_OP_RETRY ? 150 * random_below(3) : 0,
@@ -433,7 +519,7 @@ static void stall_worker(worker *w)
 {
     if (is_stalled(w) || w->stalled_until_ms || w->is_in_round)
         return;
-    w->stalled_until_ms = now() + LEASE_MS / 2 + random_below(LEASE_MS * 2);
+    w->stalled_until_ms = jobq__clock_mono_ms() + LEASE_MS / 2 + random_below(LEASE_MS * 2);
     for (size_t i = 0; i < w->held_count; i++)
         w->held[i].job->running_on = 0;
 }
@@ -463,11 +549,11 @@ static jobq_slice job_id(int index)
 
 static void fill_message(jobq_message *m, const char *name, int group)
 {
-    const char *group_name = rule_names[group];
+    const char *group_name = group == REMOTE ? NULL : rule_names[group];
 
     assert_ok(jobq_message_set_name(m, name, strlen(name)));
     assert_ok(jobq_writer_int(jobq_message_payload(m), 0));
-    assert_ok(jobq_conf_set(jobq_message_options(m), "queue", "q", 1));
+    assert_ok(jobq_conf_set(jobq_message_options(m), "queue", queue_of(group).p, 1));
     if (group_name)
         assert_ok(jobq_conf_set(jobq_message_options(m), "group", group_name, strlen(group_name)));
 }
@@ -499,15 +585,19 @@ static void create_schedule(void)
     jobq_conf_free(conf);
 }
 
-static void remove_schedule(void)
+/* Once the coordinator has caught up, no tick is missing. Whatever the clock has done, the next one
+ * is near. */
+static void check_schedule(void)
 {
     jobq__round_params round;
+    int64_t next_ms;
 
     do {
-        round = run_round(0, /* with_faults */ false);
-    } while (!round.committed || round.unfinished);
-    check(sim.tick_count == count_due_ticks());
-    assert_ok(jobq_queue_remove_schedule(sim.queue, "s", 1));
+        round = run_round(NULL, queue_name, 0);
+    } while (!round.committed || jobq__round_has_work(&round.status, 0, jobq__clock_wall_ms()));
+    check(sim.tick_count == count_due_ticks() || sim.steps_back > 0);
+    assert_int_equal(jobq_queue_next_runs(sim.queue, "s", 1, 1, &next_ms), 1);
+    check(next_ms > round.now_ms && next_ms <= round.now_ms + 2 * TICK_MS + JOBQ__CLOCK_STEP_MS);
 }
 
 static void fill_flow_message(jobq_message *m, int index)
@@ -515,7 +605,7 @@ static void fill_flow_message(jobq_message *m, int index)
     char name[32];
 
     snprintf(name, sizeof(name), "flow.%d.%d", sim.flow_count - 1, index);
-    fill_message(m, name, random_below(GROUPS + 1));
+    fill_message(m, name, random_below(3) ? random_below(GROUPS + 1) : REMOTE);
 }
 
 static void create_flow(void)
@@ -562,7 +652,8 @@ static void clear_queue(void)
     for (int i = 0; i < sim.job_count; i++)
         if (!sim.jobs[i].is_finished)
             sim.jobs[i].is_finished =
-                jobq__store_find(sim.queue->store, queue_name, job_id(i), &batch) == JOBQ_ENOTFOUND;
+                jobq__store_find(sim.queue->store, queue_of(sim.jobs[i].group), job_id(i),
+                                 &batch) == JOBQ_ENOTFOUND;
     jobq__batch_free(&batch);
 }
 
@@ -601,11 +692,14 @@ static void change_rule(int rule)
 /* A wrong JOBQ_QUEUE_HAS_RUNNABLE would make workers spin or stall. */
 static void check_runnable_flag(void)
 {
-    const jobq__round_params before = run_round(0, /* with_faults */ false);
+    const jobq__round_params before = run_round(NULL, queue_name, 0);
+    const int64_t admitted = sim.admitted_count;
 
-    if (before.committed && !jobq__round_has_work(&before.status, 0, before.now_ms))
-        check(run_round(1, /* with_faults */ false).added ==
-              !!(before.status.flags & JOBQ_QUEUE_HAS_RUNNABLE));
+    if (!before.committed || jobq__round_has_work(&before.status, 0, before.now_ms))
+        return;
+    run_round(NULL, queue_name, 1);
+    if (jobq__clock_wall_ms() == before.now_ms) /* waiting for another queue's claim takes time */
+        check(sim.admitted_count - admitted == !!(before.status.flags & JOBQ_QUEUE_HAS_RUNNABLE));
 }
 
 static void disturb(void)
@@ -616,8 +710,12 @@ static void disturb(void)
         push_jobs(random_below(GROUPS + 1), 1 + random_below(5));
     else if (choice < 55)
         create_flow();
-    else if (choice < 75)
+    else if (choice < 70)
         cancel_job();
+    else if (choice < 74 && sim.seed % 2 == 0)
+        step_clock();
+    else if (choice < 77)
+        check_schedule();
     else if (choice < 85)
         check_runnable_flag();
     else if (choice < 94)
@@ -632,7 +730,6 @@ static void step(void)
 {
     const int choice = random_below(100);
 
-    sim.inject_faults = false;
     if (choice < 10 && sim.has_failures)
         disturb();
     else if (choice < 25)
@@ -644,20 +741,20 @@ static void step(void)
 static void finish_all_jobs(void)
 {
     sim.has_failures = false;
-    /* A flow may have more jobs to push, so the queue must stay empty for a while. */
     for (int steps = 0, idle_steps = 0; idle_steps < 200; steps++) {
         check(steps < 100 * STEPS);
         step();
-        idle_steps = count_unfinished() > 0 ? 0 : idle_steps + 1;
+        idle_steps = count_unfinished() > 0 || has_open_flow() ? 0 : idle_steps + 1;
     }
 }
 
-/* Only the limits themselves may remain once all permits have returned and all flows expired. */
-static void check_nothing_is_left(void)
+/* Once all permits have returned and all flows expired, only the limits and the numbers of the last
+ * messages may remain. */
+static void check_queue_is_empty(jobq_slice queue)
 {
     jobq_batch batch = {0};
     jobq_kv_range keys = {.from = {"\x01", 1}, .to = {"\xff", 1}, .limit = 1000};
-    jobq_kv_read read = {.queue = queue_name,
+    jobq_kv_read read = {.queue = queue,
                          .ranges = &keys,
                          .range_count = 1,
                          .max_entries = 1,
@@ -665,22 +762,30 @@ static void check_nothing_is_left(void)
                          .max_bytes = 1 << 20,
                          .out = &batch};
 
-    assert_ok(jobq_queue_resolve_dead(sim.queue, JOBQ_DEAD_FORGET, NULL, /* dry_run */ false, NULL,
-                                      NULL, NULL));
-    for (int i = 0; i < 40; i++) {
-        pass_time(200);
-        run_round(MAX_HELD, /* with_faults */ false);
-    }
     assert_ok(jobq__store_kv_read(sim.queue->store, &read));
     check(read.entry_count == 0 && read.arrival_count == 0 && read.wake_at_ms == 0);
     check(!(read.flags & JOBQ_QUEUE_HAS_RUNNABLE));
     for (size_t i = 0; i < keys.count; i++) {
         const char kind = *(const char *)keys.items[i].key.p;
 
-        check(kind == JOBQ__KEY_GROUP_RULE || kind == JOBQ__KEY_SHARED_RULES);
+        check(kind == JOBQ__KEY_GROUP_RULE || kind == JOBQ__KEY_SHARED_RULES ||
+              kind == JOBQ__KEY_LAST_SENT || kind == JOBQ__KEY_LAST_RECEIVED);
     }
-    check(stat(sim.queue, JOBQ_STAT_BACKLOG) == 0);
     jobq__batch_free(&batch);
+}
+
+static void check_nothing_is_left(void)
+{
+    assert_ok(jobq_queue_resolve_dead(sim.queue, JOBQ_DEAD_FORGET, NULL, /* dry_run */ false, NULL,
+                                      NULL, NULL));
+    for (int i = 0; i < 40 + sim.stepped_back_ms / 200; i++) {
+        pass_time(200);
+        run_round(NULL, queue_name, MAX_HELD);
+        run_round(NULL, remote_queue, MAX_HELD);
+    }
+    check_queue_is_empty(queue_name);
+    check_queue_is_empty(remote_queue);
+    check(stat(sim.queue, JOBQ_STAT_BACKLOG) == 0);
 }
 
 /* Gives each group a backlog and a random weight, and compares the starts with the weights. */
@@ -721,7 +826,7 @@ static void simulate(uint64_t seed)
     faulty.kv_commit = faulty_commit;
     sim.queue->store->driver = &faulty;
     for (int i = 0; i < WORKERS; i++)
-        snprintf(sim.workers[i].id, sizeof(sim.workers[i].id), "w%d", i);
+        start_worker(&sim.workers[i]);
     pass_time(1);
     for (int rule = 0; rule < RULES; rule++)
         change_rule(rule);
@@ -729,7 +834,8 @@ static void simulate(uint64_t seed)
     sim.has_failures = true;
     for (int i = 0; i < STEPS; i++)
         step();
-    remove_schedule();
+    check_schedule();
+    assert_ok(jobq_queue_remove_schedule(sim.queue, "s", 1));
     finish_all_jobs();
     check_callbacks();
     check_nothing_is_left();
@@ -750,6 +856,8 @@ static void coordinator_keeps_its_guarantees(void **state)
         "%d lost claims, %d lost leases, %d starts at a concurrency limit, %d at a rate\n",
         reached.lost_claims, reached.lost_leases, reached.at_concurrency, reached.at_rate);
     assert_true(reached.lost_claims && reached.lost_leases);
+    assert_true(reached.crashes && reached.lost_replies && reached.several_frozen);
+    assert_true(reached.steps_back && reached.steps_forward && reached.remote_starts);
     assert_true(reached.at_concurrency && reached.at_rate);
     assert_true(reached.then_callbacks && reached.catch_callbacks);
 }
