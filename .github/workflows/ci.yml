@@ -39,7 +39,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [test, test --slow, lint, asan unit contract]
+        command: [test, test --slow, lint, asan unit contract, asan --fast server integration, tsan --fast server]
     steps:
       - name: Install git, which the checkout and the packaging tests need
         run: |

@@ -283,15 +283,20 @@ static int do_subprocess(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Touches every page so that the leaked memory is resident. */
+/* Touches every page so that the memory is resident. The blocks form a list, so that a leak checker
+ * does not report them. */
 static int do_leak_memory(jobq_job *job, int arg)
 {
+    static void *volatile blocks;
     const size_t n = (size_t)arg << 20;
-    char *p = malloc(n);
+    void **block = malloc(sizeof(*block) + n);
 
     (void)job;
-    for (size_t i = 0; p && i < n; i += 4096)
-        ((volatile char *)p)[i] = 1;
+    assert_non_null(block);
+    *block = blocks;
+    blocks = block;
+    for (size_t i = 0; i < n; i += 4096)
+        ((volatile char *)(block + 1))[i] = 1;
     return JOBQ_OUTCOME_DONE;
 }
 
@@ -642,6 +647,20 @@ static int run_with_events(jobq_worker *worker)
 
 /* ---- the worker's process -------------------------------------------------------------------- */
 
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/lsan_interface.h>
+#include <sys/syscall.h>
+
+/* The dispatcher and the children end with _exit(), which would skip the check for leaks. */
+void _exit(int status)
+{
+    if (status == 0 && current_pool)
+        __lsan_do_leak_check();
+    for (;;)
+        syscall(SYS_exit_group, status);
+}
+#endif
+
 static void set_options(jobq_conf *conf, const char *options)
 {
     char copy[512], *rest = copy, *key, *value;
@@ -776,6 +795,7 @@ static int run_worker(const pool *p, const char *options)
         return 99;
     if (jobq_worker_new(queue, conf, &current_worker) < 0)
         return 99;
+    jobq_conf_free(conf);
     register_handlers(p);
     if (p->mode == POOL_DIE_WHEN_IDLE)
         hooks.idle_enter = die_when_idle;

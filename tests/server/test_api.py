@@ -2,6 +2,7 @@
 """The JSON API. `Api` validates every reply against openapi.json."""
 from __future__ import annotations
 
+import re
 import sqlite3
 import subprocess
 import sys
@@ -416,5 +417,6 @@ def test_a_listing_does_not_hold_all_payloads_in_memory(serve, queue, query):
         after = {"after": page["next"]} if page["next"] else None
     assert listed == 200
     with open(f"/proc/{server.process.pid}/maps") as maps:
-        if "libasan" not in maps.read():  # ASan does not reuse freed memory at once
+        # ASan does not reuse freed memory at once, and TSan needs several times as much.
+        if not re.search("lib[at]san", maps.read()):
             assert peak_megabytes() - before < 20

@@ -4,14 +4,30 @@
 
 . "$ROOT/tools/dev/suites.sh"
 
-# run_instrumented DIRECTORY CONFIGURE_OPTION SUITE...: runs the suites in a separate build. -Werror is off because
-# sanitizer instrumentation causes false compiler warnings.
-run_instrumented() {
+# use_sanitizer asan|tsan: selects a separate build. -Werror is off because the instrumentation causes false warnings.
+use_sanitizer() {
     BUILD=$ROOT/build/$1
-    CONFIGURE_OPTIONS=("$2")
-    TEST_JOBS=$(($(nproc) + 1))   # instrumented tests are CPU-bound
-    export CFLAGS='-O1 -g' JOBQUEUE_TEST_SLOW=1
-    run_suites "${@:3}"
+    CONFIGURE_OPTIONS=("--enable-$1")
+    export CFLAGS='-O1 -g'
+    if [ "$1" = asan ]; then use_asan_interpreters; fi
+}
+
+# run_instrumented asan|tsan [--fast] SUITE...: --fast omits the slow tests. tests/run-test collects the reports.
+run_instrumented() {
+    local sanitizer=$1 suite others=()
+    shift
+    if [ "$1" = --fast ]; then SPEED=fast; shift; fi
+    TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 2))}   # instrumented tests use more CPU time
+    export JOBQUEUE_TEST_SLOW=1 JOBQUEUE_TEST_SANITIZER=$sanitizer
+    for suite; do [ "$suite" = server ] || others+=("$suite"); done
+    # The server is a separate program, so its tests can use the ordinary build of the Python module.
+    if [ ${#others[@]} != $# ]; then
+        (use_sanitizer "$sanitizer"; build_library)
+        TEST_PROGRAM=$ROOT/build/$sanitizer/jobqueue run_suites server
+    fi
+    [ ${#others[@]} != 0 ] || return 0
+    use_sanitizer "$sanitizer"
+    run_suites "${others[@]}"
 }
 
 # preload_asan INTERPRETER WRAPPER: writes a script that runs PHP or Python with the sanitizer runtime preloaded.
@@ -26,23 +42,25 @@ END
     chmod +x "$2"
 }
 
-run_asan() {
-    local directory=$ROOT/build/asan
-    export ASAN_OPTIONS=detect_leaks=0:abort_on_error=1:verify_asan_link_order=0 UBSAN_OPTIONS=print_stacktrace=1
-    mkdir -p "$directory"
-    cc -D_GNU_SOURCE -shared -fPIC "$ROOT/tools/dev/no_deepbind.c" -o "$directory/no_deepbind.so"
-    preload_asan "$PHP" "$directory/php"
-    preload_asan "$PYTHON" "$directory/python"
-    PHP=$directory/php
-    export TEST_PYTHON=$directory/python
+use_asan_interpreters() {
+    mkdir -p "$BUILD"
+    cc -D_GNU_SOURCE -shared -fPIC "$ROOT/tools/dev/no_deepbind.c" -o "$BUILD/no_deepbind.so"
+    preload_asan "$PHP" "$BUILD/php"
+    preload_asan "$PYTHON" "$BUILD/python"
+    PHP=$BUILD/php
+    export TEST_PYTHON=$BUILD/python
     EXTENSION_CFLAGS='-O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer'
-    [ $# -gt 0 ] || set -- unit contract integration cli fuzz phpt
-    run_instrumented asan --enable-asan "$@"
+}
+
+run_asan() {
+    export ASAN_OPTIONS=detect_leaks=0:abort_on_error=1:verify_asan_link_order=0 UBSAN_OPTIONS=print_stacktrace=1
+    [ "${*#--fast}" ] || set -- "$@" unit contract integration server cli fuzz phpt
+    run_instrumented asan "$@"
 }
 
 run_tsan() {
-    [ $# -gt 0 ] || set -- unit contract
-    run_instrumented tsan --enable-tsan "$@"
+    [ "${*#--fast}" ] || set -- "$@" unit contract server
+    run_instrumented tsan "$@"
 }
 
 run_valgrind() {
@@ -56,14 +74,14 @@ run_valgrind() {
 # fuzz_one TARGET SECONDS: new inputs and crashing inputs are kept in build/fuzz/TARGET
 # shellcheck disable=SC2046 # word splitting is intended
 fuzz_one() {
-    local name=${1##*/} directory=$BUILD/${1##*/} log=$BUILD/logs/run-${1##*/}.log
+    local name=$1 directory=$BUILD/$1 log=$BUILD/logs/run-$1.log
     mkdir -p "$directory/corpus"
     step "building the fuzz target $name" "$BUILD/logs/build-$name.log" \
         clang -g -O1 -std=c11 -D_GNU_SOURCE "$FUZZ_STRICT" "$FUZZ_SANITIZERS,fuzzer" -I"$ROOT/libjobqueue" \
-        -I"$ROOT/libjobqueue/include" -I"$ROOT/tests" -I"$BUILD/embedded" "$ROOT/$1.c" "$BUILD/.libs/libjobqueue-core.a" \
+        -I"$ROOT/libjobqueue/include" -I"$ROOT/tests" -I"$BUILD/embedded" "$ROOT/tests/fuzz/$name.c" "$BUILD/.libs/libjobqueue-core.a" \
         $(make_value MSGPACK_LIBS SQLITE_LIBS REDIS_LIBS PGSQL_LIBS MYSQL_LIBS) -lm -o "$directory/fuzz"
     note "fuzzing $name for $2 s"
-    (cd "$directory" && ./fuzz -max_total_time="$2" -print_final_stats=1 corpus "$ROOT/tests/fuzz/corpus/$name") >"$log" 2>&1 || {
+    (cd "$directory" && ./fuzz -max_total_time="$2" -timeout=60 -print_final_stats=1 corpus "$ROOT/tests/fuzz/corpus/$name") >"$log" 2>&1 || {
         tail -n 40 "$log"
         echo "$name: FAILED; the crashing input is in $directory"
         return 1
@@ -86,13 +104,16 @@ run_chaos() {
         JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/integration/test_chaos"
 }
 
+# run_fuzz [SECONDS [TARGET...]]
 run_fuzz() {
-    local seconds=${1:-30} target failed=0
+    local seconds=${1:-30} targets=("${@:2}") target failed=0
     check_seconds fuzz "$seconds"
+    one_of target "$(cd "$ROOT/tests/fuzz/corpus" && echo *)" "${targets[@]}"
     FUZZ_SANITIZERS=-fsanitize=address,undefined FUZZ_STRICT=-fno-sanitize-recover=undefined
     BUILD=$ROOT/build/fuzz
     CONFIGURE_OPTIONS=(CC=clang "CFLAGS=-g -O1 $FUZZ_STRICT $FUZZ_SANITIZERS,fuzzer-no-link" "LDFLAGS=$FUZZ_SANITIZERS")
     build_target libjobqueue-core.la
-    for target in $(source_list FUZZ_TARGETS) $(driver_lists FUZZ); do fuzz_one "$target" "$seconds" || failed=1; done
+    [ $# -gt 1 ] || mapfile -t targets < <(source_list FUZZ_TARGETS && driver_lists FUZZ)
+    for target in "${targets[@]}"; do fuzz_one "${target##*/}" "$seconds" || failed=1; done
     return $failed
 }

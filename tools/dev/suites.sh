@@ -93,11 +93,11 @@ run_together() {
     for suite; do report_suite "$suite"; done
 }
 
-# build_for_suites SUITE...: builds what the suites need. The unit and contract suites need only their own programs,
-# and the Python suite needs only its module.
+# build_for_suites SUITE...: builds what the suites need. The C suites need only their own programs, the Python suite
+# needs only its module, and the server suite needs no test program.
 build_for_suites() {
     local suite
-    if [[ $* =~ ^((unit|contract)\ ?)+$ ]]; then
+    if [[ $* =~ ^((unit|contract|integration)\ ?)+$ ]]; then
         # shellcheck disable=SC2046 # word splitting is intended
         build_target all $(for suite; do suite_files "$suite"; done)
         return
@@ -107,6 +107,7 @@ build_for_suites() {
         return
     fi
     build_all
+    [ "$*" != server ] || return 0
     build_target check-programs example-programs
     rm -rf "$BUILD/installed" "$BUILD/packages"
     build_target install prefix="$BUILD/installed"
@@ -116,7 +117,7 @@ export_test_environment() {
     JOBQUEUE_EXTENSION=$(php_extension) JOBQUEUE_PYTHONPATH=$BUILD/python-ext/lib TEST_PHP_EXECUTABLE=$(command -v "$PHP")
     PYTHONPATH=$(python_path) LD_LIBRARY_PATH=$(library_path)
     export JOBQUEUE_EXTENSION JOBQUEUE_PYTHONPATH TEST_PHP_EXECUTABLE PYTHONPATH LD_LIBRARY_PATH PYTHONDONTWRITEBYTECODE=1 \
-        JOBQ_SRCDIR=$ROOT JOBQUEUE_BUILD=$BUILD JOBQUEUE_BIN=$BUILD/.libs/jobqueue JOBQUEUE_TEST_PACKAGES=$BUILD/packages
+        JOBQ_SRCDIR=$ROOT JOBQUEUE_BUILD=$BUILD JOBQUEUE_BIN=${TEST_PROGRAM:-$BUILD/.libs/jobqueue} JOBQUEUE_TEST_PACKAGES=$BUILD/packages
 }
 
 # run_suites [--all | --slow | --list | SUITE...]
