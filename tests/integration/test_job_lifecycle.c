@@ -319,7 +319,9 @@ static void test_a9_newer_format_waits(void **state)
     assert_ok(jobq__store_push(p->queue->store, &item, 1));
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "stop_when_empty=1 unknown_handler_timeout=0"), 0);
-    assert_string_equal(summarize_job(p, "newer"), "delayed - 0 0 0:");
+    /* The job's short delay may have ended while the worker was stopping. */
+    assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 1);
+    assert_string_equal(strchr(summarize_job(p, "newer"), ' '), " - 0 0 0:");
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
     assert_true(
         pool_output_contains(p, "error: job newer (\"noop\") was written by a newer version"));
