@@ -412,6 +412,7 @@ static int damage_and_read(void *store, jobq_kv_read *read)
 static int count_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
     run.finds++;
+    jobq__clock_shift(1, 1); /* a round ends its sweep when its time is used up */
     return jobq__memory_find(store, queue, id, out);
 }
 
