@@ -604,7 +604,7 @@ static void list_flows(void)
         const char *id = run.items[i].flow_id;
         jobq_flow_members *members = NULL;
         const int rc =
-            id[0] ? jobq_queue_flow_members(run.queue, id, strlen(id), NULL, 0, 10, &members) : 0;
+            id[0] ? jobq_queue_flow_members(run.queue, id, strlen(id), NULL, -1, 10, &members) : 0;
 
         expect(rc >= 0 || rc == JOBQ_ENOTFOUND || run.items[i].is_damaged, "listing members");
         jobq_flow_members_free(members);
