@@ -11,6 +11,7 @@
 #include "driver/store.h"
 #include "limit_options.h"
 #include "store.h"
+#include "util/clock.h"
 #include "util/error.h"
 
 #define assert_contains(text, part) assert_non_null(strstr(text, part))
@@ -350,5 +351,6 @@ int main(void)
                                        on_memory(rejected_item_is_set_aside_with_backoff),
                                        on_memory(failing_rounds_do_not_stop_plain_jobs)};
 
+    jobq__clock_freeze(true); /* otherwise a backoff would end while the process is descheduled */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
