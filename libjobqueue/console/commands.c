@@ -350,9 +350,11 @@ static const jobq__command commands[] = {
     {
         .name = "repair",
         .arguments = "",
-        .summary = "rebuild or delete the damaged records that doctor reports",
+        .summary = "rebuild or delete damaged records, after confirmation",
         .details = "Jobs, limits, schedules and flows are kept. A record that a later version has "
                    "written counts as damaged, so run the latest version that uses the store.",
+        .options = JOBQ__OPTS_FORCE | JOBQ__OPTS_DRY_RUN,
+        .exit_codes = "0 success, 1 not confirmed",
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_repair,
     },

@@ -180,15 +180,34 @@ END
     assert_stdout_contains 'problem  connection' 'schema version 99' 'update the library'
 }
 
-# Rule K11.
-@test "repair rebuilds a damaged record that doctor reports" {
+damage_location_of_schedule() {
     require_command sqlite3
     jobqueue schedule report job --every=3600
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
         "UPDATE jobqueue_key SET value = x'00' WHERE key = CAST('nreport' AS BLOB)"
+}
+
+# Rule K11.
+@test "repair rebuilds a damaged record that doctor reports" {
+    damage_location_of_schedule
     run_jobqueue 3 doctor
-    [[ $output == *'the location of schedule "report" is damaged'* ]]
-    run_jobqueue 0 repair
-    [ "$output" = "Repaired 1 record." ]
+    assert_stdout_contains 'the location of schedule "report" is damaged'
+    run_jobqueue 0 repair --force --json
+    assert_stdout '{"repaired":1,"dry_run":false}'
     run_jobqueue 0 doctor
+}
+
+# Rule K11.
+@test "repair changes nothing until it is confirmed" {
+    damage_location_of_schedule
+    assert_usage_error 'needs --force' repair
+    run_jobqueue 0 repair --dry-run
+    assert_stdout_contains 'the location of schedule "report"' '1 record would be repaired'
+    run_on_terminal 1 repair <<<n
+    assert_stdout_contains 'the location of schedule "report"' 'delete 1 record? [y/N]'
+    run_jobqueue 3 doctor
+    run_on_terminal 0 repair <<<y
+    assert_stdout_contains '1 record repaired'
+    run_on_terminal 0 repair </dev/null
+    assert_stdout_contains '0 records repaired'
 }

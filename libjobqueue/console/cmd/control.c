@@ -5,7 +5,6 @@
  */
 #include <jobqueue/control.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "console/commands.h"
 #include "console/format/print.h"
@@ -221,21 +220,6 @@ int jobq__cmd_cancel(jobq__cli *cli)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-/* Prompts for confirmation. End of input counts as "no". */
-static bool confirm_clear(const char *queue, int64_t waiting)
-{
-    char line[16] = "";
-
-    fflush(stdout);
-    fprintf(stderr, "Remove %lld waiting job%s from %s? [y/N] ", (long long)waiting,
-            jobq__plural(waiting), queue);
-    fflush(stderr);
-    if (!fgets(line, sizeof(line), stdin))
-        return false;
-    line[strcspn(line, "\r\n")] = '\0';
-    return strcmp(line, "y") == 0 || strcmp(line, "Y") == 0 || strcmp(line, "yes") == 0;
-}
-
 static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
 {
     const char *label = jobq__cli_sanitize(cli, queue);
@@ -245,7 +229,9 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
     if (jobq_queue_stats(cli->queue, queue, strlen(queue), stats) < 0)
         return jobq__cli_fail(cli);
     waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
-    if (!cli->parsed.force && waiting && !confirm_clear(label, waiting)) {
+    if (!cli->parsed.force && waiting &&
+        !jobq__cli_confirm("Remove %lld waiting job%s from %s?", (long long)waiting,
+                           jobq__plural(waiting), label)) {
         jobq__cli_notice(cli, "%s was not cleared", label);
         return JOBQ__EXIT_FAILED;
     }
@@ -266,9 +252,8 @@ int jobq__cmd_clear(jobq__cli *cli)
     int64_t cleared = 0;
     int code = split_queue_names(cli, &queues);
 
-    if (code == 0 && !cli->parsed.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.tty_err))
-        code = jobq__cli_usage(
-            cli, "clear deletes jobs permanently and needs --force when not run from a terminal");
+    if (code == 0)
+        code = jobq__cli_require_force_or_terminal(cli, "clear deletes jobs");
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)

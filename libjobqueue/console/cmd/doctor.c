@@ -6,6 +6,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "core/admin/records.h"
 #include "server/json.h"
 #include "util/str.h"
 
@@ -88,20 +89,50 @@ int jobq__cmd_doctor(jobq__cli *cli)
     return code;
 }
 
-int jobq__cmd_repair(jobq__cli *cli)
+static void print_record(void *user_data, const jobq_finding *f)
 {
-    const int code = jobq__cli_open(cli);
-    const int64_t repaired = code ? 0 : jobq_queue_repair(cli->queue);
+    jobq__cli *cli = user_data;
 
-    if (code || repaired < 0)
-        return code ? code : jobq__cli_fail(cli);
+    if (jobq__cli_prints_text(cli))
+        puts(jobq__cli_sanitize(cli, f->text));
+}
+
+static void print_repaired(const jobq__cli *cli, int64_t count)
+{
     if (jobq__cli_prints_json(cli)) {
         jobq__json j = jobq__json_begin(stdout);
 
-        jobq__json_int(&j, "repaired", repaired);
+        jobq__json_int(&j, "repaired", count);
+        jobq__json_bool(&j, "dry_run", cli->parsed.dry_run);
         jobq__json_close(&j, '}');
-    } else if (!cli->parsed.quiet) {
-        printf("Repaired %lld record%s.\n", (long long)repaired, jobq__plural(repaired));
+    } else if (jobq__cli_prints_text(cli)) {
+        printf("%lld record%s %srepaired\n", (long long)count, jobq__plural(count),
+               cli->parsed.dry_run ? "would be " : "");
     }
+}
+
+int jobq__cmd_repair(jobq__cli *cli)
+{
+    const bool dry_run = cli->parsed.dry_run;
+    int code = dry_run ? 0 : jobq__cli_require_force_or_terminal(cli, "repair deletes records");
+    int64_t count;
+
+    if (code == 0)
+        code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    count = jobq__records_preview_repair(cli->queue, print_record, cli);
+    if (count > 0 && !dry_run && !cli->parsed.force &&
+        !jobq__cli_confirm("Records that a later version has written will be lost. "
+                           "Rebuild or delete %lld record%s?",
+                           (long long)count, jobq__plural(count))) {
+        jobq__cli_notice(cli, "nothing was repaired");
+        return JOBQ__EXIT_FAILED;
+    }
+    if (count >= 0 && !dry_run)
+        count = jobq_queue_repair(cli->queue);
+    if (count < 0)
+        return jobq__cli_fail(cli);
+    print_repaired(cli, count);
     return JOBQ__EXIT_OK;
 }

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "driver/dsn.h"
 #include "util/str.h"
@@ -72,6 +73,31 @@ void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...)
     va_start(args, fmt);
     print_message("note:", "", "", fmt, args);
     va_end(args);
+}
+
+int jobq__cli_require_force_or_terminal(const jobq__cli *cli, const char *effect)
+{
+    if (cli->parsed.force || (isatty(STDIN_FILENO) == 1 && cli->terminal.tty_err))
+        return 0;
+    return jobq__cli_usage(cli, "%s permanently and needs --force when not run from a terminal",
+                           effect);
+}
+
+bool jobq__cli_confirm(const char *fmt, ...)
+{
+    char line[16] = "";
+    va_list args;
+
+    fflush(stdout);
+    va_start(args, fmt);
+    vfprintf(stderr, fmt, args);
+    va_end(args);
+    fputs(" [y/N] ", stderr);
+    fflush(stderr);
+    if (!fgets(line, sizeof(line), stdin))
+        return false;
+    line[strcspn(line, "\r\n")] = '\0';
+    return strcmp(line, "y") == 0 || strcmp(line, "Y") == 0 || strcmp(line, "yes") == 0;
 }
 
 int jobq__cli_exit_code(const jobq_error *err)

@@ -14,6 +14,11 @@ int jobq__cli_out_of_memory(const jobq__cli *cli);
 /* Print "error: ..." or "note: ..." to stderr. --quiet suppresses notes. */
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* Returns 0 if --force is given or jobq__cli_confirm has a terminal. Otherwise it reports a usage
+ * error that begins with `effect`, such as "clear deletes jobs". */
+int jobq__cli_require_force_or_terminal(const jobq__cli *cli, const char *effect);
+/* Asks a question, and returns whether the answer is yes. End of input counts as no. */
+bool jobq__cli_confirm(const char *fmt, ...) JOBQ_PRINTF(1, 2);
 /* Prints the thread's last error and returns the corresponding exit code. */
 int jobq__cli_fail(const jobq__cli *cli);
 int jobq__cli_exit_code(const jobq_error *err);

@@ -98,6 +98,7 @@ typedef struct scan {
     jobq__store *store;
     jobq_slice queue;
     int (*visit)(struct scan *s); /* returns 0 or an error code */
+    bool is_dry_run;              /* a repair only reports its records */
     const record_kind *kind;
     jobq_kv record;
     int64_t count, count_of_kind; /* findings or repairs */
@@ -165,14 +166,12 @@ static void report(scan *s, const char *what, jobq_slice problem, const char *ad
     s->found(s->user_data, &finding);
 }
 
-static int check_record(scan *s)
+static void report_record(scan *s)
 {
     const record_kind *kind = s->kind;
     char name[JOBQ__INPUT_TEXT_SIZE], what[2 * JOBQ__INPUT_TEXT_SIZE];
     jobq__input input;
 
-    if (s->count_of_kind >= MAX_FINDINGS_PER_KIND)
-        return 0;
     if (kind->kind == JOBQ__KEY_ASIDE && jobq__aside_decode(s->record, &input)) {
         jobq__input_describe(&input, name);
         jobq__format(what, sizeof(what), "%s is set aside:", name);
@@ -186,6 +185,12 @@ static int check_record(scan *s)
         report(s, kind->has_name ? what : kind->what, jobq__slice_text(JOBQ__IS_UNREADABLE),
                kind->repair ? REPAIR_ADVICE : kind->advice);
     }
+}
+
+static int check_record(scan *s)
+{
+    if (s->count_of_kind < MAX_FINDINGS_PER_KIND)
+        report_record(s);
     return 0;
 }
 
@@ -252,6 +257,10 @@ static int repair_record(scan *s)
 {
     if (!s->kind->repair || s->kind->is_readable(s->record))
         return 0;
+    if (s->is_dry_run) {
+        report_record(s);
+        return 0;
+    }
     s->count++;
     return jobq__txn_run(s->store, s->queue, repair_with_claim, s);
 }
@@ -271,9 +280,8 @@ static int restore_index_entry(const scan *s, jobq__key_kind kind)
     return rc;
 }
 
-int64_t jobq_queue_repair(jobq_queue *queue)
+static int64_t repair_all(jobq_queue *queue, scan s)
 {
-    scan s = {.visit = repair_record};
     char **names;
     size_t count;
     int rc = jobq_queue_names(queue, &names, &count);
@@ -284,6 +292,8 @@ int64_t jobq_queue_repair(jobq_queue *queue)
     for (size_t i = 0; i < count && rc == 0; i++) {
         s.queue = jobq__slice_text(names[i]);
         rc = scan_queue(&s);
+        if (s.is_dry_run)
+            continue;
         rc = rc ? rc : restore_index_entry(&s, JOBQ__KEY_SCHEDULE);
         rc = rc ? rc : restore_index_entry(&s, JOBQ__KEY_FLOW);
     }
@@ -291,4 +301,18 @@ int64_t jobq_queue_repair(jobq_queue *queue)
     s.queue = JOBQ__INDEX_QUEUE;
     rc = rc ? rc : scan_queue(&s);
     return jobq__count_if_failed(queue, rc) < 0 ? rc : s.count;
+}
+
+int64_t jobq_queue_repair(jobq_queue *queue)
+{
+    return repair_all(queue, (scan){.visit = repair_record});
+}
+
+int64_t jobq__records_preview_repair(jobq_queue *queue,
+                                     void (*found)(void *user_data, const jobq_finding *finding),
+                                     void *user_data)
+{
+    return repair_all(
+        queue,
+        (scan){.visit = repair_record, .is_dry_run = true, .found = found, .user_data = user_data});
 }
