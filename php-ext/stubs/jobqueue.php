@@ -994,9 +994,10 @@ final class Queue
     /**
      * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
      * concurrencyUsed and rateUsed are null for a prefix, whose groups are counted separately.
+     * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int}>
+     * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
      */
     public function limits(?string $queue = null): array {}
 

@@ -31,8 +31,8 @@ foreach ([['sync'], ['sync', null, 2], ['sync', 'concurency' => 2], ['sync', "a\
 }
 ?>
 --EXPECT--
-{"queue":"sync","group":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0}
-{"queue":"sync","group":"shop:*","concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null}
+{"queue":"sync","group":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false}
+{"queue":"sync","group":"shop:*","concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
 group_concurrency
 group_rate DateTimeImmutable
 bool(true)

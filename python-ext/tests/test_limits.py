@@ -27,6 +27,7 @@ def test_sets_lists_and_removes_limits() -> None:
             "ordered": False,
             "concurrency_used": 0,
             "rate_used": 0,
+            "unreadable": False,
         }
     ]
     assert queue.limits("other") == []

@@ -19,7 +19,7 @@ load helpers
     assert_stdout 'sync: limit not found'
     run_jobqueue 0 limits sync --json
     assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","concurrency":null,"rate":100,' \
-        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null}]}'
+        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false}]}'
     run_jobqueue 0 limits other --json
     assert_stdout '{"limits":[]}'
 }
@@ -40,4 +40,20 @@ load helpers
     assert_stdout_contains "blocked: its group's rate limit is reached; the next job can start at 2"
     run_jobqueue 0 jobs default --state=blocked --json
     assert_stdout_contains '"blocked_by":"group_rate","blocked_until":"2'
+}
+
+# Rule K11.
+@test "limits lists a damaged limit as unreadable" {
+    require_command sqlite3
+    jobqueue limit sync 'shop:*' --concurrency=2
+    jobqueue limit sync a --concurrency=3
+    jobqueue limit sync b --concurrency=4
+    sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
+        "UPDATE jobqueue_key SET value = x'00' WHERE CAST(key AS TEXT) IN ('L', 'la')"
+    run_jobqueue 0 limits
+    grep -Eq '^sync +- +unreadable ' stdout.txt
+    grep -Eq '^sync +a +unreadable ' stdout.txt
+    grep -Eq '^sync +b +0 of 4 ' stdout.txt
+    run_jobqueue 0 limits --json
+    assert_stdout_contains '"rate_used":null,"unreadable":true}'
 }

@@ -5,6 +5,7 @@ import { duration, NONE, number } from "../lib/format";
 import type { Limit, Queue } from "../lib/types";
 import { path } from "../lib/url";
 import { DialogButton } from "./action";
+import { StateBadge } from "./badge";
 import { Dialog } from "./dialog";
 import { Field, NumberField } from "./form";
 import { Card } from "./page";
@@ -106,7 +107,12 @@ const COLUMNS: Column<Limit>[] = [
     {
         title: "Applies to",
         kind: "text",
-        cell: ({ group }) => <strong>{group ?? "Whole queue"}</strong>,
+        cell: ({ group, unreadable }) => (
+            <>
+                <strong>{group ?? "Whole queue"}</strong>{" "}
+                {unreadable && <StateBadge state="unreadable" />}
+            </>
+        ),
     },
     {
         title: "Concurrency",

@@ -101,7 +101,9 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits)
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, limit->queue));
         jobq__table_add(&t, limit->group ? jobq__cli_sanitize(cli, limit->group) : "-");
-        jobq__table_add(&t, format_usage(cli, limit->concurrency_used, limit->concurrency));
+        jobq__table_add(&t, limit->unreadable
+                                ? "unreadable"
+                                : format_usage(cli, limit->concurrency_used, limit->concurrency));
         jobq__table_add(&t, format_usage(cli, limit->rate_used, limit->rate));
         jobq__table_add(
             &t, limit->rate ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000) : "-");

@@ -242,6 +242,7 @@ void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
          .integer = limit->ordered);
     emit_int_from(v, "concurrency_used", limit->concurrency_used, 0);
     emit_int_from(v, "rate_used", limit->rate_used, 0);
+    emit_bool(v, "unreadable", limit->unreadable);
 }
 
 /* ---- schedules ------------------------------------------------------------------------------- */

@@ -28,6 +28,25 @@ static const char *copy_name(jobq_limits *list, jobq__txn *txn, jobq_slice name,
     return copy;
 }
 
+static void append(jobq_limits *list, jobq__txn *txn, const jobq_limit *limit)
+{
+    jobq__buf_add(&list->items, limit, sizeof(*limit));
+    if (list->items.failed)
+        jobq__txn_fail(txn, jobq__error_nomem());
+}
+
+static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
+{
+    const jobq_limit limit = {.queue = copy_name(list, txn, txn->queue, ""),
+                              .group = group,
+                              .ordered = -1,
+                              .concurrency_used = -1,
+                              .rate_used = -1,
+                              .unreadable = 1};
+
+    append(list, txn, &limit);
+}
+
 /* `usage` is NULL for a prefix. */
 static void add_limit(jobq_limits *list, jobq__txn *txn, const char *group, const jobq__rule *rule,
                       const jobq__usage *usage)
@@ -43,20 +62,20 @@ static void add_limit(jobq_limits *list, jobq__txn *txn, const char *group, cons
         .concurrency_used = usage ? usage->admitted + usage->retrying : -1,
         .rate_used = usage ? usage->unstarted + usage->started : -1};
 
-    jobq__buf_add(&list->items, &limit, sizeof(limit));
-    if (list->items.failed)
-        jobq__txn_fail(txn, jobq__error_nomem());
+    append(list, txn, &limit);
 }
 
 static void add_shared_rules(jobq_limits *list, jobq__txn *txn, const jobq__queue_state *state)
 {
-    const jobq__shared_rules *rules = &state->rules;
+    jobq__shared_rules rules;
 
-    if (!jobq__rule_is_empty(&rules->queue))
-        add_limit(list, txn, NULL, &rules->queue, &state->usage);
-    for (size_t i = 0; i < rules->prefix_count; i++)
-        add_limit(list, txn, copy_name(list, txn, rules->prefixes[i].prefix, "*"),
-                  &rules->prefixes[i].rule, NULL);
+    if (!jobq__shared_rules_load(txn, &rules))
+        add_unreadable(list, txn, NULL);
+    if (!jobq__rule_is_empty(&rules.queue))
+        add_limit(list, txn, NULL, &rules.queue, &state->usage);
+    for (size_t i = 0; i < rules.prefix_count; i++)
+        add_limit(list, txn, copy_name(list, txn, rules.prefixes[i].prefix, "*"),
+                  &rules.prefixes[i].rule, NULL);
 }
 
 /* Adds one page of the limits for single groups. It starts after the group *after, or with the
@@ -82,8 +101,10 @@ static void add_page(jobq_limits *list, jobq__txn *txn, const char **after)
         jobq__rule rule;
 
         *after = copy_name(list, txn, name, "");
-        if (jobq__rule_decode(page.items[i].value, &rule)) /* `doctor` reports the others */
+        if (jobq__rule_decode(page.items[i].value, &rule))
             add_limit(list, txn, *after, &rule, &group.usage);
+        else
+            add_unreadable(list, txn, *after);
     }
     if (!page.more)
         *after = NULL;

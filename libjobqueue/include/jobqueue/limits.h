@@ -44,6 +44,9 @@ typedef struct {
      * matching group is counted separately. */
     int64_t concurrency_used; /* jobs that are running or about to */
     int64_t rate_used;        /* starts in the last `per_ms`, and jobs that are about to start */
+    /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
+     * -1. The queue's own limit also stands for its prefixes, which are in the same record. */
+    int unreadable;
 } jobq_limit;
 
 /* A snapshot of limits. It owns the elements and their strings. */

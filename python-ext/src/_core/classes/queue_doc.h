@@ -116,7 +116,8 @@
     "limits($self, /, queue=None)\n--\n\n"                                                       \
     "Returns a dict for each limit of one queue or of all queues, with the keys queue, group,\n" \
     "concurrency, rate, per, weight and ordered (None if not set), and concurrency_used and\n"   \
-    "rate_used (None for a prefix, whose groups are counted separately)."
+    "rate_used (None for a prefix, whose groups are counted separately). The key unreadable\n"   \
+    "is True if the limit is damaged or was written by a later version."
 #define DOC_QUEUES "queues($self, /)\n--\n\nReturns the sorted names of the store's queues."
 #define DOC_COUNTERS             \
     "counters($self, /)\n--\n\n" \
