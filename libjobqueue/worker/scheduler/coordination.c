@@ -24,7 +24,9 @@ enum {
     /* The longest that a worker's later queues wait for another process's claim to end. */
     MAX_CLAIM_WAIT_MS = 1000,
     MAX_AWAITED_FAILURES = 3, /* after more, stop_when_empty no longer waits for a queue's round */
-    MAX_TIMER_WAIT_MS = 60000 /* see timer_round_at */
+    /* See timer_round_at. */
+    MAX_TIMER_WAIT_MS = 60000,
+    MAX_PAUSED_WAIT_MS = 5000
 };
 
 int jobq__coordination_init(jobq__scheduler *scheduler)
@@ -78,12 +80,13 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
 
 /* A timer that was set while the store's clock was ahead can be arbitrarily far away, and only a
  * round corrects it. A queue with a timer therefore gets a round when that timer is further away
- * than it was after this worker's last round, and at regular intervals. So does a paused queue,
- * whose status no exchange reports. */
+ * than it was after this worker's last round, and at regular intervals. No exchange reports the
+ * status of a paused queue, so only its regular rounds find work such as a cancelled flow. */
 static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused, int64_t now_ms)
 {
     const int64_t due_ms = queue->status.due_at_ms;
-    const int64_t check_ms = queue->round_store_ms + MAX_TIMER_WAIT_MS;
+    const int64_t check_ms =
+        queue->round_store_ms + (is_paused ? MAX_PAUSED_WAIT_MS : MAX_TIMER_WAIT_MS);
 
     if (due_ms == 0 && !is_paused)
         return 0;

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/admin/flows.h"
 #include "core/coordinator/round.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -344,6 +345,36 @@ static void test_timer_from_a_wrong_clock_is_corrected_at_once(void **state)
     run_jobs(1, /* want */ 1);
 }
 
+/* Rule V6. The event alone stands for a cancellation that had no time to delete the members. */
+static void test_cancelled_flow_leaves_a_paused_queue_within_seconds(void **state)
+{
+    jobq__flow_event cancel = {.type = JOBQ__FLOW_EVENT_CANCEL, .to = jobq__slice_text("a")};
+    jobq_message *message = jobq_message_new();
+    int64_t stats[JOBQ_STATS];
+    jobq_flow *flow;
+
+    (void)state;
+    assert_ok(jobq_message_set_name(message, "job", 3));
+    assert_ok(jobq_conf_set(jobq_message_options(message), "queue", "a", 1));
+    assert_ok(jobq_flow_new(queue, JOBQ_FLOW_BATCH, NULL, &flow));
+    assert_ok(jobq_flow_add(flow, message, /* key */ NULL, /* after */ NULL, 0));
+    assert_ok(jobq_flow_commit(flow));
+    assert_ok(jobq_queue_pause(queue, "a", 1, /* ttl_ms */ 0));
+    start_worker("1,1,1");
+    assert_ok(jobq__control_read(scheduler));
+    jobq__coordination_run(scheduler);
+    cancel.flow = jobq__slice_text(jobq_flow_id(flow));
+    assert_ok(jobq__flow_send(queue->store, &cancel));
+    jobq_flow_free(flow);
+    jobq_message_free(message);
+    jobq__clock_shift(5000, 5000);
+    scheduler->now_ms = jobq__clock_mono_ms();
+    for (int i = 0; i < 3; i++)
+        jobq__coordination_run(scheduler);
+    assert_ok(jobq_queue_stats(queue, "a", 1, stats));
+    assert_int_equal(stats[JOBQ_STAT_BACKLOG], 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +390,7 @@ int main(void)
         TEST(test_long_claim_does_not_hold_up_other_queues),
         TEST(test_waiting_for_a_short_claim_does_not_spin),
         TEST(test_timer_from_a_wrong_clock_is_corrected_at_once),
+        TEST(test_cancelled_flow_leaves_a_paused_queue_within_seconds),
         TEST(test_invalid_weights_are_rejected),
     };
 
