@@ -49,7 +49,7 @@ static int check_free_space(const sqlite_store *store, jobq_diagnose_params *rep
     if (free_mb < MIN_FREE_MB ||
         (fs.f_blocks && fs.f_bavail * (100 / MIN_FREE_PERCENT) < fs.f_blocks))
         return jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "space",
-                                 "free disk space: jobs cannot be pushed or settled on a full disk",
+                                 "free disk space: pushes fail on a full disk",
                                  "%" PRIu64 " MB are free on the disk of %s", free_mb, store->path);
     return jobq__add_finding(report, JOBQ_DIAGNOSE_OK, "space", NULL, "%" PRIu64 " MB are free",
                              free_mb);
