@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import sqlite3
 import subprocess
+import time
 from collections.abc import Callable
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -18,7 +19,8 @@ from serving import PROGRAM, Server
 from jobqueue import Job, Queue, Worker
 
 STATES = ["ready", "delayed", "blocked", "reserved", "done", "dead"]
-HUGE = 2**63 - 1
+MAX_TIME = 30
+HUGE, LOWEST = 2**63 - 1, -(2**63)
 NUMBERS = (
     f"enqueued_at = {HUGE}, deadline_base = {-HUGE}, failures = {HUGE}, crashes = {HUGE}, "
     f"snoozed_since = {-HUGE}, cancel = 99, reason = 99, version = -1"
@@ -46,6 +48,46 @@ SQL_DAMAGE = {
         "INSERT INTO jobqueue_capacity (queue, capacity) VALUES (x'ff', 1)",
     ],
 }
+# Values that no query could work around, so the schema rejects them.
+REJECTED_DAMAGE = [
+    ("sqlite", f"UPDATE jobqueue_arrival SET job_count = {HUGE}"),
+    ("sqlite", "UPDATE jobqueue_arrival SET job_count = 1.5"),
+    ("sqlite", f"UPDATE jobqueue_control SET value = {LOWEST}"),
+    ("postgres", f"UPDATE jobqueue_control SET version = {LOWEST}"),
+    ("postgres", f"UPDATE jobqueue_control SET generation = {HUGE}"),
+    ("postgres", "UPDATE jobqueue_journal SET kind = 99"),
+    ("postgres", "UPDATE jobqueue_journal SET kind = 256, is_arrival = false"),
+    ("postgres", "UPDATE jobqueue_journal SET group_name = ''"),
+    ("postgres", f"UPDATE jobqueue_size_delta SET delta = {HUGE}"),
+    ("postgres", f"UPDATE jobqueue_size_delta SET delta = {LOWEST}"),
+    ("postgres", f"UPDATE jobqueue_job SET died_at = {LOWEST} WHERE died_at > 0"),
+    ("postgres", "UPDATE jobqueue_blocked SET place = 32767"),
+    ("postgres", "UPDATE jobqueue_job SET rank = 32767"),
+    ("mariadb", f"UPDATE jobqueue_job SET due = {LOWEST}"),
+    ("mariadb", f"UPDATE jobqueue_job SET died_at = {LOWEST}"),
+    ("mariadb", "UPDATE jobqueue_job SET block_key = 'x' WHERE state_or_worker = 0"),
+    ("mariadb", f"UPDATE jobqueue_control SET control_version = {LOWEST}"),
+    ("mariadb", f"UPDATE jobqueue_size_delta SET added = {HUGE}"),
+    ("mariadb", f"UPDATE jobqueue_size_delta SET added = {LOWEST}"),
+]
+TOLERATED_DAMAGE = [
+    ("postgres", "UPDATE jobqueue_journal SET kind = 99, is_arrival = false"),
+    ("mariadb", "UPDATE jobqueue_journal SET kind = 99"),
+    # The short lease shortens the grace period before the worker's job is rescued.
+    *(
+        (store, f"UPDATE jobqueue_worker SET lease_expires_at = {LOWEST}, lease = 100")
+        for store in SQL_DAMAGE
+    ),
+]
+# Commands whose keys lack the store's prefix.
+REDIS_DAMAGE = {
+    "invalid groups": ["zadd", ":bad}:arrivals", "-inf", b"\xff", "inf", "y" * 300, "1.5", ""],
+    "huge arrival": ["hset", ":bad}:arrival_counts", "tenant", str(HUGE)],
+    "journal entry": ["xadd", ":bad}:journal", "*", "x", "y"],
+    "lowest counter": ["set", "}:control", str(LOWEST)],
+    "huge counter": ["set", "}:control", str(HUGE)],
+    "invalid counter": ["set", "}:control", "x"],
+}
 REDIS_KEYS = "p0 ids jobs delayed blocked dead expiry detail capacity workers coordinator".split()
 
 
@@ -59,7 +101,9 @@ def work(queue: Queue) -> list[Any]:
     worker = Worker(queue, processes=0, output="quiet", tries=1)
     worker.handle("note", lambda job, payload: ran.append(payload))
     worker.handle("fail", fail)
-    assert worker.run(["bad", "good"], stop_when_empty=True, max_time=30) == 0
+    deadline = time.monotonic() + MAX_TIME
+    assert worker.run(["bad", "good"], stop_when_empty=True, max_time=MAX_TIME) == 0
+    assert time.monotonic() < deadline, "the worker never ran out of work"
     return ran
 
 
@@ -68,9 +112,19 @@ def add_job_in_every_state(queue: Queue) -> Job | None:
         [("fail", None, {"queue": "bad"}), ("note", 1, {"queue": "bad", "track": True})]
     )
     work(queue)
-    for options in ({}, {}, {"delay": 600}, {"group": "tenant"}):
+    queue.set_capacity("bad", 1000)
+    queue.pause("other")
+    queue.push("note", queue="bad")
+    reserved = queue.reserve("bad", lease=600)
+    for options in ({}, {"delay": 600}, {"group": "tenant"}):
         queue.push("note", queue="bad", **options)
-    return queue.reserve("bad", lease=600)
+    return reserved
+
+
+def run_client(command: list[str]) -> None:
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    if result.returncode:
+        raise RuntimeError(result.stderr)
 
 
 def execute_sql(dsn: str, statements: list[str]) -> None:
@@ -81,10 +135,10 @@ def execute_sql(dsn: str, statements: list[str]) -> None:
             connection.executescript(script)
     elif url.scheme == "mysql":
         server = ["-h", str(url.hostname), "-P", str(url.port), "-u", str(url.username)]
-        subprocess.check_output(["mariadb", "--no-defaults", *server, url.path[1:], "-e", script])
+        run_client(["mariadb", "--no-defaults", *server, url.path[1:], "-e", script])
     else:
         script = f"SET search_path = {parse_qs(url.query)['schema'][0]}; {script}"
-        subprocess.check_output(["psql", "-X", dsn.partition("?")[0], "-c", script])
+        run_client(["psql", "-X", dsn.partition("?")[0], "-c", script])
 
 
 def assert_listings_work(dsn: str, queue: Queue, server: Server) -> None:
@@ -125,6 +179,26 @@ def test_damaged_rows(
     assert_listings_work(dsn, queue, serve())
     assert_healthy_jobs_run(queue)
     assert problems(queue, "queues")
+
+
+@pytest.mark.parametrize("dsn, statement", REJECTED_DAMAGE, indirect=["dsn"])
+def test_schema_rejects_an_unusable_value(dsn: str, queue: Queue, statement: str) -> None:
+    reserved = add_job_in_every_state(queue)
+    assert reserved
+    with pytest.raises((sqlite3.IntegrityError, RuntimeError), match="(?i)constraint"):
+        execute_sql(dsn, [statement])
+
+
+@pytest.mark.parametrize("dsn, statement", TOLERATED_DAMAGE, indirect=["dsn"])
+def test_extreme_value_stops_nothing(
+    dsn: str, queue: Queue, serve: Callable[..., Server], statement: str
+) -> None:
+    reserved = add_job_in_every_state(queue)
+    assert reserved
+    execute_sql(dsn, [statement])
+    assert_listings_work(dsn, queue, serve())
+    queue.doctor(audit=True)
+    assert_healthy_jobs_run(queue)
 
 
 @pytest.mark.parametrize("column", ["rank", "available_at"])
@@ -175,3 +249,32 @@ def test_damaged_redis_values(dsn: str, queue: Queue, serve: Callable[..., Serve
     assert_listings_work(dsn, queue, serve())
     assert_healthy_jobs_run(queue)
     assert problems(queue, "queues")
+
+
+@pytest.mark.parametrize("damage", REDIS_DAMAGE)
+@pytest.mark.parametrize("dsn", ["redis"], indirect=True)
+def test_extreme_redis_value_stops_nothing(dsn: str, queue: Queue, damage: str) -> None:
+    redis, prefix = redis_client(dsn)
+    command, key, *arguments = REDIS_DAMAGE[damage]
+    reserved = add_job_in_every_state(queue)
+    assert reserved
+    redis(command, f"{{{prefix}{key}", *arguments)
+    assert_healthy_jobs_run(queue)
+    queue.resume("other")
+    queue.push("note", "grouped", queue="bad", group="another")
+    assert "grouped" in work(queue)
+
+
+@pytest.mark.parametrize("key", ["queues", "active_queues"])
+@pytest.mark.parametrize("dsn", ["redis"], indirect=True)
+def test_redis_queue_list_of_the_wrong_type_is_set_aside(dsn: str, queue: Queue, key: str) -> None:
+    redis, prefix = redis_client(dsn)
+    name = f"{{{prefix}}}:{key}"
+    reserved = add_job_in_every_state(queue)
+    assert reserved
+    redis("set", name, "foreign")
+    for listing in (queue.all_stats, queue.dead, queue.workers, queue.limits):
+        listing()
+    assert_healthy_jobs_run(queue)
+    assert "bad" in queue.all_stats()
+    assert name in problems(queue, "keys")[0]["text"]

@@ -55,8 +55,10 @@ static int read_entry(rds_store *store, rds_iter *iter, jobq_batch *out, jobq_jo
     encoded = jobq_batch_copy(out, encoded.p, encoded.n);
     if (!encoded.p)
         return jobq__error_nomem();
-    if (!jobq__redis_parse_entry_id(entry_id, &position) || !decode_entry(encoded, entry))
+    if (!jobq__redis_parse_entry_id(entry_id, &position))
         return jobq__redis_protocol_error(store);
+    if (!decode_entry(encoded, entry)) /* the coordinator sets an unknown kind aside */
+        *entry = (jobq_journal_entry){.kind = UINT8_MAX, .data = encoded};
     entry->position[0] = (int64_t)position.ms;
     entry->position[1] = (int64_t)position.seq;
     return 0;

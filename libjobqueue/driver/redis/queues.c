@@ -32,10 +32,8 @@ int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *
     rds_reply *reply;
     int rc;
 
-    jobq__redis_begin_command(&store->conn, "ZRANGE", 3);
-    jobq__redis_add_buf(&store->conn, jobq__redis_prefix_key(store, suffix));
-    jobq__redis_add_string(&store->conn, "0");
-    jobq__redis_add_string(&store->conn, "-1");
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_QUEUES, NULL, 0, /* argc */ 1);
+    jobq__redis_add_string(&store->conn, suffix);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     return rc ? rc : jobq__redis_copy_names(store, reply, out);
 }

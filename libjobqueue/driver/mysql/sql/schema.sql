@@ -4,6 +4,7 @@
 --
 -- DDL is not transactional, so every statement must be repeatable. No table needs an initial row or
 -- a particular AUTO_INCREMENT value, so the store works after TRUNCATE or a schema-only restore.
+-- CHECK constraints reject only values that would make queries overflow or miss a row.
 
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
@@ -51,9 +52,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     deadline_base   BIGINT NOT NULL,
     -- Three disjoint ranges share one index: died_at - 2^62 for dead jobs, available_at for
     -- delayed jobs, and the expiry time + 2^61 for done jobs. NULL in all other states.
-    due             BIGINT,
+    due             BIGINT CHECK (due >= -(1 << 62)),
     -- 0 unless the job is dead.
-    died_at         BIGINT NOT NULL DEFAULT 0,
+    died_at         BIGINT NOT NULL DEFAULT 0 CHECK (died_at >= 0),
     -- When a dead job expires; NULL keeps it indefinitely.
     keep_until      BIGINT,
     id              VARBINARY(128) NOT NULL,
@@ -77,7 +78,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
     KEY jobqueue_job_state (state_or_worker, queue, block_key, ranking, available_at, seq),
     KEY jobqueue_job_due (due, seq),
-    KEY jobqueue_job_queue (queue, died_at, seq)
+    KEY jobqueue_job_queue (queue, died_at, seq),
+    -- A ready job with a block_key would be counted but never found.
+    CHECK (state_or_worker > 1 OR block_key = '')
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 CREATE TABLE IF NOT EXISTS jobqueue_worker (
@@ -104,9 +107,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
 CREATE TABLE IF NOT EXISTS jobqueue_control (
     id              TINYINT NOT NULL PRIMARY KEY,
     -- Incremented by every pause, resume, restart and cancel request.
-    control_version BIGINT NOT NULL DEFAULT 0,
+    control_version BIGINT NOT NULL DEFAULT 0 CHECK (control_version BETWEEN 0 AND 1 << 47),
     -- Incremented by every restart request.
-    generation      BIGINT NOT NULL DEFAULT 0
+    generation      BIGINT NOT NULL DEFAULT 0 CHECK (generation BETWEEN 0 AND 1 << 47)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 CREATE TABLE IF NOT EXISTS jobqueue_pause (
@@ -136,7 +139,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_capacity (
 CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     id    BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     queue VARBINARY(129) NOT NULL,
-    added BIGINT NOT NULL,
+    added BIGINT NOT NULL CHECK (added BETWEEN 0 AND 1 << 47),
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 

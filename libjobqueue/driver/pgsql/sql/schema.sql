@@ -9,6 +9,8 @@
 --     OFFSET 0 or LIMIT instead of joins. `column + 0` and row comparisons exclude other indexes.
 --   * Every logged table has a primary key, which logical replication requires.
 --   * No table needs initial rows, so the store survives TRUNCATE and schema-only restores.
+--   * CHECK constraints reject only values that would make queries overflow, or keep the driver
+--     from finding a row again. The store layer sanitizes the others.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -50,7 +52,7 @@ CREATE TABLE @.job (
     snoozed_since bigint,
     fence bigint,
     -- Set if and only if the job is dead.
-    died_at bigint,
+    died_at bigint CHECK (died_at >= 0),
     -- When a done or dead job is deleted. NULL: never.
     keep_until bigint,
     -- One of:
@@ -68,7 +70,9 @@ CREATE TABLE @.job (
     unique_key bytea,
     group_name bytea,
     header bytea,
-    body bytea
+    body bytea,
+    -- Both values are copied to `blocked`, whose constraints would otherwise fail other jobs too.
+    CHECK (group_name IS NULL OR (length(group_name) BETWEEN 1 AND 128 AND rank BETWEEN 0 AND 9))
 ) WITH (autovacuum_vacuum_scale_factor = 0.05, autovacuum_analyze_scale_factor = 0.2);
 CREATE UNIQUE INDEX {PREFIX}job_id ON @.job (id);
 CREATE UNIQUE INDEX {PREFIX}job_unique ON @.job (queue, unique_key)
@@ -120,9 +124,9 @@ CREATE INDEX {PREFIX}delayed_queue ON @.delayed (queue, due, seq) WHERE queue IS
 CREATE TABLE @.blocked (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
-    place smallint NOT NULL,
+    place smallint NOT NULL CHECK (place BETWEEN -{RANKS} AND {RANKS} - 1),
     queue text COLLATE "C" NOT NULL,
-    group_name bytea NOT NULL,
+    group_name bytea NOT NULL CHECK (length(group_name) BETWEEN 1 AND 128),
     PRIMARY KEY (queue, group_name, place, available_at, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
@@ -186,8 +190,8 @@ CREATE TABLE @.scan_epoch (queue text COLLATE "C" PRIMARY KEY, epoch bigint NOT 
 -- increment `generation`.
 CREATE TABLE @.control (
     id boolean PRIMARY KEY DEFAULT true CHECK (id),
-    version bigint NOT NULL,
-    generation bigint NOT NULL
+    version bigint NOT NULL CHECK (version BETWEEN 0 AND 1::bigint << 47),
+    generation bigint NOT NULL CHECK (generation BETWEEN 0 AND 1::bigint << 47)
 ) WITH (fillfactor = 10);
 
 -- An empty name pauses all queues. `until` is 0 for a pause without a time limit.
@@ -199,7 +203,7 @@ CREATE TABLE @.capacity (queue text COLLATE "C" PRIMARY KEY, value bigint NOT NU
 -- Changes to the number of jobs in a queue that has a capacity. See functions/capacity.sql.
 CREATE UNLOGGED TABLE @.size_delta (
     queue text COLLATE "C" NOT NULL,
-    delta bigint NOT NULL,
+    delta bigint NOT NULL CHECK (delta BETWEEN -1::bigint << 47 AND 1::bigint << 47),
     counted boolean NOT NULL DEFAULT false,
     valid_until bigint
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
@@ -232,7 +236,7 @@ CREATE TABLE @.journal (
     mark bigint,
     -- For an arrival, the earliest available_at of its jobs.
     first_available_at bigint,
-    kind smallint NOT NULL,
+    kind smallint NOT NULL CHECK (kind BETWEEN 0 AND 255),
     old_admission smallint,
     new_admission smallint,
     event smallint,
@@ -243,7 +247,9 @@ CREATE TABLE @.journal (
     id text COLLATE "C",
     header bytea,
     data bytea,
-    PRIMARY KEY (queue, is_arrival, txid, seq)
+    PRIMARY KEY (queue, is_arrival, txid, seq),
+    CHECK (is_arrival = (kind = {JOURNAL_ARRIVAL})),
+    CHECK (NOT is_arrival OR coalesce(length(group_name), 0) BETWEEN 1 AND 128)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 CREATE INDEX {PREFIX}journal_order ON @.journal (queue, seq, txid) WHERE kind <> {JOURNAL_ARRIVAL};
 CREATE INDEX {PREFIX}journal_arrival ON @.journal (queue, group_name, seq, txid)

@@ -18,6 +18,14 @@ local READ, PAUSE, RESUME, RESTART = '0', '1', '2', '3'
 local operation, name, pause_ms, now = ARGV[1], ARGV[2], tonumber(ARGV[3]), current_time()
 local pauses_key, control_key = PREFIX .. ':pauses', PREFIX .. ':control'
 
+-- Readers take a damaged counter for 0, so it continues from there.
+local function increment(key)
+    local value = protected_call('INCR', key)
+    if is_error(value) or value < 1 then
+        call('SET', key, 1)
+    end
+end
+
 if operation ~= READ then
     allow_writes_at_maxmemory(PREFIX)
     if operation == PAUSE then
@@ -25,9 +33,9 @@ if operation ~= READ then
     elseif operation == RESUME then
         call('HDEL', pauses_key, name)
     elseif operation == RESTART then
-        call('INCR', PREFIX .. ':generation')
+        increment(PREFIX .. ':generation')
     end
-    call('INCR', control_key)
+    increment(control_key)
     redis.pcall('PUBLISH', control_key, 'poll')
 end
 

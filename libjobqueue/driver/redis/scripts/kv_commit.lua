@@ -122,11 +122,14 @@ local function write_keys()
 end
 
 -- More jobs of a group may have arrived since the read, so only the count that was read is removed.
+-- A damaged count is removed completely. The round has reported it.
 local function delete_arrivals()
+    local max_count = 2 ^ 31
     local finished_groups = {}
     for arg = arrivals.first, arrivals.last, 2 do
         local group, count = ARGV[arg], tonumber(ARGV[arg + 1])
-        if call('HINCRBY', queue .. ':arrival_counts', group, 0 - count) <= 0 then
+        local left = call('HINCRBY', queue .. ':arrival_counts', group, 0 - count)
+        if left <= 0 or left > max_count then
             finished_groups[#finished_groups + 1] = group
         end
     end

@@ -27,7 +27,7 @@
 --- @include "includes/base"
 
 -- Values can be large, so they are read in small pages until the byte limit is reached.
-local PAGE_SIZE, FIRST_RANGE_ARG = 32, 9
+local PAGE_SIZE, FIRST_RANGE_ARG, MAX_GROUP_BYTES = 32, 9, 128
 local queue, token, claim_ms, force = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3] == '1'
 local max_entries, max_arrivals, arrivals_after = tonumber(ARGV[4]), tonumber(ARGV[5]), ARGV[6]
 local max_bytes, range_count, now = tonumber(ARGV[7]), tonumber(ARGV[8]), current_time()
@@ -96,13 +96,27 @@ local function read_entries()
     return entries
 end
 
+-- The first page is read by position, because BYLEX can miss members if a score is damaged.
+local function read_groups()
+    if max_arrivals == 0 then
+        return {}
+    elseif arrivals_after == '' then
+        return call('ZRANGE', queue .. ':arrivals', 0, max_arrivals - 1)
+    end
+    return call('ZRANGE', queue .. ':arrivals', '(' .. arrivals_after, '+', 'BYLEX', 'LIMIT', 0,
+        max_arrivals)
+end
+
 local function read_arrivals()
-    local groups = max_arrivals > 0 and call('ZRANGE', queue .. ':arrivals', '(' .. arrivals_after,
-        '+', 'BYLEX', 'LIMIT', 0, max_arrivals) or {}
+    local groups = read_groups()
     local counts = groups[1] and call('HMGET', queue .. ':arrival_counts', unpack(groups))
     local arrivals = {}
     for i, group in ipairs(groups) do
-        arrivals[2 * i - 1], arrivals[2 * i] = group, counts[i] or 0
+        if #group > 0 and #group <= MAX_GROUP_BYTES then
+            append_all(arrivals, {group, counts[i] or 0})
+        else -- no job has such a group, and no commit could name it
+            call('ZREM', queue .. ':arrivals', group)
+        end
     end
     return arrivals
 end

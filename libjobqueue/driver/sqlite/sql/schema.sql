@@ -5,7 +5,8 @@
 -- A name in braces is a constant from queries/common.sql, which is inserted at build time.
 --
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
--- driver finds a row again after reading it. The store layer sanitizes the others.
+-- driver finds a row again after reading it, and counters that must keep counting. The store layer
+-- sanitizes the others.
 
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
@@ -178,7 +179,7 @@ CREATE TABLE jobqueue_worker(
 -- A missing row means 0.
 CREATE TABLE jobqueue_control(
     name TEXT PRIMARY KEY,
-    value INTEGER NOT NULL
+    value INTEGER NOT NULL CHECK(value BETWEEN 0 AND 1 << 47)
 ) WITHOUT ROWID;
 
 CREATE TABLE jobqueue_pause(
@@ -230,7 +231,7 @@ CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);
 CREATE TABLE jobqueue_arrival(
     queue INTEGER NOT NULL,
     group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND 128),
-    job_count INTEGER NOT NULL,
+    job_count INTEGER NOT NULL CHECK(typeof(job_count) = 'integer' AND job_count < 1 << 47),
     PRIMARY KEY(queue, group_name)
 ) WITHOUT ROWID;
 

@@ -41,14 +41,15 @@ end
 
 -- Like redis.pcall(). A key of the wrong type was overwritten by another program and has none of
 -- our data. It is set aside, because it would otherwise stop every worker of its queue, in the
--- middle of a script. For the same reason, a counter that is not a number restarts from 0.
+-- middle of a script. For the same reason, a counter that cannot be incremented restarts from 0.
 local function protected_call(...)
     local reply = redis.pcall(...)
     if not is_error(reply) then
         return reply
     elseif reply.err:find('WRONGTYPE', 1, true) then
         set_key_aside(...)
-    elseif reply.err:find('hash value is not an integer', 1, true) then
+    elseif reply.err:find('hash value is not an integer', 1, true) or
+        (... == 'HINCRBY' and reply.err:find('would overflow', 1, true)) then
         local _, key, field = ...
         redis.call('HDEL', key, field)
     else
