@@ -608,6 +608,9 @@ static void test_prerelease_schema_is_rejected(void **state)
     query_int("DROP TABLE jobqueue_schema");
     query_int("CREATE TABLE jobqueue_control(id INT) COMMENT='jobqueue schema version 1'");
     expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
+    query_int("ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=1'");
+    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
+    expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
 }
 
 /* TRUNCATE removes all rows and resets AUTO_INCREMENT, as a schema-only restore does. */
@@ -2923,7 +2926,7 @@ static void test_n5_newer_tables(void **state)
 
     (void)state;
     push_job("a", "q");
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=2'");
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=999'");
     jobq__store_free(store);
     store = contract_open(dsn);
     jobq__batch_reset(&statements);
@@ -2934,7 +2937,7 @@ static void test_n5_newer_tables(void **state)
             reported = true;
         }
     assert_true(reported);
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=1'");
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=2'");
     mysql_close(client);
 }
 

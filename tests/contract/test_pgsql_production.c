@@ -101,8 +101,11 @@ static void test_truncated_and_dropped_tables(void **state)
 static void test_pre_release_schema(void **state)
 {
     (void)state;
-    execute("DROP TABLE schema_version; CREATE TABLE meta (schema_version int DEFAULT 1)");
+    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 1");
     reopen("read_timeout=20");
+    assert_code(jobq__store_schema(store), JOBQ_ECONF);
+    assert_error_contains("pre-release");
+    execute("DROP TABLE schema_version; CREATE TABLE meta (schema_version int DEFAULT 1)");
     assert_code(jobq__store_schema(store), JOBQ_ECONF);
     assert_error_contains("pre-release");
     execute("DROP TABLE meta; CREATE TABLE held ()");

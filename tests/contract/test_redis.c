@@ -1276,11 +1276,12 @@ static void test_commands_per_plain_job(void **state)
 static void test_other_schemas_are_rejected(void **state)
 {
     static const char *const rows[][2] = {{"layout-1", "pre-release"},
-                                          {"schema-2", "update the library"}};
+                                          {"schema-1", "pre-release"},
+                                          {"schema-999", "update the library"}};
     jobq_push item = job_item("a", "q");
 
     (void)state;
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         redis_cli("set '{%s}:schema' %s", prefix, rows[i][0]);
         jobq__store_free(store);
         store = contract_open(dsn);
@@ -1307,7 +1308,7 @@ static void test_n5_diagnose_server_settings(void **state)
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("privileges", ""), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(severity_of("schema", "1"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("schema", "2"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);
     store_admin(dedicated, STORE_REDIS, "config set maxmemory-policy allkeys-lru");

@@ -1392,6 +1392,10 @@ static void test_prerelease_schema_is_rejected(void **state)
             "CREATE VIEW jobqueue_version AS SELECT 1 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("pre-release");
+    execute("DROP VIEW jobqueue_version; "
+            "CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version");
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
+    assert_error_contains("pre-release");
 }
 
 /* Runs `command` on every table, like a test suite that resets its database. */

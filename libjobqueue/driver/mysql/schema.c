@@ -38,9 +38,10 @@ static const char *const procedures[] = {begin_sql, end_sql, store_job_sql, push
                                          done_sql};
 enum { PROCEDURE_COUNT = sizeof(procedures) / sizeof(procedures[0]) };
 
-/* migrations[i] upgrades version i to i + 1. A migration that changes a routine or the view only
+/* Each migration upgrades the schema by one version. One that changes a routine or the view only
  * needs to drop it: missing ones are created afterwards. */
-static const char *const migrations[MYSQL_SCHEMA_VERSION] = {schema_sql};
+enum { MIGRATION_COUNT = MYSQL_SCHEMA_VERSION - JOBQ__FIRST_SCHEMA_VERSION + 1 };
+static const char *const migrations[MIGRATION_COUNT] = {schema_sql};
 
 /* `rebuild` derives the contents of a dropped table from the jobs. */
 static const struct {
@@ -72,7 +73,7 @@ int jobq__mysql_read_server_info(mysql_store *store)
         rc = jobq__mysql_table_exists(store, "jobqueue_schema");
     if (rc < 0)
         return rc;
-    if (rc > 0 || info[VERSION] < 0)
+    if (rc > 0 || info[VERSION] < 0 || jobq__is_pre_release_schema(info[VERSION]))
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
             "mysql: database %s has tables of a pre-release version, which cannot be migrated: "
@@ -199,8 +200,8 @@ static int migrate_tables(mysql_store *store)
         if (!exists[i])
             from = 0;
     }
-    for (int version = from; version < MYSQL_SCHEMA_VERSION && rc == 0; version++)
-        rc = execute_script(store, migrations[version]);
+    for (int i = jobq__next_migration(from); i < MIGRATION_COUNT && rc == 0; i++)
+        rc = execute_script(store, migrations[i]);
     for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc == 0; i++)
         if (!exists[i] && tables[i].rebuild)
             rc = jobq__mysql_query(store, tables[i].rebuild);

@@ -9,11 +9,14 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/schema.sql.inc"
 
-/* migrations[i] upgrades version i to i + 1 and records that version. */
+/* Each migration upgrades the schema by one version and records that version. */
 static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
 };
-enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
+enum {
+    MIGRATION_COUNT = sizeof(migrations) / sizeof(migrations[0]),
+    SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
+};
 
 /* Every migration recreates the functions and the view. The order matters. */
 /* clang-format off */
@@ -64,7 +67,7 @@ static int read_state(pgsql_store *store, schema_state *state)
         return rc;
     state->version = (int)row[VERSION];
     state->schema_exists = row[SCHEMA_EXISTS];
-    if (state->version == 0 && row[HAS_PRE_RELEASE_TABLES])
+    if (state->version ? jobq__is_pre_release_schema(state->version) : row[HAS_PRE_RELEASE_TABLES])
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
             "postgresql: the schema %s was created by a pre-release version and cannot be "
@@ -113,7 +116,7 @@ static int upgrade(pgsql_store *store, int version)
     add_function_names(&args);
     rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_SAFE_TO_RETRY, NULL, 0);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_LIMIT_LOCK_WAIT);
-    for (int i = version; i < SCHEMA_VERSION && rc == 0; i++)
+    for (int i = jobq__next_migration(version); i < MIGRATION_COUNT && rc == 0; i++)
         rc = jobq__pgsql_command(store, migrations[i]);
     return rc ? rc : jobq__pgsql_command(store, routines);
 }

@@ -26,7 +26,7 @@
 enum {
     RDS_RESERVED = 2, /* values of jobq_record.state */
     RDS_DEAD = 4,
-    RDS_SCHEMA = 1,          /* current schema version */
+    RDS_SCHEMA = 2,          /* current schema version */
     RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
     RDS_BATCH = 1000,        /* maximum number of jobs per script call */
     RDS_DEFAULT_PORT = 6379,

@@ -12,12 +12,14 @@
 int64_t jobq__redis_parse_version(const rds_reply *reply)
 {
     static const char marker[] = "schema-";
+    int64_t version;
 
     if (!reply->p)
         return 0;
     if (strncmp(reply->p, marker, strlen(marker)) != 0)
         return RDS_SCHEMA_UNKNOWN;
-    return strtoll(reply->p + strlen(marker), NULL, 10);
+    version = strtoll(reply->p + strlen(marker), NULL, 10);
+    return version < JOBQ__FIRST_SCHEMA_VERSION ? RDS_SCHEMA_UNKNOWN : version;
 }
 
 int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_out)

@@ -8,14 +8,17 @@
 #include "driver/sqlite/sql/queries/schema.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-static const char version_1[] =
+static const char version_2[] =
 #include "driver/sqlite/sql/schema.sql.inc"
 #include "driver/sqlite/sql/views.sql.inc"
     ;
 
-/* migrations[i] upgrades version i to i + 1 and redefines jobqueue_schema_version. */
-static const char *const migrations[] = {version_1};
-enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
+/* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
+static const char *const migrations[] = {version_2};
+enum {
+    MIGRATION_COUNT = sizeof(migrations) / sizeof(migrations[0]),
+    SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
+};
 
 static int query_integer(sqlite_store *store, const char *sql)
 {
@@ -26,20 +29,26 @@ static int query_integer(sqlite_store *store, const char *sql)
     return (int)strtol(value, NULL, 10);
 }
 
+static int pre_release_error(sqlite_store *store)
+{
+    return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, 0, store,
+                                   "the store was created by a pre-release version and cannot be "
+                                   "migrated; drop its jobqueue_ tables or use a new file");
+}
+
 /* Returns the version, 0 if the tables do not exist, or an error if it cannot be migrated. */
 static int read_version(sqlite_store *store)
 {
     int rc = query_integer(store, SQL_IS_PRE_RELEASE);
 
     if (rc > 0)
-        return jobq__sqlite_file_error(
-            JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, 0, store,
-            "the store was created by a pre-release version and cannot be "
-            "migrated; drop its jobqueue_ tables or use a new file");
+        return pre_release_error(store);
     if (rc == 0)
         rc = query_integer(store, SQL_HAS_TABLES);
     if (rc > 0)
         rc = query_integer(store, SQL_GET_SCHEMA_VERSION);
+    if (jobq__is_pre_release_schema(rc))
+        return pre_release_error(store);
     if (rc > SCHEMA_VERSION)
         return jobq__error_schema_version("sqlite", store->path, rc, SCHEMA_VERSION);
     return rc;
@@ -49,7 +58,7 @@ int jobq__sqlite_run_migrations(sqlite3 *db, int from_version)
 {
     int code = SQLITE_OK;
 
-    for (int i = from_version; i < SCHEMA_VERSION && code == SQLITE_OK; i++)
+    for (int i = jobq__next_migration(from_version); i < MIGRATION_COUNT && code == SQLITE_OK; i++)
         code = sqlite3_exec(db, migrations[i], NULL, NULL, NULL);
     return code;
 }

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of schema version 1.
+-- Tables and indexes of schema version 2.
 --
 -- Conventions for all SQL files of this driver:
 --   * Times are milliseconds since 1970 on the server's clock.
@@ -15,7 +15,7 @@
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Always empty. The version is the column's default, so that it is part of a schema-only dump.
-CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 1);
+CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 2);
 
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,

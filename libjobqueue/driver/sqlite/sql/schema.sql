@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of schema version 1. Times are milliseconds since 1970 unless stated
+-- Tables and indexes of schema version 2. Times are milliseconds since 1970 unless stated
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
 -- A name in braces is a constant from queries/common.sql, which is inserted at build time.
 --

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Views of schema version 1. Each is dropped first because tools that drop all tables, such as
+-- Views of schema version 2. Each is dropped first because tools that drop all tables, such as
 -- Laravel's migrate:fresh, can leave views behind. A name in braces is a constant from
 -- queries/common.sql, which is inserted at build time.
 -- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
@@ -8,7 +8,7 @@
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
-CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version;
+CREATE VIEW jobqueue_schema_version AS SELECT 2 AS version;
 
 -- The current time. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;
