@@ -2574,6 +2574,28 @@ static void test_b8_old_snapshot(void **state)
     push_under_old_snapshot(/* isolated */ true);
 }
 
+/* rule K2: after a snapshot conflict, the driver turns the setting off and retries. A real conflict
+ * needs a race within one statement, so a trigger raises its error while the setting is on. */
+static void test_snapshot_conflict_turns_isolation_off(void **state)
+{
+    jobq_push item = job_item("b", "q");
+    int rc;
+
+    (void)state;
+    if (query_int("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'") < 0)
+        skip();
+    push_job("a", "q");
+    query_int("CREATE TRIGGER conflict BEFORE INSERT ON jobqueue_job FOR EACH ROW "
+              "IF @@session.innodb_snapshot_isolation THEN "
+              "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1020; END IF");
+    execute("SET GLOBAL innodb_snapshot_isolation=ON");
+    jobq__store_disconnect(store);
+    rc = jobq__store_push(store, &item, 1);
+    execute("SET GLOBAL innodb_snapshot_isolation=DEFAULT");
+    assert_ok(rc);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job"), 2);
+}
+
 /* rule B8: an uncommitted push is invisible and blocks no other client, even if it found its
  * unique key in use. */
 static void test_b8_does_not_block_others(void **state)
@@ -3550,6 +3572,7 @@ int main(void)
         cmocka_unit_test(test_b8_push_in_a_transaction),
         cmocka_unit_test(test_b8_replace_in_a_transaction),
         cmocka_unit_test(test_b8_old_snapshot),
+        cmocka_unit_test(test_snapshot_conflict_turns_isolation_off),
         cmocka_unit_test(test_b8_does_not_block_others),
         cmocka_unit_test(test_o1_done_in_a_transaction),
         cmocka_unit_test(test_b8_missing_routine_privilege),
