@@ -35,7 +35,8 @@ static jobq_job *reserve_job(jobq_queue *queue)
     return job;
 }
 
-static void test_n4_manual_reservation_listed_as_worker(void **state)
+/* Rule N4. */
+static void test_manual_reservation_listed_as_worker(void **state)
 {
     jobq_queue *queue = open_queue("memory:");
     jobq_job *job = reserve_job(queue);
@@ -92,7 +93,8 @@ static void count_matching_finding(void *user_data, const jobq_finding *f)
         w->matches++;
 }
 
-static void test_n5_doctor_findings(void **state)
+/* Rule N5. */
+static void test_doctor_findings(void **state)
 {
     static const struct {
         const char *dsn, *check;
@@ -124,9 +126,9 @@ static void test_n5_doctor_findings(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_n4_manual_reservation_listed_as_worker),
+        cmocka_unit_test(test_manual_reservation_listed_as_worker),
         cmocka_unit_test(test_workers_out_of_memory),
-        cmocka_unit_test(test_n5_doctor_findings),
+        cmocka_unit_test(test_doctor_findings),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

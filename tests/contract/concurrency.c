@@ -94,7 +94,7 @@ static int compare_int64(const void *a, const void *b)
 
 /* Rule C7: no wake-up is missed. The latency limits are generous, and the measurements are
  * printed. */
-void test_c7_push_wakes_a_waiting_worker(void **state)
+void test_push_wakes_a_waiting_worker(void **state)
 {
     int64_t latency_us[WAKE_COUNT];
     jobq_slice q = TEXT("q");
@@ -147,7 +147,7 @@ static jobq_wait wait_for(const char *id, const jobq_slice *queue_hint, int64_t 
 
 /* Rule N7: the wait returns immediately for a finished or unknown job. For an unfinished job it
  * times out, even if other jobs are due. */
-void test_n7_wait_for_a_job(void **state)
+void test_wait_for_a_job(void **state)
 {
     static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DEAD};
     const jobq_slice q = TEXT("q");
@@ -197,7 +197,7 @@ static void finish_slowly(int fd)
 }
 
 /* Rule N7: finishing a job wakes the waiting client if the store supports wake-ups (as in C7). */
-void test_n7_finished_job_wakes_its_waiter(void **state)
+void test_finished_job_wakes_its_waiter(void **state)
 {
     const jobq_slice q = TEXT("q");
     int64_t latency_us[FINISHED_JOBS];
@@ -284,7 +284,7 @@ static int64_t cpu_time_of_wait(const jobq_wait *w)
 }
 
 /* Rule C7: waiting uses little CPU, even while other queues are busy. */
-void test_c7_idle_wait_uses_little_cpu(void **state)
+void test_idle_wait_uses_little_cpu(void **state)
 {
     jobq_slice q = TEXT("idle");
     jobq_wait w = {
@@ -315,7 +315,7 @@ static void ignore_signal(int signal_number)
 }
 
 /* Rule C9: a signal interrupts a wait, but no other store operation. */
-void test_c9_signal_interrupts_wait(void **state)
+void test_signal_interrupts_wait(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
@@ -342,7 +342,7 @@ void test_c9_signal_interrupts_wait(void **state)
 
 /* Rule K4: a forked child opens its own connection. Using or freeing the inherited handle does not
  * affect the parent. */
-void test_k4_fork(void **state)
+void test_forked_child_opens_its_own_connection(void **state)
 {
     pid_t pids[2];
 
@@ -385,7 +385,7 @@ static void push_chunks(void)
 }
 
 /* Rule B3: a concurrent reader never sees a partial batch. */
-void test_b3_batch_is_atomic(void **state)
+void test_batch_is_atomic(void **state)
 {
     pid_t pid;
     int status = -1;
@@ -532,7 +532,7 @@ static void expect_each_job_done_once(int done_fd)
 }
 
 /* Rules C3, O2: with concurrent workers on the same queues, each job completes exactly once. */
-void test_c3_concurrent_workers(void **state)
+void test_concurrent_workers_complete_each_job_once(void **state)
 {
     pid_t pids[PRODUCERS + WORKERS];
     int done_pipe[2], stop_pipe[2];

@@ -145,7 +145,7 @@ static void test_push_absent_is_not_empty(void **state)
 }
 
 /* rule B5: an id that exists in any state is rejected. */
-static void test_b5_duplicate_id_in_any_state(void **state)
+static void test_duplicate_id_in_any_state(void **state)
 {
     static const char *const ids[] = {"ready", "delayed", "reserved", "dead", "done"};
     jobq_push item = job_item("delayed", "q");
@@ -176,7 +176,7 @@ static void test_b5_duplicate_id_in_any_state(void **state)
 
 /* rule B6: while a job with the key is waiting or running, a second push stores nothing and returns
  * that job's id. */
-static void test_b6_unique_key(void **state)
+static void test_second_push_with_same_key_is_dropped(void **state)
 {
     jobq_push first = job_item("first", "q"), second = job_item("second", "q"),
               other = job_item("other", "q2");
@@ -198,7 +198,7 @@ static void test_b6_unique_key(void **state)
 
 /* rule B6, case B120: a dead job releases its key and cannot be retried while another job owns the
  * key. */
-static void test_b6_unique_key_and_death(void **state)
+static void test_unique_key_and_death(void **state)
 {
     jobq_push first = job_item("first", "q"), second = job_item("second", "q"),
               third = job_item("third", "q");
@@ -221,7 +221,7 @@ static void test_b6_unique_key_and_death(void **state)
 }
 
 /* rule B3: each item of a batch gets its own result, and the accepted items are stored together. */
-static void test_b3_batch_has_per_item_results(void **state)
+static void test_batch_has_per_item_results(void **state)
 {
     jobq_push items[5] = {job_item("a", "q"), job_item("a", "q"), job_item("b", "q"),
                           job_item("c", "q"), job_item("d", "q")};
@@ -282,7 +282,7 @@ static void test_push_rejects_invalid_arguments(void **state)
 }
 
 /* cases B004, B141: names may contain colons, braces and non-ASCII characters. */
-static void test_b141_names_do_not_collide(void **state)
+static void test_names_do_not_collide(void **state)
 {
     static const char *const queues[] = {
         "a",       "a:delayed", "a:reserved",  "billing:v2",
@@ -311,7 +311,8 @@ static void test_b141_names_do_not_collide(void **state)
     }
 }
 
-static void test_a5_large_and_binary_bodies(void **state)
+/* Rule A5. */
+static void test_large_and_binary_bodies(void **state)
 {
     size_t n = 1 << 20;
     char *body = jobq__alloc(n);
@@ -336,7 +337,7 @@ static void test_a5_large_and_binary_bodies(void **state)
 /* ---- reserve: order -------------------------------------------------------------------------- */
 
 /* rule C1: jobs are ordered by priority, then due time, then push order. */
-static void test_c1_order(void **state)
+static void test_order_is_priority_then_due_time_then_push(void **state)
 {
     static const struct {
         const char *id;
@@ -359,7 +360,7 @@ static void test_c1_order(void **state)
 }
 
 /* rule C1: queues are read in the order given. */
-static void test_c1_queues_in_order(void **state)
+static void test_queues_in_order(void **state)
 {
     jobq_slice queues[] = {TEXT("high"), TEXT("none"), TEXT("low")};
     jobq_exchange x = {.worker = TEXT("w"),
@@ -382,7 +383,7 @@ static void test_c1_queues_in_order(void **state)
 }
 
 /* rule C1: a requeued job keeps its position. A released job is ordered by its new due time. */
-static void test_c1_requeue_keeps_position(void **state)
+static void test_requeue_keeps_position(void **state)
 {
     jobq_record *r;
 
@@ -506,7 +507,7 @@ static void test_exhausted_is_never_wrong(void **state)
 }
 
 /* case B049: reserving again and again without settling gives distinct jobs. */
-static void test_b049_reserves_distinct_jobs(void **state)
+static void test_reserves_distinct_jobs(void **state)
 {
     char id[8];
 
@@ -525,7 +526,7 @@ static void test_b049_reserves_distinct_jobs(void **state)
 /* ---- delay ----------------------------------------------------------------------------------- */
 
 /* rule B9: `delay` and `at` use the store's clock. A time in the past means now. */
-static void test_b9_delay(void **state)
+static void test_delay_uses_the_clock_of_the_store(void **state)
 {
     jobq_push later = job_item("later", "q"), at = job_item("at", "q"),
               past = job_item("past", "q");
@@ -558,7 +559,7 @@ static void test_b9_delay(void **state)
 }
 
 /* rule C8: delayed jobs are promoted in bounded batches, ordered by due time. */
-static void test_c8_promotion_is_bounded(void **state)
+static void test_promotion_is_bounded(void **state)
 {
     jobq_maintenance m = {.limit = 3, .stalls_per_crash = 10, .allow_rescue = true};
     char id[8];
@@ -630,7 +631,7 @@ static void test_next_due_of_exchange(void **state)
 /* ---- settle ---------------------------------------------------------------------------------- */
 
 /* rule C3: a token that is not current is rejected and changes nothing. */
-static void test_c3_stale_tokens(void **state)
+static void test_stale_token_changes_nothing(void **state)
 {
     jobq_settlement stale[4], s;
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = stale, .settle_count = 4};
@@ -660,7 +661,7 @@ static void test_c3_stale_tokens(void **state)
 }
 
 /* rule C3: an old token cannot settle a later job, even if the store reuses identifiers. */
-static void test_c3_deleted_job_token_rejected(void **state)
+static void test_deleted_job_token_rejected(void **state)
 {
     jobq_record old;
 
@@ -707,7 +708,7 @@ static void test_result_per_settlement(void **state)
 }
 
 /* case B048: an older attempt's late failure does not overwrite the final state. */
-static void test_b048_late_failure(void **state)
+static void test_late_failure_keeps_the_final_state(void **state)
 {
     jobq_record second, third;
     jobq_settlement s;
@@ -731,7 +732,7 @@ static void test_b048_late_failure(void **state)
 }
 
 /* rule F1, F5: a dead job keeps its body, counters, last error and recent history. */
-static void test_f1_dead_keeps_everything(void **state)
+static void test_dead_keeps_everything(void **state)
 {
     const jobq_record *r;
     char entry[8];
@@ -783,7 +784,7 @@ static void test_done_job_is_retained(void **state)
 }
 
 /* case B062: counters beyond 2^31. */
-static void test_b062_large_counters(void **state)
+static void test_counters_exceed_31_bits(void **state)
 {
     int64_t big = (int64_t)1 << 40;
     jobq_settlement s;
@@ -824,7 +825,7 @@ static int64_t renew(const char *worker, int64_t lease_ms, const jobq_lease_toke
 /* rule C5: when a lease expires, a job that was reported as running counts as a crash, and any
  * other as a stall (a delivery that was lost before the job started). All keep their position and
  * are marked as rescued. */
-static void test_c5_crash_and_stall(void **state)
+static void test_crash_and_stall(void **state)
 {
     jobq_lease_token running;
     int64_t reserved;
@@ -862,7 +863,7 @@ static void test_c5_crash_and_stall(void **state)
 }
 
 /* case B037, rule F5: the job's history names the worker that lost the attempt. */
-static void test_b037_history_names_lost_worker(void **state)
+static void test_history_names_lost_worker(void **state)
 {
     jobq_maintenance m = {.limit = 100,
                           .stalls_per_crash = 10,
@@ -892,7 +893,7 @@ static void test_b037_history_names_lost_worker(void **state)
 }
 
 /* rule C12: wall-clock steps do not affect leases. */
-static void test_c12_wall_clock_steps(void **state)
+static void test_wall_clock_steps(void **state)
 {
     (void)state;
     if (!contract_has(JOBQ_FEATURE_HOST_CLOCK))
@@ -909,7 +910,7 @@ static void test_c12_wall_clock_steps(void **state)
 }
 
 /* rule C10: each lease expires after the duration that its own worker requested. */
-static void test_c10_lease_duration_per_worker(void **state)
+static void test_lease_duration_per_worker(void **state)
 {
     (void)state;
     begin_worker("long", 100000);
@@ -1050,7 +1051,7 @@ static void test_list_reserved_and_deregister(void **state)
 
 /* Rule C5: expired leases are listed with their length, which determines how long other workers
  * wait before they rescue the jobs. */
-static void test_c5_expired_leases_are_listed(void **state)
+static void test_expired_leases_are_listed(void **state)
 {
     jobq_batch out = {0};
 
@@ -1073,7 +1074,7 @@ static void test_c5_expired_leases_are_listed(void **state)
 }
 
 /* rule N4: a worker's description is listed until its lease expires. */
-static void test_n4_worker_record(void **state)
+static void test_worker_is_listed_until_its_lease_expires(void **state)
 {
     jobq_batch out = {0};
     const jobq_worker_record *w;
@@ -1098,7 +1099,7 @@ static void test_n4_worker_record(void **state)
 /* ---- counting, listing and managing jobs ----------------------------------------------------- */
 
 /* case B138, rule N1: every driver reports the same counts. */
-static void test_b138_counts(void **state)
+static void test_jobs_are_counted_by_state(void **state)
 {
     jobq_counts c;
     char id[8];
@@ -1272,7 +1273,7 @@ static void test_queues_sorted(void **state)
 }
 
 /* rule F4: retrying a dead job keeps its id and resets its counters, but not its fence. */
-static void test_f4_retry_and_delete_dead_job(void **state)
+static void test_retry_and_delete_dead_job(void **state)
 {
     const jobq_record *r;
     int64_t enqueued;
@@ -1433,102 +1434,102 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_features),
     cmocka_unit_test(test_push_keeps_every_field),
     cmocka_unit_test(test_push_absent_is_not_empty),
-    cmocka_unit_test(test_b5_duplicate_id_in_any_state),
-    cmocka_unit_test(test_b6_unique_key),
-    cmocka_unit_test(test_b6_unique_key_and_death),
-    cmocka_unit_test(test_b3_batch_has_per_item_results),
+    cmocka_unit_test(test_duplicate_id_in_any_state),
+    cmocka_unit_test(test_second_push_with_same_key_is_dropped),
+    cmocka_unit_test(test_unique_key_and_death),
+    cmocka_unit_test(test_batch_has_per_item_results),
     cmocka_unit_test(test_push_larger_than_a_batch),
-    cmocka_unit_test(test_b3_large_batch_with_rejected_items),
-    cmocka_unit_test(test_b3_large_batch_of_duplicates),
-    cmocka_unit_test(test_c1_large_batch_order),
-    cmocka_unit_test(test_c1_large_delayed_batch_order),
-    cmocka_unit_test(test_b6_replacement_within_a_batch),
+    cmocka_unit_test(test_large_batch_with_rejected_items),
+    cmocka_unit_test(test_large_batch_of_duplicates),
+    cmocka_unit_test(test_large_batch_order),
+    cmocka_unit_test(test_large_delayed_batch_order),
+    cmocka_unit_test(test_replacement_within_a_batch),
     cmocka_unit_test(test_push_rejects_invalid_arguments),
-    cmocka_unit_test(test_b141_names_do_not_collide),
-    cmocka_unit_test(test_a5_large_and_binary_bodies),
-    cmocka_unit_test(test_c1_order),
-    cmocka_unit_test(test_c1_queues_in_order),
-    cmocka_unit_test(test_c1_requeue_keeps_position),
+    cmocka_unit_test(test_names_do_not_collide),
+    cmocka_unit_test(test_large_and_binary_bodies),
+    cmocka_unit_test(test_order_is_priority_then_due_time_then_push),
+    cmocka_unit_test(test_queues_in_order),
+    cmocka_unit_test(test_requeue_keeps_position),
     cmocka_unit_test(test_reserve_stops_at_bytes),
     cmocka_unit_test(test_exhausted_is_never_wrong),
-    cmocka_unit_test(test_b049_reserves_distinct_jobs),
-    cmocka_unit_test(test_b9_delay),
-    cmocka_unit_test(test_c8_promotion_is_bounded),
+    cmocka_unit_test(test_reserves_distinct_jobs),
+    cmocka_unit_test(test_delay_uses_the_clock_of_the_store),
+    cmocka_unit_test(test_promotion_is_bounded),
     cmocka_unit_test(test_retry_with_delay),
     cmocka_unit_test(test_next_due_of_exchange),
-    cmocka_unit_test(test_c3_stale_tokens),
-    cmocka_unit_test(test_c3_deleted_job_token_rejected),
+    cmocka_unit_test(test_stale_token_changes_nothing),
+    cmocka_unit_test(test_deleted_job_token_rejected),
     cmocka_unit_test(test_result_per_settlement),
-    cmocka_unit_test(test_c3_stale_token_in_a_large_batch),
-    cmocka_unit_test(test_c3_duplicate_settlement_in_a_batch),
-    cmocka_unit_test(test_c5_only_started_jobs_count_as_crashed),
-    cmocka_unit_test(test_b048_late_failure),
-    cmocka_unit_test(test_f1_dead_keeps_everything),
+    cmocka_unit_test(test_stale_token_in_a_large_batch),
+    cmocka_unit_test(test_duplicate_settlement_in_a_batch),
+    cmocka_unit_test(test_only_started_jobs_count_as_crashed),
+    cmocka_unit_test(test_late_failure_keeps_the_final_state),
+    cmocka_unit_test(test_dead_keeps_everything),
     cmocka_unit_test(test_done_job_is_retained),
-    cmocka_unit_test(test_b062_large_counters),
-    cmocka_unit_test(test_c5_crash_and_stall),
-    cmocka_unit_test(test_b037_history_names_lost_worker),
-    cmocka_unit_test(test_c12_wall_clock_steps),
-    cmocka_unit_test(test_c10_lease_duration_per_worker),
+    cmocka_unit_test(test_counters_exceed_31_bits),
+    cmocka_unit_test(test_crash_and_stall),
+    cmocka_unit_test(test_history_names_lost_worker),
+    cmocka_unit_test(test_wall_clock_steps),
+    cmocka_unit_test(test_lease_duration_per_worker),
     cmocka_unit_test(test_consecutive_stalls_are_a_crash),
     cmocka_unit_test(test_expired_lease_usable_until_rescue),
     cmocka_unit_test(test_no_rescue_during_grace_period),
     cmocka_unit_test(test_rescued_jobs_fetch_limit),
     cmocka_unit_test(test_list_reserved_and_deregister),
-    cmocka_unit_test(test_n4_worker_record),
-    cmocka_unit_test(test_c5_expired_leases_are_listed),
-    cmocka_unit_test(test_b138_counts),
+    cmocka_unit_test(test_worker_is_listed_until_its_lease_expires),
+    cmocka_unit_test(test_expired_leases_are_listed),
+    cmocka_unit_test(test_jobs_are_counted_by_state),
     cmocka_unit_test(test_lists_with_cursors),
     cmocka_unit_test(test_list_dead_jobs),
     cmocka_unit_test(test_queues_sorted),
-    cmocka_unit_test(test_f4_retry_and_delete_dead_job),
-    cmocka_unit_test(test_l1_pause_and_resume),
-    cmocka_unit_test(test_l1_paused_queue_accepts_pushes),
-    cmocka_unit_test(test_l2_generation),
+    cmocka_unit_test(test_retry_and_delete_dead_job),
+    cmocka_unit_test(test_pause_and_resume),
+    cmocka_unit_test(test_paused_queue_accepts_pushes),
+    cmocka_unit_test(test_restart_increases_the_generation),
     cmocka_unit_test(test_control_version_is_reported),
-    cmocka_unit_test(test_l3_cancel_waiting_job),
-    cmocka_unit_test(test_f4_retention_of_cancelled_job),
-    cmocka_unit_test(test_l3_cancel_running_job),
-    cmocka_unit_test(test_l3_cancel_request_survives_redelivery),
+    cmocka_unit_test(test_cancel_waiting_job),
+    cmocka_unit_test(test_retention_of_cancelled_job),
+    cmocka_unit_test(test_cancel_running_job),
+    cmocka_unit_test(test_cancel_request_survives_redelivery),
     cmocka_unit_test(test_clear),
-    cmocka_unit_test(test_f6_failure_hook_is_stored_atomically),
-    cmocka_unit_test(test_f6_internal_queue_is_not_listed),
-    cmocka_unit_test(test_b4_capacity),
-    cmocka_unit_test(test_b4_successor_needs_capacity),
-    cmocka_unit_test(test_b4_capacity_of_a_batch),
-    cmocka_unit_test(test_b4_default_capacity),
-    cmocka_unit_test(test_b6_replace_waiting_job),
-    cmocka_unit_test(test_b6_replace_rescued_job),
-    cmocka_unit_test(test_b6_max_wait),
-    cmocka_unit_test(test_b6_one_successor),
-    cmocka_unit_test(test_b6_successor_acquires_the_key),
-    cmocka_unit_test(test_b6_cancel_and_clear_successor),
-    cmocka_unit_test(test_b6_key_released_at_start),
-    cmocka_unit_test(test_f4_retention),
-    cmocka_unit_test(test_n7_progress_and_result),
-    cmocka_unit_test(test_n7_progress_keeps_the_token),
-    cmocka_unit_test(test_b5_tombstone_has_no_body),
-    cmocka_unit_test(test_b5_id_is_free_after_retention),
-    cmocka_unit_test(test_b6_replace_keeps_retention_flags),
-    cmocka_unit_test(test_n1_metrics),
-    cmocka_unit_test(test_b7_guard),
-    cmocka_unit_test(test_o1_fenced_statement),
-    cmocka_unit_test(test_n5_audit),
-    cmocka_unit_test(test_n5_audit_after_lease_expiry),
-    cmocka_unit_test(test_n5_audit_of_an_internal_queue),
-    cmocka_unit_test(test_n5_diagnose),
+    cmocka_unit_test(test_failure_hook_is_stored_atomically),
+    cmocka_unit_test(test_internal_queue_is_not_listed),
+    cmocka_unit_test(test_full_queue_rejects_and_never_evicts),
+    cmocka_unit_test(test_successor_needs_capacity),
+    cmocka_unit_test(test_capacity_of_a_batch),
+    cmocka_unit_test(test_default_capacity_yields_to_a_stored_one),
+    cmocka_unit_test(test_replace_waiting_job),
+    cmocka_unit_test(test_replace_rescued_job),
+    cmocka_unit_test(test_replacement_postpones_by_at_most_max_wait),
+    cmocka_unit_test(test_pushes_merge_into_one_successor),
+    cmocka_unit_test(test_successor_acquires_the_key),
+    cmocka_unit_test(test_cancel_and_clear_successor),
+    cmocka_unit_test(test_key_released_at_start),
+    cmocka_unit_test(test_finished_jobs_expire_after_retention),
+    cmocka_unit_test(test_progress_and_result),
+    cmocka_unit_test(test_progress_keeps_the_token),
+    cmocka_unit_test(test_tombstone_has_no_body),
+    cmocka_unit_test(test_id_is_free_after_retention),
+    cmocka_unit_test(test_replace_keeps_retention_flags),
+    cmocka_unit_test(test_added_metrics_accumulate),
+    cmocka_unit_test(test_false_guard_stores_nothing),
+    cmocka_unit_test(test_fenced_statement_needs_the_current_attempt),
+    cmocka_unit_test(test_audit_counts_each_job_once),
+    cmocka_unit_test(test_audit_after_lease_expiry),
+    cmocka_unit_test(test_audit_of_an_internal_queue),
+    cmocka_unit_test(test_findings_have_a_description_and_advice),
     cmocka_unit_test(test_find_with_a_queue),
     cmocka_unit_test(test_wait),
     cmocka_unit_test(test_now),
-    cmocka_unit_test(test_c9_signal_interrupts_wait),
-    cmocka_unit_test(test_c7_push_wakes_a_waiting_worker),
-    cmocka_unit_test(test_n7_wait_for_a_job),
-    cmocka_unit_test(test_n7_finished_job_wakes_its_waiter),
-    cmocka_unit_test(test_c7_idle_wait_uses_little_cpu),
-    cmocka_unit_test(test_k4_fork),
+    cmocka_unit_test(test_signal_interrupts_wait),
+    cmocka_unit_test(test_push_wakes_a_waiting_worker),
+    cmocka_unit_test(test_wait_for_a_job),
+    cmocka_unit_test(test_finished_job_wakes_its_waiter),
+    cmocka_unit_test(test_idle_wait_uses_little_cpu),
+    cmocka_unit_test(test_forked_child_opens_its_own_connection),
     cmocka_unit_test(test_schema_race),
-    cmocka_unit_test(test_b3_batch_is_atomic),
-    cmocka_unit_test(test_c3_concurrent_workers),
+    cmocka_unit_test(test_batch_is_atomic),
+    cmocka_unit_test(test_concurrent_workers_complete_each_job_once),
     cmocka_unit_test(test_allocation_failures),
     cmocka_unit_test(test_model),
     cmocka_unit_test(test_random_workload_leaks_nothing),
@@ -1545,7 +1546,7 @@ int contract_main(const contract_driver *tested_driver, const struct CMUnitTest 
     size_t count = 0;
 
     driver = tested_driver;
-    cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: test_c1_* */
+    cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: *capacity* */
     /* A server's own tests restart it, wait for timeouts and load large data sets. */
     if (!jobq_test_is_selected(/* slow */ driver->shift != NULL))
         own_count = 0;

@@ -59,24 +59,24 @@ void skip_because(const char *reason);
 void need_feature(uint64_t feature, const char *description);
 
 /* Tests defined in other files. */
-void test_model(void **state);                          /* model.c */
-void test_c7_push_wakes_a_waiting_worker(void **state); /* from here: concurrency.c */
-void test_c7_idle_wait_uses_little_cpu(void **state);
-void test_n7_wait_for_a_job(void **state);
-void test_n7_finished_job_wakes_its_waiter(void **state);
-void test_c9_signal_interrupts_wait(void **state);
-void test_k4_fork(void **state);
+void test_model(void **state);                       /* model.c */
+void test_push_wakes_a_waiting_worker(void **state); /* from here: concurrency.c */
+void test_idle_wait_uses_little_cpu(void **state);
+void test_wait_for_a_job(void **state);
+void test_finished_job_wakes_its_waiter(void **state);
+void test_signal_interrupts_wait(void **state);
+void test_forked_child_opens_its_own_connection(void **state);
 void test_schema_race(void **state);
-void test_b3_batch_is_atomic(void **state);
-void test_c3_concurrent_workers(void **state);
-void test_b3_large_batch_with_rejected_items(void **state); /* from here: large_batches.c */
-void test_b3_large_batch_of_duplicates(void **state);
-void test_c1_large_batch_order(void **state);
-void test_c1_large_delayed_batch_order(void **state);
-void test_b6_replacement_within_a_batch(void **state);
-void test_c3_stale_token_in_a_large_batch(void **state);
-void test_c3_duplicate_settlement_in_a_batch(void **state);
-void test_c5_only_started_jobs_count_as_crashed(void **state);
+void test_batch_is_atomic(void **state);
+void test_concurrent_workers_complete_each_job_once(void **state);
+void test_large_batch_with_rejected_items(void **state); /* from here: large_batches.c */
+void test_large_batch_of_duplicates(void **state);
+void test_large_batch_order(void **state);
+void test_large_delayed_batch_order(void **state);
+void test_replacement_within_a_batch(void **state);
+void test_stale_token_in_a_large_batch(void **state);
+void test_duplicate_settlement_in_a_batch(void **state);
+void test_only_started_jobs_count_as_crashed(void **state);
 
 /* Converts a C string to a slice. */
 #define TEXT(s) jobq__slice((s), strlen(s))

@@ -58,7 +58,8 @@ static int cancel_job(const char *id, bool hard)
     return c.result;
 }
 
-void test_l1_pause_and_resume(void **state)
+/* Rule L1. */
+void test_pause_and_resume(void **state)
 {
     jobq_control c = control(JOBQ_CONTROL_READ, NULL, 0);
     int64_t before = c.control_version;
@@ -85,7 +86,8 @@ void test_l1_pause_and_resume(void **state)
     assert_int_equal(count_pauses(&c), 0);
 }
 
-void test_l1_paused_queue_accepts_pushes(void **state)
+/* Rule L1. */
+void test_paused_queue_accepts_pushes(void **state)
 {
     (void)state;
     control(JOBQ_CONTROL_PAUSE, "q", 0);
@@ -95,7 +97,8 @@ void test_l1_paused_queue_accepts_pushes(void **state)
     reserve_one("w", "q", "a");
 }
 
-void test_l2_generation(void **state)
+/* Rule L2. */
+void test_restart_increases_the_generation(void **state)
 {
     jobq_control c = control(JOBQ_CONTROL_READ, NULL, 0);
     int64_t generation = c.generation, before = c.control_version;
@@ -144,7 +147,7 @@ void test_control_version_is_reported(void **state)
 }
 
 /* L3: cancelling a ready, delayed or rescued job buries it immediately. */
-void test_l3_cancel_waiting_job(void **state)
+void test_cancel_waiting_job(void **state)
 {
     static const char *const ids[] = {"ready", "delayed", "rescued"};
     jobq_push delayed = job_item("delayed", "q");
@@ -181,7 +184,7 @@ void test_l3_cancel_waiting_job(void **state)
 }
 
 /* Rule F4: after its retention period, a cancelled job cannot be retried and is deleted. */
-void test_f4_retention_of_cancelled_job(void **state)
+void test_retention_of_cancelled_job(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("waiting"), .reason = REASON_CANCELLED, .keep_ms = 5000};
 
@@ -204,7 +207,7 @@ void test_f4_retention_of_cancelled_job(void **state)
 
 /* L3: cancelling a running job records a request, which the worker sees in its list of reserved
  * jobs. */
-void test_l3_cancel_running_job(void **state)
+void test_cancel_running_job(void **state)
 {
     jobq_batch reserved = {0};
     jobq_record *job;
@@ -226,8 +229,8 @@ void test_l3_cancel_running_job(void **state)
 }
 
 /* A request to cancel a running job stays with the job when it is retried, requeued or rescued, so
- * the next worker sees it. A retry of such a job ignores its delay (here 60 s). */
-void test_l3_cancel_request_survives_redelivery(void **state)
+ * the next worker sees it. A retry of such a job ignores its delay (here 60 s). Rule L3. */
+void test_cancel_request_survives_redelivery(void **state)
 {
     jobq_settlement s;
 
@@ -290,7 +293,7 @@ void test_clear(void **state)
 }
 
 /* F6: the failure hook job is stored atomically with burying the job. */
-void test_f6_failure_hook_is_stored_atomically(void **state)
+void test_failure_hook_is_stored_atomically(void **state)
 {
     jobq_push hook = job_item("hook", "\x01q");
     jobq_settlement s;
@@ -313,8 +316,8 @@ void test_f6_failure_hook_is_stored_atomically(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* The internal queue for failure hooks is not listed. */
-void test_f6_internal_queue_is_not_listed(void **state)
+/* The internal queue for failure hooks is not listed. Rule F6. */
+void test_internal_queue_is_not_listed(void **state)
 {
     jobq_batch queues = {0};
 

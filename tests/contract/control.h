@@ -10,16 +10,16 @@
 
 #include "contract/contract.h"
 
-void test_l1_pause_and_resume(void **state);
-void test_l1_paused_queue_accepts_pushes(void **state);
-void test_l2_generation(void **state);
+void test_pause_and_resume(void **state);
+void test_paused_queue_accepts_pushes(void **state);
+void test_restart_increases_the_generation(void **state);
 void test_control_version_is_reported(void **state);
-void test_l3_cancel_waiting_job(void **state);
-void test_f4_retention_of_cancelled_job(void **state);
-void test_l3_cancel_running_job(void **state);
-void test_l3_cancel_request_survives_redelivery(void **state);
+void test_cancel_waiting_job(void **state);
+void test_retention_of_cancelled_job(void **state);
+void test_cancel_running_job(void **state);
+void test_cancel_request_survives_redelivery(void **state);
 void test_clear(void **state);
-void test_f6_failure_hook_is_stored_atomically(void **state);
-void test_f6_internal_queue_is_not_listed(void **state);
+void test_failure_hook_is_stored_atomically(void **state);
+void test_internal_queue_is_not_listed(void **state);
 
 #endif

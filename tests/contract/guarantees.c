@@ -36,7 +36,7 @@ static int push_to(const char *id, const char *queue)
 /* ---- capacity -------------------------------------------------------------------------------- */
 
 /* Rule B4: dead jobs count towards the capacity, and a full queue never evicts jobs. */
-void test_b4_capacity(void **state)
+void test_full_queue_rejects_and_never_evicts(void **state)
 {
     (void)state;
     assert_int_equal(set_capacity("q", 3, /* only_if_none */ false), 3);
@@ -64,7 +64,7 @@ void test_b4_capacity(void **state)
 
 /* Rule B4: a successor counts towards the capacity. A full queue rejects a new successor and keeps
  * its existing jobs. */
-void test_b4_successor_needs_capacity(void **state)
+void test_successor_needs_capacity(void **state)
 {
     jobq_push item = job_item("first", "q");
 
@@ -101,7 +101,8 @@ void test_b4_successor_needs_capacity(void **state)
     assert_non_null(find_job("reserved"));
 }
 
-void test_b4_capacity_of_a_batch(void **state)
+/* Rule B4. */
+void test_capacity_of_a_batch(void **state)
 {
     jobq_push items[4];
     static const char *const ids[] = {"a", "b", "c", "d"};
@@ -119,8 +120,8 @@ void test_b4_capacity_of_a_batch(void **state)
 }
 
 /* With only_if_none, which is how the DSN option `capacity` is applied, a capacity is stored only
- * if the queue has no setting yet. An explicit 0 (unlimited) counts as a setting. */
-void test_b4_default_capacity(void **state)
+ * if the queue has no setting yet. An explicit 0 (unlimited) counts as a setting. Rule B4. */
+void test_default_capacity_yields_to_a_stored_one(void **state)
 {
     jobq_capacity_params l = {.queue = TEXT("q"), .read = true};
 
@@ -158,7 +159,7 @@ static void assert_body(const char *id, const char *body)
 
 /* Rule B6, debounce: the job keeps the id of the first push and takes the body and due time of the
  * last. */
-void test_b6_replace_waiting_job(void **state)
+void test_replace_waiting_job(void **state)
 {
     (void)state;
     assert_int_equal(push_keyed("first", "1", 60000, 0), 0);
@@ -176,7 +177,7 @@ void test_b6_replace_waiting_job(void **state)
 }
 
 /* Replacing a rescued job resets its rescued flag and its counters (rules B6, C5). */
-void test_b6_replace_rescued_job(void **state)
+void test_replace_rescued_job(void **state)
 {
     (void)state;
     begin_worker("w", 30000);
@@ -217,8 +218,8 @@ static int push_with_header(const char *id, const char *header, size_t size)
 /* When "second" replaces "first", the job keeps the id "first" and its header fields i and k (see
  * above), and takes the tries of "second". The id "second" must also stay in use, so that a repeat
  * of that push is detected as a duplicate. The store therefore records it as a done job whose body
- * is the id of the real job, "first". */
-void test_b6_replace_keeps_retention_flags(void **state)
+ * is the id of the real job, "first". Rule B6. */
+void test_replace_keeps_retention_flags(void **state)
 {
     static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";
     const jobq_record *found;
@@ -248,8 +249,9 @@ void test_b6_replace_keeps_retention_flags(void **state)
     assert_null(find_job("second"));
 }
 
-/* An id can be reused in any queue as soon as its retention ends, even before maintenance runs. */
-void test_b5_id_is_free_after_retention(void **state)
+/* An id can be reused in any queue as soon as its retention ends, even before maintenance runs.
+ * Rule B5. */
+void test_id_is_free_after_retention(void **state)
 {
     jobq_push again[] = {job_item("done", "other"), job_item("dead", "other")};
 
@@ -274,8 +276,8 @@ void test_b5_id_is_free_after_retention(void **state)
     assert_int_equal(reserve_jobs("w", "other", 3), 2);
 }
 
-/* Repeated replacement postpones a job by at most max_wait after its first push. */
-void test_b6_max_wait(void **state)
+/* Repeated replacement postpones a job by at most max_wait after its first push. Rule B6. */
+void test_replacement_postpones_by_at_most_max_wait(void **state)
 {
     (void)state;
     push_keyed("first", "1", 10000, 25000);
@@ -292,8 +294,8 @@ void test_b6_max_wait(void **state)
     assert_body("first", "4");
 }
 
-/* While the key's owner runs, all pushes are merged into one successor. */
-void test_b6_one_successor(void **state)
+/* While the key's owner runs, all pushes are merged into one successor. Rule B6. */
+void test_pushes_merge_into_one_successor(void **state)
 {
     (void)state;
     push_keyed("first", "1", 0, 0);
@@ -310,7 +312,8 @@ void test_b6_one_successor(void **state)
     assert_int_equal(find_job("second")->state, JOB_DELAYED);
 }
 
-void test_b6_successor_acquires_the_key(void **state)
+/* Rule B6. */
+void test_successor_acquires_the_key(void **state)
 {
     static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_FREE_KEY};
 
@@ -331,8 +334,9 @@ void test_b6_successor_acquires_the_key(void **state)
     }
 }
 
-/* A retried job keeps its key. A successor can be cancelled and cleared like any other job. */
-void test_b6_cancel_and_clear_successor(void **state)
+/* A retried job keeps its key. A successor can be cancelled and cleared like any other job. Rule
+ * B6. */
+void test_cancel_and_clear_successor(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("second"), .reason = REASON_CANCELLED};
     jobq_clear_params clearing = {.queue = TEXT("q"), .limit = 10};
@@ -357,8 +361,8 @@ void test_b6_cancel_and_clear_successor(void **state)
 }
 
 /* With unique_scope until_started, only the job's worker can release the key, and a retry does not
- * reacquire it. */
-void test_b6_key_released_at_start(void **state)
+ * reacquire it. Rule B6. */
+void test_key_released_at_start(void **state)
 {
     jobq_push item = job_item("next", "q");
     jobq_record *job;
@@ -381,7 +385,8 @@ void test_b6_key_released_at_start(void **state)
 
 /* ---- retention and results ------------------------------------------------------------------- */
 
-void test_f4_retention(void **state)
+/* Rule F4. */
+void test_finished_jobs_expire_after_retention(void **state)
 {
     jobq_settlement s;
 
@@ -408,7 +413,7 @@ void test_f4_retention(void **state)
 }
 
 /* Rule N7: the store keeps a running job's progress and a finished job's result. */
-void test_n7_progress_and_result(void **state)
+void test_progress_and_result(void **state)
 {
     jobq_settlement s;
 
@@ -433,8 +438,8 @@ void test_n7_progress_and_result(void **state)
     assert_null(find_job("a"));
 }
 
-/* Reporting progress or releasing the key leaves the job reserved under the same token. */
-void test_n7_progress_keeps_the_token(void **state)
+/* Reporting progress or releasing the key leaves the job reserved under the same token. Rule N7. */
+void test_progress_keeps_the_token(void **state)
 {
     jobq_batch reserved = {0};
     jobq_settlement s;
@@ -456,8 +461,8 @@ void test_n7_progress_keeps_the_token(void **state)
     assert_null(find_job("a"));
 }
 
-/* A tombstone is a done job that is kept only so that its id stays in use. */
-void test_b5_tombstone_has_no_body(void **state)
+/* A tombstone is a done job that is kept only so that its id stays in use. Rule B5. */
+void test_tombstone_has_no_body(void **state)
 {
     jobq_settlement s;
 
@@ -486,8 +491,9 @@ static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_pa
     return n;
 }
 
-/* `counts` is indexed by JOBQ_METRIC_*, and `buckets` by histogram bucket. Additions accumulate. */
-void test_n1_metrics(void **state)
+/* `counts` is indexed by JOBQ_METRIC_*, and `buckets` by histogram bucket. Additions accumulate.
+ * Rule N1. */
+void test_added_metrics_accumulate(void **state)
 {
     const int64_t now = store_now() / 60000;
     jobq_metrics_record metrics[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
@@ -527,7 +533,7 @@ static jobq_statement statement_of(const char *text, const jobq_param *params, s
 }
 
 /* Rule B7: the guard is evaluated atomically with the push. If it is false, nothing is stored. */
-void test_b7_guard(void **state)
+void test_false_guard_stores_nothing(void **state)
 {
     jobq_param value = {.type = JOBQ_PARAM_INT, .integer = 2};
     jobq_statement guard = statement_of(select_dialect("SELECT ? > 1", "SELECT $1 > 1"), &value, 1);
@@ -549,7 +555,7 @@ void test_b7_guard(void **state)
 }
 
 /* Rule O1: a fenced statement executes only while the attempt owns the job. */
-void test_o1_fenced_statement(void **state)
+void test_fenced_statement_needs_the_current_attempt(void **state)
 {
     jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &output};
 
@@ -646,7 +652,7 @@ static void settle_as(const char *id, int op, int64_t keep_ms)
 }
 
 /* Rule N5: the audit counts each job once, in its stored state, and ignores other queues. */
-void test_n5_audit(void **state)
+void test_audit_counts_each_job_once(void **state)
 {
     jobq_push later = job_item("later", "q");
     jobq_cancel_params c = {.reason = REASON_CANCELLED};
@@ -683,8 +689,8 @@ void test_n5_audit(void **state)
     assert_string_equal(audit_orphans("q"), "");
 }
 
-/* The audit counts a job with an expired lease as reserved until it is rescued. */
-void test_n5_audit_after_lease_expiry(void **state)
+/* The audit counts a job with an expired lease as reserved until it is rescued. Rule N5. */
+void test_audit_after_lease_expiry(void **state)
 {
     audit_totals sum;
 
@@ -703,8 +709,8 @@ void test_n5_audit_after_lease_expiry(void **state)
 }
 
 /* The internal queue for failure callbacks ("\1" plus the name of its queue) can be audited, even
- * if that name has the maximum length. */
-void test_n5_audit_of_an_internal_queue(void **state)
+ * if that name has the maximum length. Rule N5. */
+void test_audit_of_an_internal_queue(void **state)
 {
     char longest[130] = "\1";
 
@@ -718,7 +724,7 @@ void test_n5_audit_of_an_internal_queue(void **state)
 }
 
 /* Rule N5: every finding has a check name and a description, and has advice unless it is OK. */
-void test_n5_diagnose(void **state)
+void test_findings_have_a_description_and_advice(void **state)
 {
     jobq_diagnose_params e = {.out = &output};
     size_t n = 0;

@@ -11,30 +11,30 @@
 
 #include "contract/contract.h"
 
-void test_b4_capacity(void **state);
-void test_b4_successor_needs_capacity(void **state);
-void test_b4_capacity_of_a_batch(void **state);
-void test_b4_default_capacity(void **state);
-void test_b6_replace_waiting_job(void **state);
-void test_b6_replace_rescued_job(void **state);
-void test_b6_max_wait(void **state);
-void test_b6_one_successor(void **state);
-void test_b6_successor_acquires_the_key(void **state);
-void test_b6_cancel_and_clear_successor(void **state);
-void test_b6_key_released_at_start(void **state);
-void test_f4_retention(void **state);
-void test_n7_progress_and_result(void **state);
-void test_n7_progress_keeps_the_token(void **state);
-void test_b5_tombstone_has_no_body(void **state);
-void test_b5_id_is_free_after_retention(void **state);
-void test_b6_replace_keeps_retention_flags(void **state);
-void test_n1_metrics(void **state);
-void test_b7_guard(void **state);
-void test_o1_fenced_statement(void **state);
-void test_n5_audit(void **state);
-void test_n5_audit_after_lease_expiry(void **state);
-void test_n5_audit_of_an_internal_queue(void **state);
-void test_n5_diagnose(void **state);
+void test_full_queue_rejects_and_never_evicts(void **state);
+void test_successor_needs_capacity(void **state);
+void test_capacity_of_a_batch(void **state);
+void test_default_capacity_yields_to_a_stored_one(void **state);
+void test_replace_waiting_job(void **state);
+void test_replace_rescued_job(void **state);
+void test_replacement_postpones_by_at_most_max_wait(void **state);
+void test_pushes_merge_into_one_successor(void **state);
+void test_successor_acquires_the_key(void **state);
+void test_cancel_and_clear_successor(void **state);
+void test_key_released_at_start(void **state);
+void test_finished_jobs_expire_after_retention(void **state);
+void test_progress_and_result(void **state);
+void test_progress_keeps_the_token(void **state);
+void test_tombstone_has_no_body(void **state);
+void test_id_is_free_after_retention(void **state);
+void test_replace_keeps_retention_flags(void **state);
+void test_added_metrics_accumulate(void **state);
+void test_false_guard_stores_nothing(void **state);
+void test_fenced_statement_needs_the_current_attempt(void **state);
+void test_audit_counts_each_job_once(void **state);
+void test_audit_after_lease_expiry(void **state);
+void test_audit_of_an_internal_queue(void **state);
+void test_findings_have_a_description_and_advice(void **state);
 void test_find_with_a_queue(void **state);
 
 /* Helpers for driver-specific tests. The returned strings are valid until the next call. */

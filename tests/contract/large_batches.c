@@ -108,7 +108,7 @@ static void push_conflicting_jobs(void)
 
 /* rule B3: each item of a large batch gets its own result. Accepted items keep their fields and
  * their order (rule C1). */
-void test_b3_large_batch_with_rejected_items(void **state)
+void test_large_batch_with_rejected_items(void **state)
 {
     jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
     item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
@@ -212,7 +212,7 @@ static void expect_all_queue_orders(void)
 
 /* rules B4, C1: a large batch spans several queues and priorities, and one queue fills up partway.
  * Every accepted job is delivered once, in order. */
-void test_c1_large_batch_order(void **state)
+void test_large_batch_order(void **state)
 {
     (void)state;
     need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
@@ -221,7 +221,7 @@ void test_c1_large_batch_order(void **state)
 }
 
 /* rules B4, C1: the same holds for delayed jobs. */
-void test_c1_large_delayed_batch_order(void **state)
+void test_large_delayed_batch_order(void **state)
 {
     (void)state;
     need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
@@ -235,7 +235,7 @@ void test_c1_large_delayed_batch_order(void **state)
 
 /* rule B6: an item can replace an earlier job of the same batch. That job is delivered once, and
  * the others are unaffected. */
-void test_b6_replacement_within_a_batch(void **state)
+void test_replacement_within_a_batch(void **state)
 {
     jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
     item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
@@ -292,7 +292,7 @@ void expect_guard_sees_its_batch(const char *view)
 }
 
 /* rule B3: about half of the batch is rejected as duplicates, and all of it on the second push. */
-void test_b3_large_batch_of_duplicates(void **state)
+void test_large_batch_of_duplicates(void **state)
 {
     jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
     item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
@@ -396,7 +396,7 @@ static void expect_stale_in_batch(const char *worker)
 
 /* rule C3: a stale token within a large batch is rejected. Its job stays reserved, whether it was
  * redelivered to the same worker or another one. */
-void test_c3_stale_token_in_a_large_batch(void **state)
+void test_stale_token_in_a_large_batch(void **state)
 {
     (void)state;
     expect_stale_in_batch("other");
@@ -405,7 +405,7 @@ void test_c3_stale_token_in_a_large_batch(void **state)
 
 /* rule C3: if a batch settles a delivery twice, the first settlement wins. Adjacent jobs that are
  * not in the batch stay reserved. */
-void test_c3_duplicate_settlement_in_a_batch(void **state)
+void test_duplicate_settlement_in_a_batch(void **state)
 {
     jobq_settlement *s = calloc(SETTLED_JOBS, sizeof(*s));
     jobq_batch all = {0};
@@ -441,8 +441,8 @@ static bool start_next(jobq_settlement *finished, const jobq_settlement *next)
 }
 
 /* In an exchange, a worker can tell the store which of its reserved jobs are running. When the
- * lease expires, only those jobs count as crashed. */
-void test_c5_only_started_jobs_count_as_crashed(void **state)
+ * lease expires, only those jobs count as crashed. Rule C5. */
+void test_only_started_jobs_count_as_crashed(void **state)
 {
     static const char *const ids[] = {"done", "kept", "running", "prefetched"};
     jobq_settlement jobs[4];

@@ -131,7 +131,7 @@ static int64_t push_until_full(int child_index)
 }
 
 /* Rule B4: the capacity is exact with concurrent producers, for every kind of push. */
-void test_b4_concurrent_producers(void **state)
+void test_capacity_is_exact_with_concurrent_producers(void **state)
 {
     process producers[PRODUCERS];
     int64_t stored = 0;
@@ -147,7 +147,7 @@ void test_b4_concurrent_producers(void **state)
 }
 
 /* Rule B4: setting or removing a capacity takes effect immediately, even for active producers. */
-void test_b4_set_capacity_during_pushes(void **state)
+void test_set_capacity_during_pushes(void **state)
 {
     process producers[PRODUCERS];
     int64_t stored = 1;
@@ -183,7 +183,7 @@ static int64_t wait_for_job(int child_index)
 }
 
 /* Rules B4, C9: wake-ups, ordering and lookup by id also work in a queue with a capacity. */
-void test_b4_wakeups_with_a_capacity(void **state)
+void test_wakeups_with_a_capacity(void **state)
 {
     const jobq_slice q = TEXT("q");
     jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 100, .poll_ms = 10, .wake_fd = -1};
@@ -286,7 +286,7 @@ static void rescue_and_bury_owner(void)
 }
 
 /* Rule B6: however the key's owner finishes, its successor acquires the key and runs. */
-void test_b6_successor_runs_after_any_outcome(void **state)
+void test_successor_runs_after_any_outcome(void **state)
 {
     static void (*const outcomes[])(void) = {
         complete_owner,     complete_and_retain_owner, bury_owner,           release_owners_key,
@@ -335,7 +335,7 @@ void test_b6_successor_runs_after_any_outcome(void **state)
 }
 
 /* Rule B6: replacement also works if the owner was pushed normally, with a generated id. */
-void test_b6_replace_job_with_generated_id(void **state)
+void test_replace_job_with_generated_id(void **state)
 {
     char id[40], next[40];
     jobq_push item;
@@ -389,7 +389,7 @@ static int64_t finish_awaited_job(int action)
 
 /* Rule N7: a waiting client wakes promptly when the job is completed, cancelled or cleared, but not
  * when it merely becomes due. */
-void test_n7_any_outcome_wakes_the_waiter(void **state)
+void test_any_outcome_wakes_the_waiter(void **state)
 {
     static const struct {
         int delay_ms, action;
@@ -425,7 +425,7 @@ void test_n7_any_outcome_wakes_the_waiter(void **state)
 
 /* Rule N7: one exchange can report progress and settle the job. Dead jobs keep their progress
  * too. */
-void test_n7_progress_and_outcome_together(void **state)
+void test_progress_and_outcome_together(void **state)
 {
     static const int ops[] = {JOBQ_OP_DEAD, JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_REQUEUE};
 
@@ -468,7 +468,7 @@ static jobq_statement statement_of(const char *text, const jobq_param *params, s
 /* Rule B7: a push checks first for a duplicate id, then the guard, and then the unique key. If the
  * guard returns false, the job is not stored. If the guard raises an error, the whole call
  * fails. */
-void test_b7_guard_script(void **state)
+void test_guard_runs_between_id_and_key_checks(void **state)
 {
     static const struct {
         const char *text;
@@ -524,7 +524,7 @@ void test_b7_guard_script(void **state)
 
 /* Rule B7: all guards are evaluated before any job is stored. An error in one guard fails the whole
  * batch. */
-void test_b7_guards_of_a_batch(void **state)
+void test_guards_of_a_batch(void **state)
 {
     jobq_statement yes = statement_of("return 1", NULL, 0);
     jobq_statement no = statement_of("return 0", NULL, 0);
@@ -573,7 +573,7 @@ static jobq_param fenced_result(jobq_fenced_params *e, const char *text)
 #define COUNTER "KEYS[1] .. ':counter'"
 
 /* Rule O1: the script executes only with the current delivery's token. */
-void test_o1_fenced_script(void **state)
+void test_fenced_script_needs_the_current_token(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = TEXT("five")}};
     jobq_fenced_params e = {
@@ -620,19 +620,20 @@ void test_o1_fenced_script(void **state)
 }
 
 /* Rules B7, O1: a host program's locale with a decimal comma changes nothing. */
-void test_b7_in_a_comma_locale(void **state)
+void test_guard_works_in_a_comma_locale(void **state)
 {
     if (!jobq_test_comma_locale())
         skip();
-    test_b7_guard_script(state);
+    test_guard_runs_between_id_and_key_checks(state);
     setlocale(LC_ALL, "C");
 }
 
-void test_o1_in_a_comma_locale(void **state)
+/* Rule O1. */
+void test_fenced_script_works_in_a_comma_locale(void **state)
 {
     if (!jobq_test_comma_locale())
         skip();
-    test_o1_fenced_script(state);
+    test_fenced_script_needs_the_current_token(state);
     setlocale(LC_ALL, "C");
 }
 
@@ -640,7 +641,7 @@ void test_o1_in_a_comma_locale(void **state)
 
 /* Rule F4: expired dead jobs are deleted in batches, and count towards the capacity until then
  * (rule B4). */
-void test_f4_expired_jobs_deleted_in_batches(void **state)
+void test_expired_jobs_deleted_in_batches(void **state)
 {
     enum { JOBS = 60 };
     jobq_maintenance m = {.limit = 25, .stalls_per_crash = 10, .allow_rescue = true};
@@ -685,7 +686,7 @@ void test_f4_expired_jobs_deleted_in_batches(void **state)
 
 /* Rule F4: a worker whose queues are paused requests no jobs, but still learns when maintenance is
  * due. */
-void test_f4_next_due_while_paused(void **state)
+void test_next_due_while_paused(void **state)
 {
     const jobq_slice q = TEXT("q");
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 36000000};
@@ -795,7 +796,7 @@ static size_t audit_all(size_t limit, int64_t *seen, char *description, size_t s
 }
 
 /* Rule N5: concurrent traffic causes no false positives in the audit. */
-void test_n5_audit_under_load(void **state)
+void test_audit_under_load(void **state)
 {
     const int64_t end = jobq__clock_mono_ms() + LOAD_MS;
     process others[4];
@@ -914,7 +915,7 @@ static void drain(void)
 
 /* Rule B6: although workers are killed at random, the latest job of each key eventually runs. A key
  * never has more than one owner and one successor, and no key is leaked. */
-void test_b6_unique_keys_with_worker_kills(void **state)
+void test_unique_keys_with_worker_kills(void **state)
 {
     const int64_t end = jobq__clock_mono_ms() + STRESS_MS;
     process producers[KEY_PRODUCERS];
@@ -1029,7 +1030,7 @@ void test_unused_queues_are_deleted(void **state)
 
 /* Rule C5: a worker first reserves from one of its queues long after it started, and dies before
  * its next renewal. A handle that does not serve that queue must still rescue the job. */
-void test_c5_rescue_in_a_queue_used_later(void **state)
+void test_rescue_in_a_queue_used_later(void **state)
 {
     const char *dsn = contract_fresh_dsn();
     jobq__store *worker = contract_open(dsn);

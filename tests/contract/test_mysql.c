@@ -249,7 +249,7 @@ static void check_job_states(void)
 /* ---- the server's version -------------------------------------------------------------------- */
 
 /* case B102: servers without SKIP LOCKED are rejected with a fatal error. */
-static void test_b102_minimum_server_version(void **state)
+static void test_minimum_server_version(void **state)
 {
     static const struct {
         const char *version;
@@ -367,7 +367,7 @@ static void relay_without_bulk_execution(int listener)
 }
 
 /* rule B3: a large batch works without bulk execution. A duplicate fails only its own item. */
-static void test_b3_batch_without_bulk_execution(void **state)
+static void test_batch_without_bulk_execution(void **state)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -445,7 +445,7 @@ static void test_too_many_connections(void **state)
 }
 
 /* rule K3: a read-only server rejects a push with a descriptive, temporary error. */
-static void test_k3_read_only(void **state)
+static void test_read_only_store_rejects_a_push(void **state)
 {
     jobq_push item = job_item("b", "q");
     jobq__store *other;
@@ -683,7 +683,7 @@ static int64_t count_view_rows(const char *where)
 }
 
 /* rule N6: the view shows jobs in every state, with readable columns. */
-static void test_n6_view(void **state)
+static void test_view_shows_jobs_in_every_state(void **state)
 {
     jobq_push json = job_item("json", "mail");
 
@@ -707,7 +707,7 @@ static void test_n6_view(void **state)
 }
 
 /* rule N6: the view shows the reasons of dead jobs by name. */
-static void test_n6_reasons_in_the_view(void **state)
+static void test_reasons_in_the_view(void **state)
 {
     (void)state;
     expect_reason_names(count_view_rows);
@@ -715,7 +715,7 @@ static void test_n6_reasons_in_the_view(void **state)
 
 /* rules N6, F6: the view omits internal queues, even those with the longest possible name. An
  * internal queue holds the failure callbacks of a queue, and its name starts with byte 1. */
-static void test_n6_view_omits_internal_queues(void **state)
+static void test_view_omits_internal_queues(void **state)
 {
     char name[129 + 1] = {0};
     jobq_push item;
@@ -737,7 +737,7 @@ static void test_n6_view_omits_internal_queues(void **state)
 /* ---- strings and payloads -------------------------------------------------------------------- */
 
 /* case B006: names, ids and unique keys are compared byte by byte. */
-static void test_b006_strings_compare_bytewise(void **state)
+static void test_strings_compare_bytewise(void **state)
 {
     static const char *const strings[] = {"Mail",
                                           "mail",
@@ -774,7 +774,7 @@ static void test_b006_strings_compare_bytewise(void **state)
 
 /* case B115: bodies stay intact around the sizes at which the driver changes how it fetches
  * them. */
-static void test_b115_body_sizes(void **state)
+static void test_bodies_of_boundary_sizes_stay_intact(void **state)
 {
     static const size_t sizes[] = {0, 1, 8191, 8192, 8193, 65535, 65536, 4 << 20};
     enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
@@ -801,7 +801,7 @@ static void test_b115_body_sizes(void **state)
 
 /* case B115, rule B3: a job larger than max_allowed_packet is rejected, never truncated. The rest
  * of the batch is stored. */
-static void test_b115_oversized_job_is_rejected(void **state)
+static void test_oversized_job_is_rejected(void **state)
 {
     size_t n = 1 << 20;
     char *body = jobq__alloc(n);
@@ -832,7 +832,7 @@ static void test_b115_oversized_job_is_rejected(void **state)
 
 /* rule C6: a large job stored before max_allowed_packet was lowered can still be listed and
  * reserved, and does not block the queue. */
-static void test_c6_job_survives_lower_packet_limit(void **state)
+static void test_job_survives_lower_packet_limit(void **state)
 {
     enum { SIZE = (3 << 20) + 17 };
     char *body = jobq__alloc(SIZE);
@@ -863,7 +863,7 @@ static void test_c6_job_survives_lower_packet_limit(void **state)
 /* ---- sessions -------------------------------------------------------------------------------- */
 
 /* rule B9: the store's clock is correct regardless of the server's session defaults. */
-static void test_b9_unusual_session_defaults(void **state)
+static void test_unusual_session_defaults(void **state)
 {
     static const char *const unusual_defaults[] = {
         "time_zone='+05:45'",
@@ -917,7 +917,7 @@ static void test_b9_unusual_session_defaults(void **state)
 }
 
 /* case B096: the driver reconnects after the server closes an idle connection. */
-static void test_b096_reconnects_after_idle_disconnect(void **state)
+static void test_reconnects_after_idle_disconnect(void **state)
 {
     (void)state;
     push_job("a", "q");
@@ -928,7 +928,7 @@ static void test_b096_reconnects_after_idle_disconnect(void **state)
 }
 
 /* rule K2: calls fail with a retryable error while the server is down, and then recover. */
-static void test_k2_server_restarts(void **state)
+static void test_calls_recover_after_a_server_restart(void **state)
 {
     jobq_push item = job_item("b", "q");
 
@@ -945,7 +945,7 @@ static void test_k2_server_restarts(void **state)
 }
 
 /* rule C5: no job is rescued until the server has been up for one lease period. */
-static void test_c5_grace_period_after_restart(void **state)
+static void test_grace_period_after_restart(void **state)
 {
     jobq_maintenance m;
 
@@ -964,7 +964,7 @@ static void test_c5_grace_period_after_restart(void **state)
 }
 
 /* rule B5: calls time out when the server stops responding. */
-static void test_b5_frozen_server(void **state)
+static void test_calls_to_a_frozen_server_time_out(void **state)
 {
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.3");
     jobq_push item = job_item("b", "q"), more[2] = {job_item("c", "q"), job_item("d", "q")};
@@ -1082,7 +1082,7 @@ static void test_locked_rows_are_skipped(void **state)
 
 /* rules C6, C7: a queue whose jobs are all locked is not reported as empty, and polling backs
  * off. */
-static void test_c6_locked_is_not_empty(void **state)
+static void test_locked_is_not_empty(void **state)
 {
     const jobq_slice queue = TEXT("q");
     jobq_exchange x = {.worker = TEXT("w"),
@@ -1175,7 +1175,7 @@ static void cause_deadlock(int ready_fd)
 }
 
 /* rule K2: the driver retries after a deadlock without reporting an error. */
-static void test_k2_deadlock(void **state)
+static void test_deadlock_is_retried(void **state)
 {
     static const char count[] =
         "SELECT count FROM information_schema.innodb_metrics WHERE name='lock_deadlocks'";
@@ -1250,7 +1250,7 @@ static void test_connection_killed_during_call(void **state)
 
 /* rule K2: the driver terminates a timed-out exchange on the server before its next call. Otherwise
  * the exchange could settle a job after the worker has listed its reservations. */
-static void test_k2_timed_out_exchange_is_terminated(void **state)
+static void test_timed_out_exchange_is_terminated(void **state)
 {
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.5"),
                 *original = store;
@@ -1628,7 +1628,7 @@ static void expire_capacity_cache(void)
 }
 
 /* rule B4: pushes notice when another process sets, changes or removes a capacity. */
-static void test_b4_capacity_set_by_another_client(void **state)
+static void test_capacity_set_by_another_client(void **state)
 {
     jobq__store *other = open_other("jobqueue", database, "");
     jobq_capacity_params l = {.queue = TEXT("q"), .value = 2};
@@ -1655,7 +1655,7 @@ static void test_b4_capacity_set_by_another_client(void **state)
 
 /* rules B4, B6: a successor counts towards the capacity, even if another process set that
  * capacity. */
-static void test_b4_successor_respects_capacity(void **state)
+static void test_successor_respects_capacity(void **state)
 {
     jobq__store *other = open_other("jobqueue", database, "");
     jobq_capacity_params l = {.queue = TEXT("q"), .value = 1};
@@ -1677,7 +1677,7 @@ static void test_b4_successor_respects_capacity(void **state)
 }
 
 /* rule B4: a push to a queue without a capacity takes a single statement. */
-static void test_b4_unlimited_push_is_one_statement(void **state)
+static void test_unlimited_push_is_one_statement(void **state)
 {
     MYSQL *client = connect_client(database);
     int64_t before;
@@ -1746,7 +1746,7 @@ static int64_t fill_queue_concurrently(bool in_batches)
 
 /* rule B4: the capacity is exceeded by at most one in-flight push or batch per other producer. The
  * queue is never reported as full too early. */
-static void test_b4_capacity_with_concurrent_producers(void **state)
+static void test_capacity_with_concurrent_producers(void **state)
 {
     int64_t count;
 
@@ -1860,7 +1860,7 @@ static void end_in_transaction(jobq_record *r)
 
 /* rule B6: however the key's owner ends, the successor atomically takes over the key and keeps its
  * own due time. The next push treats it as the owner. */
-static void test_b6_successor_always_inherits_key(void **state)
+static void test_successor_always_inherits_key(void **state)
 {
     static void (*const ends[])(jobq_record *) = {end_done,    end_in_batch,      end_retained,
                                                   end_dead,    end_key_released,  end_cancelled,
@@ -1914,7 +1914,7 @@ static void debounce(int process)
 
 /* rule B6: each producer's last push is either executed or replaced by a later push. No successor
  * is left waiting for a key that has no owner. */
-static void test_b6_debounce_race(void **state)
+static void test_last_debounced_push_is_never_lost(void **state)
 {
     enum { PROCESSES = 3 };
     pid_t pids[PROCESSES];
@@ -1972,7 +1972,7 @@ static void replace_continuously(int process)
 
 /* rules B6, C6: continuous replacement must not starve a job. It is reserved soon after max_wait,
  * even though workers skip locked rows. */
-static void test_b6_replacement_does_not_starve_job(void **state)
+static void test_replacement_does_not_starve_job(void **state)
 {
     enum { PROCESSES = 3, SOON_MS = 5000 };
     pid_t pids[PROCESSES];
@@ -2002,7 +2002,7 @@ static void test_b6_replacement_does_not_starve_job(void **state)
 }
 
 /* rule B6: maintenance promotes a successor whose key owner was deleted outside the library. */
-static void test_b6_orphaned_successor_is_promoted(void **state)
+static void test_orphaned_successor_is_promoted(void **state)
 {
     MYSQL *client;
 
@@ -2023,7 +2023,7 @@ static void test_b6_orphaned_successor_is_promoted(void **state)
 /* ---- retention ------------------------------------------------------------------------------- */
 
 /* rule N7: an oversized result fails only its own settlement, and the job stays reserved. */
-static void test_n7_oversized_result_is_rejected(void **state)
+static void test_oversized_result_is_rejected(void **state)
 {
     enum { SIZE = 17 << 20 };
     char *body = calloc(1, SIZE);
@@ -2066,7 +2066,7 @@ static void test_traffic_leaves_no_rows(void **state)
 }
 
 /* rule N1: metrics are retained for one day. */
-static void test_n1_metrics_expire_after_a_day(void **state)
+static void test_metrics_expire_after_a_day(void **state)
 {
     const int64_t current_minute = store_now() / 60000;
     jobq_metrics_record recorded[] = {
@@ -2086,7 +2086,7 @@ static void test_n1_metrics_expire_after_a_day(void **state)
 }
 
 /* rule F4: maintenance deletes expired jobs in bounded batches and leaves other jobs alone. */
-static void test_f4_expired_jobs_deleted_in_batches(void **state)
+static void test_expired_jobs_deleted_in_batches(void **state)
 {
     enum { DEAD = 30 };
     jobq_maintenance m = {.limit = 8, .allow_rescue = true, .stalls_per_crash = 10};
@@ -2148,7 +2148,7 @@ static int push_guarded(const char *id, const char *sql, const jobq_param *param
 
 /* rule B7: guard parameters keep their types, and results are converted to booleans as
  * specified. */
-static void test_b7_guard_parameters_and_results(void **state)
+static void test_guard_parameters_and_results(void **state)
 {
     static const struct {
         const char *sql;
@@ -2203,11 +2203,11 @@ static void test_b7_guard_parameters_and_results(void **state)
 }
 
 /* rule B7: a locale with a decimal comma does not affect guards. */
-static void test_b7_values_in_a_comma_locale(void **state)
+static void test_values_in_a_comma_locale(void **state)
 {
     if (!jobq_test_comma_locale())
         skip();
-    test_b7_guard_parameters_and_results(state);
+    test_guard_parameters_and_results(state);
     setlocale(LC_ALL, "C");
 }
 
@@ -2231,14 +2231,15 @@ static void push_until_guard_rejects(int process)
     _exit(0);
 }
 
-static void test_b7_guard_within_a_batch(void **state)
+/* Rule B7. */
+static void test_guard_within_a_batch(void **state)
 {
     (void)state;
     expect_guard_sees_its_batch("jobqueue_jobs");
 }
 
 /* rule B7: evaluating the guard and storing the job are atomic. */
-static void test_b7_guard_and_push_are_atomic(void **state)
+static void test_guard_and_push_are_atomic(void **state)
 {
     pid_t pids[4];
     int status;
@@ -2279,7 +2280,7 @@ static int run_fenced(const jobq_record *r, const char *worker, const char *sql,
 
 /* rule O1: a fenced statement runs only with the current lease token, and is rolled back on
  * failure. */
-static void test_o1_fenced_statement_needs_the_lease(void **state)
+static void test_fenced_statement_needs_the_lease(void **state)
 {
     const jobq_param n = {.type = JOBQ_PARAM_INT, .integer = 7};
     jobq_batch first = {0};
@@ -2325,7 +2326,7 @@ static void test_o1_fenced_statement_needs_the_lease(void **state)
 
 /* rule O1: a fenced statement may call a procedure. If that ends the transaction, the driver
  * reports an error and does not reuse the session state. */
-static void test_o1_fenced_statement_calls_procedure(void **state)
+static void test_fenced_statement_calls_procedure(void **state)
 {
     MYSQL *client;
     jobq_param value;
@@ -2351,7 +2352,7 @@ static void test_o1_fenced_statement_calls_procedure(void **state)
 }
 
 /* rule O1: another connection cannot settle a job while its fenced statement is running. */
-static void test_o1_fenced_statement_blocks_settlement(void **state)
+static void test_fenced_statement_blocks_settlement(void **state)
 {
     MYSQL *client;
     jobq__store *other = open_other("jobqueue", database, "read_timeout=2");
@@ -2453,7 +2454,8 @@ static void assert_push_verb(const char *verb)
     assert_memory_equal(r.statement.text.p, verb, strlen(verb));
 }
 
-static void test_b8_push_in_a_transaction(void **state)
+/* Rule B8. */
+static void test_push_in_a_transaction(void **state)
 {
     static const char *const isolations[] = {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE",
                                              "READ UNCOMMITTED"};
@@ -2506,7 +2508,8 @@ static void replace_in_a_transaction(MYSQL *client)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-static void test_b8_replace_in_a_transaction(void **state)
+/* Rule B8. */
+static void test_replace_in_a_transaction(void **state)
 {
     MYSQL *client;
 
@@ -2567,7 +2570,7 @@ static void push_under_old_snapshot(bool isolated)
 }
 
 /* rule B8: uniqueness is correct even if the key was acquired or released after the snapshot. */
-static void test_b8_old_snapshot(void **state)
+static void test_unique_key_holds_with_an_old_snapshot(void **state)
 {
     (void)state;
     push_under_old_snapshot(/* isolated */ false);
@@ -2598,7 +2601,7 @@ static void test_snapshot_conflict_turns_isolation_off(void **state)
 
 /* rule B8: an uncommitted push is invisible and blocks no other client, even if it found its
  * unique key in use. */
-static void test_b8_does_not_block_others(void **state)
+static void test_does_not_block_others(void **state)
 {
     jobq_push item = job_item("owner", "q");
     int64_t start_ms = jobq__clock_mono_ms();
@@ -2625,7 +2628,7 @@ static void test_b8_does_not_block_others(void **state)
 }
 
 /* rule O1: the application's writes and the job's completion commit atomically. */
-static void test_o1_done_in_a_transaction(void **state)
+static void test_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
@@ -2678,8 +2681,8 @@ static void test_o1_done_in_a_transaction(void **state)
 }
 
 /* Without CREATE ROUTINE, ordinary pushes work. Transactional pushes fail with an error that names
- * the privilege. */
-static void test_b8_missing_routine_privilege(void **state)
+ * the privilege. Rule B8. */
+static void test_missing_routine_privilege(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq_tx_params r = {.push = &item, .out = &statements};
@@ -2763,14 +2766,15 @@ static void force_orphan_check(void)
     jobq__store_disconnect(store); /* a new connection checks for orphans immediately */
 }
 
-static void test_c5_orphaned_jobs_are_rescued(void **state)
+/* Rule C5. */
+static void test_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
     expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
 /* rule N5: under load, the audit reports exactly the corrupted jobs. */
-static void test_n5_audit_under_load(void **state)
+static void test_audit_under_load(void **state)
 {
     static const char *const corruptions[] = {
         "UPDATE jobqueue_job SET state_or_worker=7 WHERE id='no-state'",
@@ -2823,7 +2827,7 @@ static void test_n5_audit_under_load(void **state)
 }
 
 /* rule N5: diagnostics name each bad server setting and table definition. */
-static void test_n5_misconfigured(void **state)
+static void test_diagnose_names_bad_settings(void **state)
 {
     static const char *const bad_settings[] = {
         "SET GLOBAL innodb_flush_log_at_trx_commit=0",
@@ -2867,7 +2871,7 @@ static void test_n5_misconfigured(void **state)
 
 /* rules N5, N6: diagnostics report missing tables and the view, but not the indexes of those
  * tables. Migration recreates them and restores the rows that can be derived from the jobs. */
-static void test_n5_missing_tables(void **state)
+static void test_diagnose_reports_missing_tables(void **state)
 {
     static const char *const dropped[] = {"expiry", "metric", "pause", "worker", "size_delta"};
     char buffer[120];
@@ -2916,7 +2920,7 @@ static void append_finding(void *user_data, const jobq_finding *f)
 
 /* rule N5: without the index used for listing, the doctor still finishes and reports which checks
  * it could not run. */
-static void test_n5_missing_index(void **state)
+static void test_diagnose_finishes_without_an_index(void **state)
 {
     char found[4000] = "";
     jobq_push later = job_item("later", "q");
@@ -2940,7 +2944,7 @@ static void test_n5_missing_index(void **state)
 
 /* rule N5: if the schema is newer than the library, every finding about the schema advises updating
  * the library. */
-static void test_n5_newer_tables(void **state)
+static void test_diagnose_reports_a_newer_schema(void **state)
 {
     jobq_diagnose_params e = {.out = &statements};
     MYSQL *client = connect_client(database);
@@ -2964,7 +2968,7 @@ static void test_n5_newer_tables(void **state)
 }
 
 /* rule N5: diagnostics name the privileges that a read-only user lacks. */
-static void test_n5_missing_privileges(void **state)
+static void test_diagnose_names_missing_privileges(void **state)
 {
     jobq__store *restricted, *original = store;
     char sql[200];
@@ -2984,7 +2988,7 @@ static void test_n5_missing_privileges(void **state)
 
 /* rules B8, N5: with binary logging enabled, an ordinary user can still push and complete jobs in a
  * transaction. Diagnostics report unsafe binlog settings. */
-static void test_n5_binary_log(void **state)
+static void test_ordinary_user_works_with_the_binary_log(void **state)
 {
     server *logging = server_start_with("mariadb", /* shiftable_clock */ false,
                                         "--log-bin=log --server-id=1 --sync-binlog=0");
@@ -3039,8 +3043,8 @@ static void test_n5_binary_log(void **state)
     server_remove(logging);
 }
 
-/* A failed call leaves nothing behind, and does not end the caller's transaction. */
-static void test_b8_call_is_atomic(void **state)
+/* A failed call leaves nothing behind, and does not end the caller's transaction. Rule B8. */
+static void test_call_is_atomic(void **state)
 {
     MYSQL *client = connect_client(database);
     jobq_push good = job_item("good", "q"), bad = job_item("bad", "limited");
@@ -3068,34 +3072,39 @@ static void drop_push_function(void)
     assert_push_verb("CALL");
 }
 
-static void test_b8_procedure_push_in_a_transaction(void **state)
+/* Rule B8. */
+static void test_procedure_push_in_a_transaction(void **state)
 {
     drop_push_function();
-    test_b8_push_in_a_transaction(state);
+    test_push_in_a_transaction(state);
 }
 
-static void test_b8_procedure_replace_in_a_transaction(void **state)
+/* Rule B8. */
+static void test_procedure_replace_in_a_transaction(void **state)
 {
     drop_push_function();
-    test_b8_replace_in_a_transaction(state);
+    test_replace_in_a_transaction(state);
 }
 
-static void test_b8_procedure_old_snapshot(void **state)
+/* Rule B8. */
+static void test_procedure_old_snapshot(void **state)
 {
     drop_push_function();
-    test_b8_old_snapshot(state);
+    test_unique_key_holds_with_an_old_snapshot(state);
 }
 
-static void test_b8_procedure_does_not_block_others(void **state)
+/* Rule B8. */
+static void test_procedure_does_not_block_others(void **state)
 {
     drop_push_function();
-    test_b8_does_not_block_others(state);
+    test_does_not_block_others(state);
 }
 
-static void test_b8_procedure_call_is_atomic(void **state)
+/* Rule B8. */
+static void test_procedure_call_is_atomic(void **state)
 {
     drop_push_function();
-    test_b8_call_is_atomic(state);
+    test_call_is_atomic(state);
 }
 
 static void test_corrupt_counters_do_not_block_the_queue(void **state)
@@ -3510,13 +3519,13 @@ int main(void)
         .run_in_transaction = run_in_transaction,
     };
     static const struct CMUnitTest driver_tests[] = {
-        cmocka_unit_test(test_b102_minimum_server_version),
+        cmocka_unit_test(test_minimum_server_version),
         cmocka_unit_test(test_bad_dsns),
         cmocka_unit_test(test_unix_socket),
-        cmocka_unit_test(test_b3_batch_without_bulk_execution),
+        cmocka_unit_test(test_batch_without_bulk_execution),
         cmocka_unit_test(test_required_privileges),
         cmocka_unit_test(test_too_many_connections),
-        cmocka_unit_test(test_k3_read_only),
+        cmocka_unit_test(test_read_only_store_rejects_a_push),
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_interrupted_migration_is_rerun),
@@ -3524,25 +3533,25 @@ int main(void)
         cmocka_unit_test(test_truncated_tables),
         cmocka_unit_test(test_view_needs_show_view),
         cmocka_unit_test(test_databases_are_independent),
-        cmocka_unit_test(test_n6_view),
-        cmocka_unit_test(test_n6_reasons_in_the_view),
-        cmocka_unit_test(test_n6_view_omits_internal_queues),
-        cmocka_unit_test(test_b006_strings_compare_bytewise),
-        cmocka_unit_test(test_b115_body_sizes),
-        cmocka_unit_test(test_b115_oversized_job_is_rejected),
-        cmocka_unit_test(test_c6_job_survives_lower_packet_limit),
-        cmocka_unit_test(test_b9_unusual_session_defaults),
-        cmocka_unit_test(test_b096_reconnects_after_idle_disconnect),
-        cmocka_unit_test(test_k2_server_restarts),
-        cmocka_unit_test(test_c5_grace_period_after_restart),
-        cmocka_unit_test(test_b5_frozen_server),
+        cmocka_unit_test(test_view_shows_jobs_in_every_state),
+        cmocka_unit_test(test_reasons_in_the_view),
+        cmocka_unit_test(test_view_omits_internal_queues),
+        cmocka_unit_test(test_strings_compare_bytewise),
+        cmocka_unit_test(test_bodies_of_boundary_sizes_stay_intact),
+        cmocka_unit_test(test_oversized_job_is_rejected),
+        cmocka_unit_test(test_job_survives_lower_packet_limit),
+        cmocka_unit_test(test_unusual_session_defaults),
+        cmocka_unit_test(test_reconnects_after_idle_disconnect),
+        cmocka_unit_test(test_calls_recover_after_a_server_restart),
+        cmocka_unit_test(test_grace_period_after_restart),
+        cmocka_unit_test(test_calls_to_a_frozen_server_time_out),
         cmocka_unit_test(test_uncommitted_push_does_not_block),
         cmocka_unit_test(test_locked_rows_are_skipped),
-        cmocka_unit_test(test_c6_locked_is_not_empty),
+        cmocka_unit_test(test_locked_is_not_empty),
         cmocka_unit_test(test_lock_wait_times_out),
-        cmocka_unit_test(test_k2_deadlock),
+        cmocka_unit_test(test_deadlock_is_retried),
         cmocka_unit_test(test_connection_killed_during_call),
-        cmocka_unit_test(test_k2_timed_out_exchange_is_terminated),
+        cmocka_unit_test(test_timed_out_exchange_is_terminated),
         cmocka_unit_test(test_error_in_a_later_result_set),
         cmocka_unit_test(test_statements_per_job),
         cmocka_unit_test(test_order_and_limits_across_queues),
@@ -3550,48 +3559,48 @@ int main(void)
         cmocka_unit_test(test_worker_record_deleted_during_exchange),
         cmocka_unit_test(test_job_with_an_old_position_is_reserved_next),
         cmocka_unit_test(test_open_snapshot_adds_few_page_reads),
-        cmocka_unit_test(test_b4_capacity_set_by_another_client),
-        cmocka_unit_test(test_b4_successor_respects_capacity),
-        cmocka_unit_test(test_b4_unlimited_push_is_one_statement),
-        cmocka_unit_test(test_b4_capacity_with_concurrent_producers),
-        cmocka_unit_test(test_b6_successor_always_inherits_key),
-        cmocka_unit_test(test_b6_debounce_race),
-        cmocka_unit_test(test_b6_replacement_does_not_starve_job),
-        cmocka_unit_test(test_b6_orphaned_successor_is_promoted),
-        cmocka_unit_test(test_n7_oversized_result_is_rejected),
+        cmocka_unit_test(test_capacity_set_by_another_client),
+        cmocka_unit_test(test_successor_respects_capacity),
+        cmocka_unit_test(test_unlimited_push_is_one_statement),
+        cmocka_unit_test(test_capacity_with_concurrent_producers),
+        cmocka_unit_test(test_successor_always_inherits_key),
+        cmocka_unit_test(test_last_debounced_push_is_never_lost),
+        cmocka_unit_test(test_replacement_does_not_starve_job),
+        cmocka_unit_test(test_orphaned_successor_is_promoted),
+        cmocka_unit_test(test_oversized_result_is_rejected),
         cmocka_unit_test(test_traffic_leaves_no_rows),
-        cmocka_unit_test(test_n1_metrics_expire_after_a_day),
-        cmocka_unit_test(test_f4_expired_jobs_deleted_in_batches),
-        cmocka_unit_test(test_b7_guard_parameters_and_results),
-        cmocka_unit_test(test_b7_values_in_a_comma_locale),
-        cmocka_unit_test(test_b7_guard_within_a_batch),
-        cmocka_unit_test(test_b7_guard_and_push_are_atomic),
-        cmocka_unit_test(test_o1_fenced_statement_needs_the_lease),
-        cmocka_unit_test(test_o1_fenced_statement_calls_procedure),
-        cmocka_unit_test(test_o1_fenced_statement_blocks_settlement),
-        cmocka_unit_test(test_b8_push_in_a_transaction),
-        cmocka_unit_test(test_b8_replace_in_a_transaction),
-        cmocka_unit_test(test_b8_old_snapshot),
+        cmocka_unit_test(test_metrics_expire_after_a_day),
+        cmocka_unit_test(test_expired_jobs_deleted_in_batches),
+        cmocka_unit_test(test_guard_parameters_and_results),
+        cmocka_unit_test(test_values_in_a_comma_locale),
+        cmocka_unit_test(test_guard_within_a_batch),
+        cmocka_unit_test(test_guard_and_push_are_atomic),
+        cmocka_unit_test(test_fenced_statement_needs_the_lease),
+        cmocka_unit_test(test_fenced_statement_calls_procedure),
+        cmocka_unit_test(test_fenced_statement_blocks_settlement),
+        cmocka_unit_test(test_push_in_a_transaction),
+        cmocka_unit_test(test_replace_in_a_transaction),
+        cmocka_unit_test(test_unique_key_holds_with_an_old_snapshot),
         cmocka_unit_test(test_snapshot_conflict_turns_isolation_off),
-        cmocka_unit_test(test_b8_does_not_block_others),
-        cmocka_unit_test(test_o1_done_in_a_transaction),
-        cmocka_unit_test(test_b8_missing_routine_privilege),
-        cmocka_unit_test(test_c5_orphaned_jobs_are_rescued),
-        cmocka_unit_test(test_n5_audit_under_load),
-        cmocka_unit_test(test_n5_misconfigured),
-        cmocka_unit_test(test_n5_missing_tables),
-        cmocka_unit_test(test_n5_missing_index),
-        cmocka_unit_test(test_n5_newer_tables),
-        cmocka_unit_test(test_n5_missing_privileges),
-        cmocka_unit_test(test_n5_binary_log),
+        cmocka_unit_test(test_does_not_block_others),
+        cmocka_unit_test(test_done_in_a_transaction),
+        cmocka_unit_test(test_missing_routine_privilege),
+        cmocka_unit_test(test_orphaned_jobs_are_rescued),
+        cmocka_unit_test(test_audit_under_load),
+        cmocka_unit_test(test_diagnose_names_bad_settings),
+        cmocka_unit_test(test_diagnose_reports_missing_tables),
+        cmocka_unit_test(test_diagnose_finishes_without_an_index),
+        cmocka_unit_test(test_diagnose_reports_a_newer_schema),
+        cmocka_unit_test(test_diagnose_names_missing_privileges),
+        cmocka_unit_test(test_ordinary_user_works_with_the_binary_log),
         cmocka_unit_test(test_demoted_primary),
         cmocka_unit_test(test_tls_fails_closed),
-        cmocka_unit_test(test_b8_call_is_atomic),
-        cmocka_unit_test(test_b8_procedure_push_in_a_transaction),
-        cmocka_unit_test(test_b8_procedure_replace_in_a_transaction),
-        cmocka_unit_test(test_b8_procedure_old_snapshot),
-        cmocka_unit_test(test_b8_procedure_does_not_block_others),
-        cmocka_unit_test(test_b8_procedure_call_is_atomic),
+        cmocka_unit_test(test_call_is_atomic),
+        cmocka_unit_test(test_procedure_push_in_a_transaction),
+        cmocka_unit_test(test_procedure_replace_in_a_transaction),
+        cmocka_unit_test(test_procedure_old_snapshot),
+        cmocka_unit_test(test_procedure_does_not_block_others),
+        cmocka_unit_test(test_procedure_call_is_atomic),
         cmocka_unit_test(test_corrupt_counters_do_not_block_the_queue),
         cmocka_unit_test(test_many_queues_take_few_statements),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),

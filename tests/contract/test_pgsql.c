@@ -45,7 +45,7 @@ static int64_t count_view_rows(const char *where)
 }
 
 /* rule N6: the view shows jobs in every state, with readable columns. */
-static void test_n6_view(void **state)
+static void test_view_shows_jobs_in_every_state(void **state)
 {
     jobq_push json = job_item("json", "mail");
 
@@ -68,7 +68,7 @@ static void test_n6_view(void **state)
 }
 
 /* rule N6: the view shows the reasons of dead jobs by name. */
-static void test_n6_reasons_in_the_view(void **state)
+static void test_reasons_in_the_view(void **state)
 {
     (void)state;
     expect_reason_names(count_view_rows);
@@ -77,7 +77,7 @@ static void test_n6_reasons_in_the_view(void **state)
 /* rule F6: failure hooks appear in neither the view nor the counts. A failure hook is the job that
  * runs a dead job's `failed` callback. It is in an internal queue, whose name starts with byte
  * 1. */
-static void test_f6_failure_hooks_are_hidden(void **state)
+static void test_failure_hooks_are_hidden(void **state)
 {
     (void)state;
     push_job("a", "q");
@@ -90,7 +90,8 @@ static void test_f6_failure_hooks_are_hidden(void **state)
     assert_int_equal(count_jobs("q").reserved, 0);
 }
 
-static void test_b7_guard_within_a_batch(void **state)
+/* Rule B7. */
+static void test_guard_within_a_batch(void **state)
 {
     char view[100];
 
@@ -102,7 +103,7 @@ static void test_b7_guard_within_a_batch(void **state)
 /* ---- pushing in SQL -------------------------------------------------------------------------- */
 
 /* rule B8: the SQL push function encodes the same header as the library. */
-static void test_b8_sql_header_matches_library(void **state)
+static void test_sql_header_matches_library(void **state)
 {
     jobq__pair context[] = {{TEXT("trace"), TEXT("abc")}, {TEXT("u"), TEXT("\xc3\xa4")}};
     jobq__header h = {.format = JOBQ_FORMAT_JSON,
@@ -162,7 +163,7 @@ static void test_b8_sql_header_matches_library(void **state)
 
 /* rule B8, cases B039, B121: a rollback discards the job. A key conflict is reported as a result
  * and does not abort the transaction. */
-static void test_b8_transactions(void **state)
+static void test_rollback_discards_a_pushed_job(void **state)
 {
     PGconn *client;
 
@@ -198,7 +199,8 @@ static void test_b8_transactions(void **state)
                                                        "a\xc0")));
 }
 
-static void test_b8_invalid_arguments_are_rejected(void **state)
+/* Rule B8. */
+static void test_invalid_arguments_are_rejected(void **state)
 {
     static const struct {
         const char *arguments, *message;
@@ -248,7 +250,7 @@ static void test_b8_invalid_arguments_are_rejected(void **state)
 }
 
 /* rule B8: pushing works with standard_conforming_strings off, as legacy applications require. */
-static void test_b8_backslashes(void **state)
+static void test_push_works_without_standard_strings(void **state)
 {
     PGconn *client;
 
@@ -271,7 +273,7 @@ static void test_b8_backslashes(void **state)
 }
 
 /* rule B8: the commit wakes an idle worker. */
-static void test_b8_commit_wakes(void **state)
+static void test_commit_wakes_an_idle_worker(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
@@ -316,8 +318,8 @@ static void test_parameters_avoid_new_keywords(void **state)
     assert_int_equal(query_int(sql), 0);
 }
 
-/* Objects earlier in the caller's search_path must not shadow those that push() uses. */
-static void test_b8_search_path(void **state)
+/* Objects earlier in the caller's search_path must not shadow those that push() uses. Rule B8. */
+static void test_search_path_cannot_shadow_push(void **state)
 {
     PGconn *client;
 
@@ -526,7 +528,7 @@ static void test_wrong_password(void **state)
 /* ---- outages --------------------------------------------------------------------------------- */
 
 /* rule K2: a connection that ended while idle is noticed before anything is sent. */
-static void test_k2_terminated_while_idle(void **state)
+static void test_terminated_while_idle(void **state)
 {
     (void)state;
     push_job("a", "q");
@@ -562,7 +564,7 @@ static pid_t terminate_when_blocked(void)
 }
 
 /* rule K2: a call whose backend is terminated fails with a retryable error and has no effect. */
-static void test_k2_terminated_during_call(void **state)
+static void test_terminated_during_call(void **state)
 {
     jobq_push item = job_item("b", "q");
     jobq_settlement s;
@@ -620,7 +622,8 @@ static void poll_locked_queue(jobq__store *handle, bool want_skipped)
         fail_msg("%d rounds in 1.5 s", rounds);
 }
 
-static void test_c6_locked_is_not_empty(void **state)
+/* Rule C6. */
+static void test_locked_is_not_empty(void **state)
 {
     jobq__store *pooled = open_with("listen=false");
     PGconn *client;
@@ -641,7 +644,7 @@ static void test_c6_locked_is_not_empty(void **state)
 }
 
 /* rule K2: a timed-out exchange cannot reserve jobs once the next call has been made. */
-static void test_k2_timed_out_call_reserves_nothing(void **state)
+static void test_timed_out_call_reserves_nothing(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq__store *short_timeout;
@@ -681,7 +684,7 @@ static void test_k2_timed_out_call_reserves_nothing(void **state)
 
 /* case B093: after losing its connection, a worker receives notifications again in its next
  * wait. */
-static void test_b093_listens_again(void **state)
+static void test_worker_listens_again_after_reconnecting(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
@@ -715,7 +718,7 @@ static void test_b093_listens_again(void **state)
 }
 
 /* rule K3: a read-only database rejects a push with a descriptive, temporary error. */
-static void test_k3_read_only(void **state)
+static void test_read_only_store_rejects_a_push(void **state)
 {
     jobq_push item = job_item("b", "q");
     PGconn *client;
@@ -778,7 +781,7 @@ static void test_frozen_server_times_out(void **state)
 
 /* rule C1: a job requeued by another worker is delivered first, although this worker normally
  * resumes its scan of the index after the last job that it reserved. */
-static void test_c1_requeued_by_another_worker(void **state)
+static void test_requeued_by_another_worker(void **state)
 {
     jobq__store *original = store, *other = contract_open(dsn);
     jobq_record first;
@@ -838,7 +841,7 @@ static void test_late_commit(void **state)
 
 /* rules B1, C1: the fast path for ids that the library generated (fresh_id) handles delays,
  * priorities, ordering and duplicate ids. */
-static void test_b1_push_with_generated_id(void **state)
+static void test_push_with_generated_id(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq_batch queues = {0};
@@ -880,7 +883,7 @@ static void test_b1_push_with_generated_id(void **state)
 /* ---- names of queues ------------------------------------------------------------------------- */
 
 /* rule B8: an uncommitted push to a new queue does not block other pushes to that queue. */
-static void test_b8_new_queue_in_a_long_transaction(void **state)
+static void test_new_queue_in_a_long_transaction(void **state)
 {
     jobq_push items[2];
     jobq_batch queues = {0};
@@ -904,8 +907,9 @@ static void test_b8_new_queue_in_a_long_transaction(void **state)
     jobq__batch_free(&queues);
 }
 
-/* Two transactions that create the same queues in opposite order do not block each other. */
-static void test_b8_new_queues_do_not_deadlock(void **state)
+/* Two transactions that create the same queues in opposite order do not block each other. Rule
+ * B8. */
+static void test_new_queues_do_not_deadlock(void **state)
 {
     jobq_batch queues = {0};
     PGconn *left, *right;
@@ -964,7 +968,7 @@ static int64_t wait_for_control(jobq__store *handle)
 
 /* rule L1: an idle worker is notified of a pause immediately. Without LISTEN it polls every
  * second. */
-static void test_l1_idle_worker_is_notified(void **state)
+static void test_idle_worker_is_notified(void **state)
 {
     jobq__store *pooled = open_with("listen=false");
 
@@ -978,7 +982,7 @@ static void test_l1_idle_worker_is_notified(void **state)
 
 /* rule L3, rule F6: a cancellation waits for a concurrent reservation and then finds the job
  * reserved. The failure hook is stored only if the job becomes dead. */
-static void test_l3_cancel_race_and_failure_hook(void **state)
+static void test_cancel_race_and_failure_hook(void **state)
 {
     jobq_push hook = job_item("hook", "\x01q");
     jobq_cancel_params c = {.id = TEXT("a"), .reason = REASON_CANCELLED, .failure_hook = &hook};
@@ -1241,16 +1245,16 @@ int main(void)
         .run_in_transaction = run_in_transaction,
     };
     static const struct CMUnitTest driver_tests[] = {
-        cmocka_unit_test(test_n6_view),
-        cmocka_unit_test(test_n6_reasons_in_the_view),
-        cmocka_unit_test(test_f6_failure_hooks_are_hidden),
-        cmocka_unit_test(test_b7_guard_within_a_batch),
-        cmocka_unit_test(test_b8_sql_header_matches_library),
-        cmocka_unit_test(test_b8_transactions),
-        cmocka_unit_test(test_b8_invalid_arguments_are_rejected),
-        cmocka_unit_test(test_b8_backslashes),
-        cmocka_unit_test(test_b8_commit_wakes),
-        cmocka_unit_test(test_b8_search_path),
+        cmocka_unit_test(test_view_shows_jobs_in_every_state),
+        cmocka_unit_test(test_reasons_in_the_view),
+        cmocka_unit_test(test_failure_hooks_are_hidden),
+        cmocka_unit_test(test_guard_within_a_batch),
+        cmocka_unit_test(test_sql_header_matches_library),
+        cmocka_unit_test(test_rollback_discards_a_pushed_job),
+        cmocka_unit_test(test_invalid_arguments_are_rejected),
+        cmocka_unit_test(test_push_works_without_standard_strings),
+        cmocka_unit_test(test_commit_wakes_an_idle_worker),
+        cmocka_unit_test(test_search_path_cannot_shadow_push),
         cmocka_unit_test(test_parameters_avoid_new_keywords),
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
@@ -1258,22 +1262,22 @@ int main(void)
         cmocka_unit_test(test_required_privileges),
         cmocka_unit_test(test_connection_errors),
         cmocka_unit_test(test_wrong_password),
-        cmocka_unit_test(test_k2_terminated_while_idle),
-        cmocka_unit_test(test_k2_terminated_during_call),
-        cmocka_unit_test(test_c6_locked_is_not_empty),
-        cmocka_unit_test(test_k2_timed_out_call_reserves_nothing),
-        cmocka_unit_test(test_b093_listens_again),
-        cmocka_unit_test(test_k3_read_only),
+        cmocka_unit_test(test_terminated_while_idle),
+        cmocka_unit_test(test_terminated_during_call),
+        cmocka_unit_test(test_locked_is_not_empty),
+        cmocka_unit_test(test_timed_out_call_reserves_nothing),
+        cmocka_unit_test(test_worker_listens_again_after_reconnecting),
+        cmocka_unit_test(test_read_only_store_rejects_a_push),
         cmocka_unit_test(test_rejected_value),
         cmocka_unit_test(test_frozen_server_times_out),
-        cmocka_unit_test(test_c1_requeued_by_another_worker),
+        cmocka_unit_test(test_requeued_by_another_worker),
         cmocka_unit_test(test_late_commit),
-        cmocka_unit_test(test_b1_push_with_generated_id),
-        cmocka_unit_test(test_b8_new_queue_in_a_long_transaction),
-        cmocka_unit_test(test_b8_new_queues_do_not_deadlock),
-        cmocka_unit_test(test_l1_idle_worker_is_notified),
+        cmocka_unit_test(test_push_with_generated_id),
+        cmocka_unit_test(test_new_queue_in_a_long_transaction),
+        cmocka_unit_test(test_new_queues_do_not_deadlock),
+        cmocka_unit_test(test_idle_worker_is_notified),
         cmocka_unit_test(test_wait_skips_poll_after_empty_exchange),
-        cmocka_unit_test(test_l3_cancel_race_and_failure_hook),
+        cmocka_unit_test(test_cancel_race_and_failure_hook),
         cmocka_unit_test(test_pooler),
         cmocka_unit_test(test_listen_false),
     };

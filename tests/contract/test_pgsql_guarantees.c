@@ -113,8 +113,8 @@ static int push_many(int producer)
     return stored;
 }
 
-/* The queue fills up and exceeds its capacity by no more than the in-flight pushes. */
-static void test_b4_capacity_with_concurrent_producers(void **state)
+/* The queue fills up and exceeds its capacity by no more than the in-flight pushes. Rule B4. */
+static void test_capacity_with_concurrent_producers(void **state)
 {
     pid_t pids[PUSHERS];
     int out[2], stored = 0, counted;
@@ -186,8 +186,8 @@ static void finish_until(const char *worker, int64_t until_ms)
 }
 
 /* The capacity is enforced while producers and workers run or are killed. The size estimate is
- * never too low. */
-static void test_b4_capacity_with_producers_and_workers(void **state)
+ * never too low. Rule B4. */
+static void test_capacity_with_producers_and_workers(void **state)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + 3000;
     int64_t max_size = 0, n;
@@ -224,8 +224,8 @@ static void test_b4_capacity_with_producers_and_workers(void **state)
     assert_true(query_int("SELECT sum(delta) - count_jobs('q') FROM size_delta") >= 0);
 }
 
-/* An uncommitted push does not block other producers. */
-static void test_b4_pushes_do_not_wait(void **state)
+/* An uncommitted push does not block other producers. Rule B4. */
+static void test_pushes_do_not_wait(void **state)
 {
     PGconn *client;
 
@@ -243,8 +243,8 @@ static void test_b4_pushes_do_not_wait(void **state)
     assert_int_equal(count_jobs("q").ready, 3);
 }
 
-/* A capacity set through another handle applies to the next push. */
-static void test_b4_capacity_set_by_another_client(void **state)
+/* A capacity set through another handle applies to the next push. Rule B4. */
+static void test_capacity_set_by_another_client(void **state)
 {
     jobq__store *other = contract_open(dsn), *original = store;
 
@@ -263,7 +263,8 @@ static void test_b4_capacity_set_by_another_client(void **state)
     jobq__store_free(other);
 }
 
-static void test_b4_capacity_survives_a_crash(void **state)
+/* Rule B4. */
+static void test_capacity_survives_a_crash(void **state)
 {
     int64_t now_ms;
 
@@ -282,8 +283,8 @@ static void test_b4_capacity_survives_a_crash(void **state)
     assert_int_equal(push_with_fresh_id("d", "q"), 0);
 }
 
-/* Completing or deleting a job frees capacity. */
-static void test_b4_removed_jobs_free_capacity(void **state)
+/* Completing or deleting a job frees capacity. Rule B4. */
+static void test_removed_jobs_free_capacity(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("b"), .reason = REASON_CANCELLED};
     char id[16];
@@ -305,8 +306,8 @@ static void test_b4_removed_jobs_free_capacity(void **state)
 }
 
 /* The size of a large, full queue is cached. Completed, deleted, cleared and expired jobs must
- * still free capacity immediately. */
-static void test_b4_cached_size_tracks_removals(void **state)
+ * still free capacity immediately. Rule B4. */
+static void test_cached_size_tracks_removals(void **state)
 {
     jobq_clear_params clearing = {.queue = TEXT("q"), .limit = 1};
     jobq_settlement s;
@@ -351,7 +352,8 @@ static int push_guarded(const char *id, const char *sql, const jobq_param *param
     return jobq__store_push(store, &item, 1) < 0 ? jobq_error_code(jobq_error_last()) : item.result;
 }
 
-static void test_b7_guard_parameters_and_results(void **state)
+/* Rule B7. */
+static void test_guard_parameters_and_results(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_INT, .integer = 5},
                                  {.type = JOBQ_PARAM_DOUBLE, .real = 0.5},
@@ -396,7 +398,7 @@ static void test_b7_guard_parameters_and_results(void **state)
 }
 
 /* rules B7, O1: a locale with a decimal comma does not affect guards or fenced statements. */
-static void test_b7_values_in_a_comma_locale(void **state)
+static void test_values_in_a_comma_locale(void **state)
 {
     jobq_fenced_params e = {.worker = TEXT("w"),
                             .queue = TEXT("q"),
@@ -406,7 +408,7 @@ static void test_b7_values_in_a_comma_locale(void **state)
 
     if (!jobq_test_comma_locale())
         skip();
-    test_b7_guard_parameters_and_results(state);
+    test_guard_parameters_and_results(state);
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "job-0");
     e.id = job->id;
@@ -419,7 +421,7 @@ static void test_b7_values_in_a_comma_locale(void **state)
 
 /* rule B7: the writes of a guard that returns false are rolled back. The rest of the batch is
  * stored. */
-static void test_b7_writing_guard(void **state)
+static void test_writes_of_a_false_guard_are_rolled_back(void **state)
 {
     const jobq_statement guard = {
         .text = TEXT("WITH w AS (INSERT INTO public.seen VALUES (1) RETURNING n) "
@@ -437,8 +439,9 @@ static void test_b7_writing_guard(void **state)
     execute("DROP TABLE public.seen");
 }
 
-/* A guard error stores nothing, leaves no open transaction and does not affect the next push. */
-static void test_b7_guard_errors(void **state)
+/* A guard error stores nothing, leaves no open transaction and does not affect the next push. Rule
+ * B7. */
+static void test_guard_error_stores_nothing(void **state)
 {
     static const char *const bad[] = {"SELECT 1/0",
                                       "SELEC 1",
@@ -466,8 +469,8 @@ static void test_b7_guard_errors(void **state)
     assert_int_equal(push_guarded("a", "SELECT 1", NULL, 0), 0);
 }
 
-/* Session settings changed by a guard are reset after the push. */
-static void test_b7_guard_settings_are_reset(void **state)
+/* Session settings changed by a guard are reset after the push. Rule B7. */
+static void test_guard_settings_are_reset(void **state)
 {
     static const char *const set[] = {
         "SELECT set_config('statement_timeout', '86400000', false)",
@@ -486,8 +489,9 @@ static void test_b7_guard_settings_are_reset(void **state)
     assert_int_equal(push_with_fresh_id("e", "q"), 0);
 }
 
-/* A guard error aborts the whole batch. A guard that returns false rejects only its own job. */
-static void test_b7_batch(void **state)
+/* A guard error aborts the whole batch. A guard that returns false rejects only its own job. Rule
+ * B7. */
+static void test_guard_error_aborts_its_batch(void **state)
 {
     const jobq_statement yes = {.text = TEXT("SELECT true")}, no = {.text = TEXT("SELECT false")},
                          bad = {.text = TEXT("SELECT 1/0")};
@@ -527,7 +531,8 @@ static int run_fenced(const jobq_record *job, const char *sql, int64_t *value_ou
     "SELECT (current_setting('statement_timeout') = '0' AND current_user = session_user " \
     "AND current_setting('default_transaction_read_only') = 'off')::int"
 
-static void test_o1_fenced_statement_and_stale_token(void **state)
+/* Rule O1. */
+static void test_fenced_statement_and_stale_token(void **state)
 {
     static const char *const settings[] = {
         "SET search_path = nowhere", "SELECT set_config('statement_timeout', '86400000', false)",
@@ -567,8 +572,8 @@ static void test_o1_fenced_statement_and_stale_token(void **state)
 }
 
 /* A job cannot be rescued while its fenced statement is running. Maintenance skips it without
- * blocking. */
-static void test_o1_fenced_statement_prevents_rescue(void **state)
+ * blocking. Rule O1. */
+static void test_fenced_statement_prevents_rescue(void **state)
 {
     jobq_record *job;
     pid_t pid;
@@ -614,7 +619,8 @@ static const char *push_by_statement(PGconn *client, const jobq_push *item)
     return run_tx_statement(client, &r.statement);
 }
 
-static void test_b8_statement_in_a_transaction(void **state)
+/* Rule B8. */
+static void test_statement_in_a_transaction(void **state)
 {
     jobq_push item = job_item("a", "q");
     const jobq_record *job;
@@ -666,8 +672,8 @@ static void test_b8_statement_in_a_transaction(void **state)
                 JOBQ_EUNSUPPORTED);
 }
 
-/* The commit wakes a worker that went idle after the statement. */
-static void test_b8_statement_wakes(void **state)
+/* The commit wakes a worker that went idle after the statement. Rule B8. */
+static void test_commit_wakes_a_worker_that_went_idle(void **state)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {
@@ -716,7 +722,8 @@ static int push_successor(const char *id, const char *key)
     return push_item(&item);
 }
 
-static void test_o1_done_in_a_transaction(void **state)
+/* Rule O1. */
+static void test_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
@@ -764,8 +771,8 @@ static void test_o1_done_in_a_transaction(void **state)
 
 /* A transaction whose snapshot was taken before the successor was pushed cannot see the successor,
  * and so could not pass the unique key to it. Completing the job in such a transaction must
- * therefore fail with a serialization error. A new transaction succeeds. */
-static void test_o1_done_under_an_old_snapshot(void **state)
+ * therefore fail with a serialization error. A new transaction succeeds. Rule O1. */
+static void test_done_under_an_old_snapshot(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
@@ -792,7 +799,8 @@ static void test_o1_done_under_an_old_snapshot(void **state)
 
 /* ---- the options of the SQL push function ---------------------------------------------------- */
 
-static void test_b8_sql_options(void **state)
+/* Rule B8. */
+static void test_sql_push_accepts_options(void **state)
 {
     static const char *const invalid[] = {
         "'{\"on_duplicate\": \"replace\"}'",
@@ -844,8 +852,8 @@ static void test_b8_sql_options(void **state)
 
 /* ---- successors (rule B6) -------------------------------------------------------------------- */
 
-/* However the key's owner ends, its successor takes over the key and runs. */
-static void test_b6_successor_always_inherits_key(void **state)
+/* However the key's owner ends, its successor takes over the key and runs. Rule B6. */
+static void test_successor_always_inherits_key(void **state)
 {
     enum {
         DONE,
@@ -958,8 +966,8 @@ static void work_until(const char *worker, int64_t until_ms)
 }
 
 /* Four producers and three workers compete for three keys. No successor is orphaned, and all keys
- * are free at the end. */
-static void test_b6_concurrent_successors(void **state)
+ * are free at the end. Rule B6. */
+static void test_concurrent_pushes_orphan_no_successor(void **state)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + 3000;
     pid_t pids[7];
@@ -993,7 +1001,8 @@ static void test_b6_concurrent_successors(void **state)
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */
 
-static void test_f4_expired_jobs_deleted_in_batches(void **state)
+/* Rule F4. */
+static void test_expired_jobs_deleted_in_batches(void **state)
 {
     jobq_maintenance m = {.limit = 10, .allow_rescue = true};
     jobq_settlement s;
@@ -1030,7 +1039,7 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
 
 /* rule C6: a second row for the same job, inserted manually into `ready` or `rescued`, does not
  * block the queue. */
-static void test_c6_duplicate_entry_does_not_block(void **state)
+static void test_duplicate_entry_does_not_block(void **state)
 {
     static const char *const duplicates[] = {
         "INSERT INTO ready(queue, rank, available_at, seq, size) "
@@ -1061,7 +1070,8 @@ static void force_orphan_check(void)
     jobq__store_disconnect(store); /* a new connection checks for orphans immediately */
 }
 
-static void test_c5_orphaned_jobs_are_rescued(void **state)
+/* Rule C5. */
+static void test_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
     expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
@@ -1070,8 +1080,8 @@ static void test_c5_orphaned_jobs_are_rescued(void **state)
 /* Under load, the audit reports exactly the corrupted jobs. The audit prints "ID/STATES" for each
  * inconsistent job. STATES is the sum of 1 (ready), 2 (delayed), 4 (reserved), 8 (done) and 16
  * (dead). "!" means that its worker has no record, and "#N" is an entry whose job, with primary key
- * N, is missing. */
-static void test_n5_audit_finds_inconsistencies(void **state)
+ * N, is missing. Rule N5. */
+static void test_audit_finds_inconsistencies(void **state)
 {
     int64_t until_ms;
     char expected[400], seq[32];
@@ -1139,7 +1149,8 @@ static void test_n5_audit_finds_inconsistencies(void **state)
     execute("TRUNCATE job, ready, rescued, delayed, reserved, job_detail");
 }
 
-static void test_n5_diagnose_indexes(void **state)
+/* Rule N5. */
+static void test_diagnose_indexes(void **state)
 {
     const char *problems;
     char sql[300];
@@ -1169,7 +1180,7 @@ static void test_n5_diagnose_indexes(void **state)
 
 /* rules N5, N6: diagnostics report missing functions and the view. Migration recreates them with
  * the same grants as the remaining functions. */
-static void test_n5_diagnose_functions(void **state)
+static void test_diagnose_functions(void **state)
 {
     static const char *const dropped[] = {"exchange", "push_plain", "push", "now_ms"};
     const char *problems;
@@ -1208,8 +1219,8 @@ static void test_n5_diagnose_functions(void **state)
     execute("DROP OWNED BY pusher");
 }
 
-/* rule N6: migration preserves user objects that depend on the view. */
-static void test_n5_migrate_keeps_the_view(void **state)
+/* rule N6: migration preserves user objects that depend on the view. Rule N5. */
+static void test_migrate_keeps_the_view(void **state)
 {
     (void)state;
     execute("CREATE VIEW dependent AS SELECT id FROM jobqueue_jobs; "
@@ -1219,7 +1230,8 @@ static void test_n5_migrate_keeps_the_view(void **state)
     assert_int_equal(query_int("SELECT count(*) FROM dependent"), 0);
 }
 
-static void test_n5_diagnose_settings(void **state)
+/* Rule N5. */
+static void test_diagnose_settings(void **state)
 {
     server *original_server = postgres;
     jobq__store *owner = store;
@@ -1251,7 +1263,8 @@ static void test_n5_diagnose_settings(void **state)
     store = owner;
 }
 
-static void test_n5_diagnose_privileges(void **state)
+/* Rule N5. */
+static void test_diagnose_privileges(void **state)
 {
     jobq__store *owner = store;
     char sql[200], url[500];
@@ -1275,7 +1288,7 @@ static void test_n5_diagnose_privileges(void **state)
 /* ---- outages --------------------------------------------------------------------------------- */
 
 /* rule K2: a server crash during a read-only call gives JOBQ_EIO rather than JOBQ_EUNKNOWN. */
-static void test_k2_interrupted_read_is_retryable(void **state)
+static void test_interrupted_read_is_retryable(void **state)
 {
     const jobq_wait w = {.timeout_ms = 20000, .poll_ms = 200, .wake_fd = -1, .job = TEXT("a")};
     int64_t now_ms;
@@ -1309,38 +1322,38 @@ static void test_k2_interrupted_read_is_retryable(void **state)
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        TEST(test_b4_capacity_with_concurrent_producers),
-        TEST(test_b4_capacity_with_producers_and_workers),
-        TEST(test_b4_pushes_do_not_wait),
-        TEST(test_b4_capacity_set_by_another_client),
-        TEST(test_b4_capacity_survives_a_crash),
-        TEST(test_b4_removed_jobs_free_capacity),
-        TEST(test_b4_cached_size_tracks_removals),
-        TEST(test_b7_guard_parameters_and_results),
-        TEST(test_b7_values_in_a_comma_locale),
-        TEST(test_b7_guard_errors),
-        TEST(test_b7_writing_guard),
-        TEST(test_b7_guard_settings_are_reset),
-        TEST(test_b7_batch),
-        TEST(test_o1_fenced_statement_and_stale_token),
-        TEST(test_o1_fenced_statement_prevents_rescue),
-        TEST(test_b8_statement_in_a_transaction),
-        TEST(test_b8_statement_wakes),
-        TEST(test_o1_done_in_a_transaction),
-        TEST(test_o1_done_under_an_old_snapshot),
-        TEST(test_b8_sql_options),
-        TEST(test_b6_successor_always_inherits_key),
-        TEST(test_b6_concurrent_successors),
-        TEST(test_f4_expired_jobs_deleted_in_batches),
-        TEST(test_c6_duplicate_entry_does_not_block),
-        TEST(test_c5_orphaned_jobs_are_rescued),
-        TEST(test_n5_audit_finds_inconsistencies),
-        TEST(test_n5_diagnose_indexes),
-        TEST(test_n5_diagnose_functions),
-        TEST(test_n5_migrate_keeps_the_view),
-        TEST(test_n5_diagnose_settings),
-        TEST(test_n5_diagnose_privileges),
-        TEST(test_k2_interrupted_read_is_retryable),
+        TEST(test_capacity_with_concurrent_producers),
+        TEST(test_capacity_with_producers_and_workers),
+        TEST(test_pushes_do_not_wait),
+        TEST(test_capacity_set_by_another_client),
+        TEST(test_capacity_survives_a_crash),
+        TEST(test_removed_jobs_free_capacity),
+        TEST(test_cached_size_tracks_removals),
+        TEST(test_guard_parameters_and_results),
+        TEST(test_values_in_a_comma_locale),
+        TEST(test_guard_error_stores_nothing),
+        TEST(test_writes_of_a_false_guard_are_rolled_back),
+        TEST(test_guard_settings_are_reset),
+        TEST(test_guard_error_aborts_its_batch),
+        TEST(test_fenced_statement_and_stale_token),
+        TEST(test_fenced_statement_prevents_rescue),
+        TEST(test_statement_in_a_transaction),
+        TEST(test_commit_wakes_a_worker_that_went_idle),
+        TEST(test_done_in_a_transaction),
+        TEST(test_done_under_an_old_snapshot),
+        TEST(test_sql_push_accepts_options),
+        TEST(test_successor_always_inherits_key),
+        TEST(test_concurrent_pushes_orphan_no_successor),
+        TEST(test_expired_jobs_deleted_in_batches),
+        TEST(test_duplicate_entry_does_not_block),
+        TEST(test_orphaned_jobs_are_rescued),
+        TEST(test_audit_finds_inconsistencies),
+        TEST(test_diagnose_indexes),
+        TEST(test_diagnose_functions),
+        TEST(test_migrate_keeps_the_view),
+        TEST(test_diagnose_settings),
+        TEST(test_diagnose_privileges),
+        TEST(test_interrupted_read_is_retryable),
     };
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));

@@ -112,7 +112,7 @@ static void run_operations_at_maxmemory(void)
 }
 
 /* rule K3: at maxmemory, a flow still passes messages to other queues. */
-static void test_k3_outbox_is_delivered_at_maxmemory(void **state)
+static void test_outbox_is_delivered_at_maxmemory(void **state)
 {
     bool is_delivered;
 
@@ -125,7 +125,7 @@ static void test_k3_outbox_is_delivered_at_maxmemory(void **state)
 }
 
 /* rule K3, case B030: at maxmemory a push stores nothing, and workers continue. */
-static void test_k3_maxmemory(void **state)
+static void test_workers_continue_at_maxmemory(void **state)
 {
     static const char *const ids[] = {"a", "b", "c", "d", "e", "f"};
     jobq_push items[2] = {job_item("x", "q"), job_item("y", "other")};
@@ -162,8 +162,8 @@ static int cancel_now(const char *id)
 }
 
 /* rule C6: once the only undelivered job in a stream has been cancelled, the queue counts as empty
- * and does not wake workers. */
-static void test_l3_cancelled_is_not_ready(void **state)
+ * and does not wake workers. Rule L3. */
+static void test_cancelled_is_not_ready(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 50, .poll_ms = 10, .wake_fd = -1};
@@ -213,7 +213,7 @@ static void test_clear_leaves_no_keys(void **state)
 /* ---- connections ----------------------------------------------------------------------------- */
 
 /* case B091: the driver recovers when the server's script cache is flushed. */
-static void test_b091_scripts_are_loaded_again(void **state)
+static void test_scripts_are_loaded_again(void **state)
 {
     (void)state;
     push_job("a", "q");
@@ -227,7 +227,7 @@ static void test_b091_scripts_are_loaded_again(void **state)
 }
 
 /* rule K2, case B096: the driver reconnects transparently if an idle connection was closed. */
-static void test_k2_reconnects_after_idle_disconnect(void **state)
+static void test_reconnects_after_idle_disconnect(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 10, .poll_ms = 10, .wake_fd = -1};
@@ -503,7 +503,7 @@ static bool is_replicated(server *replica, int sentinel_port)
 }
 
 /* rule K2: the driver discovers the master through Sentinel and follows a failover. */
-static void test_k2_sentinel(void **state)
+static void test_driver_follows_a_sentinel_failover(void **state)
 {
     const char *directory = jobq_test_tmpdir();
     server *first = server_start("redis", /* shiftable_clock */ false),
@@ -540,7 +540,7 @@ static void test_k2_sentinel(void **state)
 }
 
 /* rule K2: a replaced master discards what it accepted, so its reply is not enough. */
-static void test_k2_replaced_master_does_not_acknowledge_a_push(void **state)
+static void test_replaced_master_does_not_acknowledge_a_push(void **state)
 {
     const char *directory = jobq_test_tmpdir();
     server *first = server_start("redis", /* shiftable_clock */ false),
@@ -602,7 +602,8 @@ static int try_tls(const char *options, const char *ca, const char *host, int po
     return rc;
 }
 
-static void test_p2_sni_without_verification(void **state)
+/* Rule P2. */
+static void test_sni_without_verification(void **state)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof(address);
@@ -625,7 +626,7 @@ static void test_p2_sni_without_verification(void **state)
 }
 
 /* rule P2: chain and name are verified by default. */
-static void test_p2_tls(void **state)
+static void test_connections_use_tls(void **state)
 {
     const char *directory = jobq_test_tmpdir();
     int port = server_free_port();
@@ -670,7 +671,7 @@ static void test_p2_tls(void **state)
 }
 
 /* rule C5: no job is rescued until the server has been up for one lease period. */
-static void test_c5_grace_period_after_restart(void **state)
+static void test_grace_period_after_restart(void **state)
 {
     server *dedicated = server_start_with("redis", /* shiftable_clock */ true,
                                           "--appendonly yes --appendfsync always");
@@ -696,7 +697,7 @@ static void test_c5_grace_period_after_restart(void **state)
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 /* case B141: stores with overlapping prefixes are independent. */
-static void test_b141_prefixes(void **state)
+static void test_overlapping_prefixes_are_independent(void **state)
 {
     static const char *const names[] = {"p", "p:a", "{p}", "p%3Aa", "p}:a"};
     jobq__store *stores[5];
@@ -770,7 +771,7 @@ static void test_keys_stay_within_the_prefix(void **state)
 
 /* rule C6, case B031: stream entries written by other programs are preserved and do not block the
  * queue. */
-static void test_b031_entries_of_other_programs(void **state)
+static void test_entries_of_other_programs(void **state)
 {
     (void)state;
     push_job("before", "q");
@@ -788,7 +789,7 @@ static void test_b031_entries_of_other_programs(void **state)
 }
 
 /* case B054: the driver recovers from deleted worker records and streams. */
-static void test_b054_lost_records(void **state)
+static void test_driver_recovers_from_deleted_records(void **state)
 {
     (void)state;
     push_job("a", "q");
@@ -806,7 +807,7 @@ static void test_b054_lost_records(void **state)
 }
 
 /* case B054: maintenance rebuilds deleted indexes from the remaining jobs. */
-static void test_b054_deleted_indexes_are_rebuilt(void **state)
+static void test_deleted_indexes_are_rebuilt(void **state)
 {
     jobq_push item = job_item("later", "q");
 
@@ -832,7 +833,7 @@ static void test_b054_deleted_indexes_are_rebuilt(void **state)
 }
 
 /* case B054: the repair scan of a large queue resumes where it stopped. */
-static void test_b054_index_rebuild_resumes(void **state)
+static void test_index_rebuild_resumes(void **state)
 {
     static char ids[2500][8];
 
@@ -856,7 +857,7 @@ static void test_b054_index_rebuild_resumes(void **state)
 }
 
 /* rule C5: deleted stream entries do not prevent later entries from being rescued. */
-static void test_c5_rescue_skips_deleted_entries(void **state)
+static void test_rescue_skips_deleted_entries(void **state)
 {
     jobq_maintenance m = {.limit = 1, .stalls_per_crash = 10, .allow_rescue = true};
     int rounds = 0;
@@ -979,7 +980,7 @@ static void test_pagination_with_equal_timestamps(void **state)
 /* ---- generated ids --------------------------------------------------------------------------- */
 
 /* Rule B5: a generated id is found, and cannot be used again in another queue. */
-static void test_b5_generated_ids_are_found(void **state)
+static void test_generated_ids_are_found(void **state)
 {
     char id[40] = "", old[] = "00000000-0000-7000-8000-000000000001";
     int64_t now = store_now();
@@ -1062,7 +1063,7 @@ static int push_replacing(const char *id)
 }
 
 /* rules K3, B4, B6, N7, F4: at maxmemory, pushes are rejected but jobs can still be settled. */
-static void test_k3_maxmemory_with_keys_and_results(void **state)
+static void test_maxmemory_with_keys_and_results(void **state)
 {
     jobq_push item = job_item("more", "q");
     jobq_settlement s;
@@ -1100,8 +1101,8 @@ static void test_k3_maxmemory_with_keys_and_results(void **state)
     redis_cli("config set maxmemory 0");
 }
 
-/* case B054: maintenance makes a successor ready if its unique key was deleted. */
-static void test_b6_lost_key(void **state)
+/* case B054: maintenance makes a successor ready if its unique key was deleted. Rule B6. */
+static void test_successor_runs_if_its_key_was_deleted(void **state)
 {
     (void)state;
     push_replacing("owner");
@@ -1115,7 +1116,8 @@ static void test_b6_lost_key(void **state)
                      0);
 }
 
-static void test_n5_orphaned_successor(void **state)
+/* Rule N5. */
+static void test_audit_reports_an_orphaned_successor(void **state)
 {
     (void)state;
     push_replacing("owner");
@@ -1179,7 +1181,7 @@ static void test_random_workload_leaves_no_keys(void **state)
 }
 
 /* rule N1: metrics expire after one day. */
-static void test_n1_metrics_expire_after_a_day(void **state)
+static void test_metrics_expire_after_a_day(void **state)
 {
     jobq_metrics_record recorded = {
         .queue = TEXT("q"), .minute = store_now() / 60000, .counts = {3}};
@@ -1219,7 +1221,7 @@ static void test_find_queries_one_queue(void **state)
 
 /* rule N7: waiting for a delayed job costs one lookup and one blocking read. Later waits reuse that
  * read. */
-static void test_n7_waiting_does_not_poll(void **state)
+static void test_waiting_does_not_poll(void **state)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {
@@ -1291,7 +1293,7 @@ static void test_other_schemas_are_rejected(void **state)
 }
 
 /* rule N5: diagnostics accept a correctly configured server and report each bad setting. */
-static void test_n5_diagnose_server_settings(void **state)
+static void test_diagnose_server_settings(void **state)
 {
     server *dedicated = server_start_with("redis", /* shiftable_clock */ false,
                                           "--appendonly yes --appendfsync everysec");
@@ -1382,7 +1384,7 @@ static void create_audit_fixture(void)
 }
 
 /* rules N5, F1: the audit reports exactly the corrupted jobs. */
-static void test_n5_audit_finds_inconsistencies(void **state)
+static void test_audit_finds_inconsistencies(void **state)
 {
     static const struct {
         /* `script` is Lua code that corrupts the queue, and `orphans` is the expected result of
@@ -1424,8 +1426,8 @@ static void test_n5_audit_finds_inconsistencies(void **state)
     }
 }
 
-/* An audit page reads only the requested number of jobs. */
-static void test_n5_audit_is_bounded(void **state)
+/* An audit page reads only the requested number of jobs. Rule N5. */
+static void test_audit_is_bounded(void **state)
 {
     jobq_audit a = {.queue = TEXT("q"), .limit = 100, .out = &got};
 
@@ -1555,8 +1557,9 @@ static server *start_replica(const server *master)
     return replica;
 }
 
-/* The old master stays writable during a planned failover, but must receive no further push. */
-static void test_k2_planned_sentinel_failover(void **state)
+/* The old master stays writable during a planned failover, but must receive no further push. Rule
+ * K2. */
+static void test_planned_sentinel_failover(void **state)
 {
     const char *directory = jobq_test_tmpdir();
     server *master = server_start("redis", /* shiftable_clock */ false),
@@ -1620,7 +1623,7 @@ static void push_blocked(const char *id)
 }
 
 /* rule K3: at maxmemory producers are rejected, but rounds and workers drain the blocked jobs. */
-static void test_k3_maxmemory_with_blocked_jobs(void **state)
+static void test_maxmemory_with_blocked_jobs(void **state)
 {
     static const int ops[] = {JOBQ_OP_BLOCK, JOBQ_OP_RETRY, JOBQ_OP_DONE};
     const jobq_kv key = {TEXT("key"), TEXT("value")};
@@ -1652,7 +1655,7 @@ static void test_k3_maxmemory_with_blocked_jobs(void **state)
 
 /* case B054: the audit reports a deleted index of blocked jobs, and maintenance rebuilds it in the
  * same order. The coordinator, which may have found the group empty, is told about the jobs. */
-static void test_b054_blocked_index_is_rebuilt(void **state)
+static void test_blocked_index_is_rebuilt(void **state)
 {
     jobq_kv_read read;
 
@@ -1760,54 +1763,54 @@ int main(void)
         .shift = shift,
     };
     static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_k3_maxmemory),
-        cmocka_unit_test(test_k3_outbox_is_delivered_at_maxmemory),
-        cmocka_unit_test(test_l3_cancelled_is_not_ready),
+        cmocka_unit_test(test_workers_continue_at_maxmemory),
+        cmocka_unit_test(test_outbox_is_delivered_at_maxmemory),
+        cmocka_unit_test(test_cancelled_is_not_ready),
         cmocka_unit_test(test_clear_leaves_no_keys),
-        cmocka_unit_test(test_b091_scripts_are_loaded_again),
-        cmocka_unit_test(test_k2_reconnects_after_idle_disconnect),
+        cmocka_unit_test(test_scripts_are_loaded_again),
+        cmocka_unit_test(test_reconnects_after_idle_disconnect),
         cmocka_unit_test(test_configuration_errors_are_fatal),
         cmocka_unit_test(test_missing_acl_permissions_are_reported),
         cmocka_unit_test(test_acl_errors_of_all_versions),
         cmocka_unit_test(test_server_detection),
         cmocka_unit_test(test_unix_socket),
-        cmocka_unit_test(test_k2_sentinel),
-        cmocka_unit_test(test_k2_replaced_master_does_not_acknowledge_a_push),
-        cmocka_unit_test(test_p2_tls),
-        cmocka_unit_test(test_p2_sni_without_verification),
-        cmocka_unit_test(test_c5_grace_period_after_restart),
-        cmocka_unit_test(test_b141_prefixes),
+        cmocka_unit_test(test_driver_follows_a_sentinel_failover),
+        cmocka_unit_test(test_replaced_master_does_not_acknowledge_a_push),
+        cmocka_unit_test(test_connections_use_tls),
+        cmocka_unit_test(test_sni_without_verification),
+        cmocka_unit_test(test_grace_period_after_restart),
+        cmocka_unit_test(test_overlapping_prefixes_are_independent),
         cmocka_unit_test(test_keys_stay_within_the_prefix),
-        cmocka_unit_test(test_b031_entries_of_other_programs),
-        cmocka_unit_test(test_b054_lost_records),
-        cmocka_unit_test(test_b054_deleted_indexes_are_rebuilt),
-        cmocka_unit_test(test_b054_index_rebuild_resumes),
-        cmocka_unit_test(test_c5_rescue_skips_deleted_entries),
+        cmocka_unit_test(test_entries_of_other_programs),
+        cmocka_unit_test(test_driver_recovers_from_deleted_records),
+        cmocka_unit_test(test_deleted_indexes_are_rebuilt),
+        cmocka_unit_test(test_index_rebuild_resumes),
+        cmocka_unit_test(test_rescue_skips_deleted_entries),
         cmocka_unit_test(test_reserving_and_renewing_do_not_list_all_workers),
         cmocka_unit_test(test_pagination_with_equal_timestamps),
-        cmocka_unit_test(test_b5_generated_ids_are_found),
+        cmocka_unit_test(test_generated_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),
-        cmocka_unit_test(test_k3_maxmemory_with_keys_and_results),
-        cmocka_unit_test(test_b6_lost_key),
-        cmocka_unit_test(test_n5_orphaned_successor),
+        cmocka_unit_test(test_maxmemory_with_keys_and_results),
+        cmocka_unit_test(test_successor_runs_if_its_key_was_deleted),
+        cmocka_unit_test(test_audit_reports_an_orphaned_successor),
         cmocka_unit_test(test_expired_jobs_leave_no_keys),
         cmocka_unit_test(test_random_workload_leaves_no_keys),
-        cmocka_unit_test(test_n1_metrics_expire_after_a_day),
+        cmocka_unit_test(test_metrics_expire_after_a_day),
         cmocka_unit_test(test_find_queries_one_queue),
-        cmocka_unit_test(test_n7_waiting_does_not_poll),
+        cmocka_unit_test(test_waiting_does_not_poll),
         cmocka_unit_test(test_commands_per_plain_job),
         cmocka_unit_test(test_other_schemas_are_rejected),
-        cmocka_unit_test(test_n5_diagnose_server_settings),
-        cmocka_unit_test(test_n5_audit_finds_inconsistencies),
-        cmocka_unit_test(test_n5_audit_is_bounded),
+        cmocka_unit_test(test_diagnose_server_settings),
+        cmocka_unit_test(test_audit_finds_inconsistencies),
+        cmocka_unit_test(test_audit_is_bounded),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
         cmocka_unit_test(test_corrupt_delayed_record_loses_no_other_job),
         cmocka_unit_test(test_a_job_wakes_one_worker),
         cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
-        cmocka_unit_test(test_k2_planned_sentinel_failover),
+        cmocka_unit_test(test_planned_sentinel_failover),
         cmocka_unit_test(test_wait_replicas),
-        cmocka_unit_test(test_k3_maxmemory_with_blocked_jobs),
-        cmocka_unit_test(test_b054_blocked_index_is_rebuilt),
+        cmocka_unit_test(test_maxmemory_with_blocked_jobs),
+        cmocka_unit_test(test_blocked_index_is_rebuilt),
         cmocka_unit_test(test_admission_skips_deleted_jobs),
         cmocka_unit_test(test_malformed_job_can_be_blocked),
         cmocka_unit_test(test_commands_per_grouped_job),

@@ -103,7 +103,7 @@ static const char *queue_on_other_node(unsigned excluded)
 }
 
 /* case B143: whatever a queue is called, all its keys share a slot. */
-static void test_b143_queue_keys_share_a_slot(void **state)
+static void test_queue_keys_share_a_slot(void **state)
 {
     static const char *const names[] = {"default", "{a}b", "x{y", "}z{", "{}", "\xc3\xa4:%7B"};
     char braces[500];
@@ -146,7 +146,7 @@ static void test_b143_queue_keys_share_a_slot(void **state)
 }
 
 /* rule C1: an exchange across nodes respects the queue order and the requested job count. */
-static void test_c1_queue_order_across_nodes(void **state)
+static void test_queue_order_across_nodes(void **state)
 {
     const char *names[4];
     jobq_slice queues[4];
@@ -186,7 +186,7 @@ static void test_c1_queue_order_across_nodes(void **state)
 }
 
 /* rule C7, C9: a wait across nodes ends on a push to any of its queues, or on a restart request. */
-static void test_c9_wait_across_nodes(void **state)
+static void test_wait_across_nodes(void **state)
 {
     const char *names[3];
     jobq_slice queues[3];
@@ -310,7 +310,7 @@ static void expect_clean_exit(pid_t pid)
 
 /* rule K2, case B143: MOVED, ASK and TRYAGAIN cause no failed calls and no lost or duplicated
  * jobs. */
-static void test_k2_moving_slot(void **state)
+static void test_moving_slot_loses_no_job(void **state)
 {
     pid_t producer, worker;
     int slot;
@@ -345,7 +345,8 @@ static void wait_for_one(void)
     _exit(settle_op("w", got.first, JOBQ_OP_DONE));
 }
 
-static void test_k2_moving_slot_wakes(void **state)
+/* Rule K2. */
+static void test_moving_slot_wakes(void **state)
 {
     int slot;
     size_t from;
@@ -375,7 +376,7 @@ static int push_result(const char *id, const char *queue)
 
 /* rule K2: killing a master makes its queues unavailable, then all queues (CLUSTERDOWN). The driver
  * recovers when the master restarts. */
-static void test_k2_lost_master(void **state)
+static void test_driver_recovers_when_a_master_returns(void **state)
 {
     static cluster dedicated;
     char other_dsn[300];
@@ -452,7 +453,7 @@ static void test_configuration_errors(void **state)
 }
 
 /* rule P2: TLS works with a single-node cluster that does not announce its address. */
-static void test_p2_tls(void **state)
+static void test_connections_use_tls(void **state)
 {
     char directory[] = "/tmp/jobqueue-tls-XXXXXX", text[500];
     int port = server_free_port(), tries = 0;
@@ -494,7 +495,7 @@ static void test_p2_tls(void **state)
 
 /* rules B7, O1: the application's Lua code (push conditions and statements of a running job) may
  * only access keys in the queue's slot, even if other keys are on the same node. */
-static void test_b7_scripts_are_limited_to_the_slot(void **state)
+static void test_scripts_are_limited_to_the_slot(void **state)
 {
     static const char *const names[] = {"other", "another", "x", "y", "z"};
     jobq_push item = job_item("a", "q");
@@ -527,7 +528,7 @@ static void test_b7_scripts_are_limited_to_the_slot(void **state)
 }
 
 /* rule N5: diagnostics check every master. */
-static void test_n5_diagnose_server_settings(void **state)
+static void test_diagnose_server_settings(void **state)
 {
     jobq_diagnose_params e = {.out = &got};
     int bad = 0, masters = 0, slots = 0;
@@ -549,8 +550,8 @@ static void test_n5_diagnose_server_settings(void **state)
 }
 
 /* A worker keeps working while a node is down, provided that this node holds neither the worker's
- * queue nor the keys that all queues share (those that start with "{jobqueue}"). */
-static void test_k2_unrelated_master_is_not_needed(void **state)
+ * queue nor the keys that all queues share (those that start with "{jobqueue}"). Rule K2. */
+static void test_unrelated_master_is_not_needed(void **state)
 {
     static cluster dedicated;
     char text[300], other[16];
@@ -610,7 +611,7 @@ static void test_wait_replicas_uses_the_queues_master(void **state)
 
 /* rule V4: a failover could undo the round that wrote a message. The repeated round would use its
  * number for other events, which the destination would ignore if it had received the first. */
-static void test_v4_unreplicated_message_is_not_delivered(void **state)
+static void test_unreplicated_message_is_not_delivered(void **state)
 {
     jobq_batch batch = {0};
     jobq_kv_read destination = {
@@ -672,19 +673,19 @@ int main(void)
     };
     static const struct CMUnitTest own[] = {
         cmocka_unit_test(test_slots),
-        cmocka_unit_test(test_b143_queue_keys_share_a_slot),
-        cmocka_unit_test(test_c1_queue_order_across_nodes),
-        cmocka_unit_test(test_c9_wait_across_nodes),
-        cmocka_unit_test(test_k2_moving_slot),
-        cmocka_unit_test(test_k2_moving_slot_wakes),
-        cmocka_unit_test(test_k2_lost_master),
+        cmocka_unit_test(test_queue_keys_share_a_slot),
+        cmocka_unit_test(test_queue_order_across_nodes),
+        cmocka_unit_test(test_wait_across_nodes),
+        cmocka_unit_test(test_moving_slot_loses_no_job),
+        cmocka_unit_test(test_moving_slot_wakes),
+        cmocka_unit_test(test_driver_recovers_when_a_master_returns),
         cmocka_unit_test(test_configuration_errors),
-        cmocka_unit_test(test_p2_tls),
-        cmocka_unit_test(test_b7_scripts_are_limited_to_the_slot),
-        cmocka_unit_test(test_n5_diagnose_server_settings),
-        cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
+        cmocka_unit_test(test_connections_use_tls),
+        cmocka_unit_test(test_scripts_are_limited_to_the_slot),
+        cmocka_unit_test(test_diagnose_server_settings),
+        cmocka_unit_test(test_unrelated_master_is_not_needed),
         cmocka_unit_test(test_wait_replicas_uses_the_queues_master),
-        cmocka_unit_test(test_v4_unreplicated_message_is_not_delivered),
+        cmocka_unit_test(test_unreplicated_message_is_not_delivered),
         cmocka_unit_test(test_status_of_queues_on_other_nodes),
         REDIS_COMMON_TESTS,
         REDIS_COORDINATION_TESTS,

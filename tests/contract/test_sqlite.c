@@ -110,7 +110,7 @@ static mode_t mode_of(const char *suffix)
 }
 
 /* rule P2: only the owner can access the database files, whatever the umask is. */
-static void test_p2_file_is_private(void **state)
+static void test_file_is_private(void **state)
 {
     mode_t old = umask(0);
 
@@ -224,7 +224,7 @@ static int64_t count_view_rows(const char *where)
 }
 
 /* rule N6: the view shows jobs in every state, with readable columns. */
-static void test_n6_view(void **state)
+static void test_view_shows_jobs_in_every_state(void **state)
 {
     jobq_push json = job_item("json", "mail");
 
@@ -244,7 +244,7 @@ static void test_n6_view(void **state)
 
 /* rules N6, F6: the view omits failure hooks. A failure hook is the job that runs a dead job's
  * `failed` callback. It is in an internal queue, whose name starts with byte 1. */
-static void test_n6_no_hooks_in_the_view(void **state)
+static void test_no_hooks_in_the_view(void **state)
 {
     (void)state;
     push_job("hook", "\001mail");
@@ -254,7 +254,7 @@ static void test_n6_no_hooks_in_the_view(void **state)
 }
 
 /* rule N6: the view shows the reasons of dead jobs by name. */
-static void test_n6_reasons_in_the_view(void **state)
+static void test_reasons_in_the_view(void **state)
 {
     (void)state;
     expect_reason_names(count_view_rows);
@@ -342,7 +342,7 @@ static void reserve_with_short_lease(void)
 
 /* rule C5: workers cannot renew leases while the write lock is held. They must get a chance to
  * renew before their jobs are rescued. */
-static void test_c5_lock_held_beyond_a_lease(void **state)
+static void test_lock_held_beyond_a_lease(void **state)
 {
     jobq_push item = job_item("due", "q");
     pid_t pid;
@@ -366,8 +366,8 @@ static void test_c5_lock_held_beyond_a_lease(void **state)
 }
 
 /* A call that waited a long time for the write lock extends the workers' leases, because they could
- * not renew them meanwhile. Here that call is a push rather than maintenance. */
-static void test_c5_push_waited_for_the_lock(void **state)
+ * not renew them meanwhile. Here that call is a push rather than maintenance. Rule C5. */
+static void test_push_waited_for_the_lock(void **state)
 {
     jobq_push item = job_item("c", "q");
     int64_t before;
@@ -399,8 +399,9 @@ enum { GRACE_MS = 200, GRACE_INTERVAL_MS = 1000 };
 
 /* If maintenance had to wait for the write lock, healthy workers may be waiting for it too, unable
  * to renew their leases. Maintenance therefore does not rescue (take back) their jobs for GRACE_MS.
- * It grants this at most once per GRACE_INTERVAL_MS, so a dead worker's jobs are still rescued. */
-static void test_c5_grace_period_after_lock_wait(void **state)
+ * It grants this at most once per GRACE_INTERVAL_MS, so a dead worker's jobs are still rescued.
+ * Rule C5. */
+static void test_grace_period_after_lock_wait(void **state)
 {
     int64_t round_start_ms, duration_ms;
     jobq_maintenance m;
@@ -436,8 +437,8 @@ static int rows_per_second(void)
 }
 
 /* A writer that held the lock for a long time extends the leases before it commits. A slow trigger
- * simulates the delay. */
-static void test_c5_slow_writer_extends_leases(void **state)
+ * simulates the delay. Rule C5. */
+static void test_slow_writer_extends_leases(void **state)
 {
     jobq_push item = job_item("slow", "q");
     int64_t before, start_ms;
@@ -613,7 +614,7 @@ static void test_jobs_can_be_deleted_on_a_full_disk(void **state)
 }
 
 /* rule K3: a push to a full disk fails atomically, and succeeds once space is available. */
-static void test_k3_disk_full(void **state)
+static void test_push_to_a_full_disk_fails_atomically(void **state)
 {
     static char body[100000];
     char directory[200], url[300], id[16];
@@ -657,7 +658,8 @@ static void test_k3_disk_full(void **state)
     umount(directory);
 }
 
-static void test_k3_read_only(void **state)
+/* Rule K3. */
+static void test_read_only_store_rejects_a_push(void **state)
 {
     char directory[200], url[300];
     jobq_push item = job_item("b", "q");
@@ -733,7 +735,7 @@ static void churn(int round, int64_t until_ms)
 
 /* case B099: forking with an open handle does not corrupt the database, however the children
  * exit. */
-static void test_b099_fork_with_open_handle(void **state)
+static void test_fork_with_open_handle(void **state)
 {
     int64_t end_ms = jobq__clock_mono_ms() + 4000;
     int round = 0, bad = 0;
@@ -861,7 +863,7 @@ static int64_t median_latency_us(bool external)
 
 /* rule C7: workers wake promptly, even after another program's push. The limits are generous, so
  * the measured latencies are printed. */
-static void test_c7_wakes_promptly(void **state)
+static void test_push_wakes_workers_promptly(void **state)
 {
     (void)state;
     push_job("warm", "q");
@@ -888,7 +890,7 @@ static ssize_t slow_pwrite(int fd, const void *bytes, size_t n, off_t at)
 }
 
 /* rule C7: another program's commit that becomes visible long after its last write is noticed. */
-static void test_c7_slow_commit(void **state)
+static void test_slow_commit_is_noticed(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
@@ -989,7 +991,8 @@ static void run_in_transaction(const jobq_statement *statement, void (*meanwhile
     sqlite3_close(db);
 }
 
-static void test_b8_push_in_a_transaction(void **state)
+/* Rule B8. */
+static void test_push_in_a_transaction(void **state)
 {
     jobq_capacity_params limit = {.queue = TEXT("full"), .value = 1};
     jobq_push item = job_item("a", "q");
@@ -1029,8 +1032,8 @@ static void test_b8_push_in_a_transaction(void **state)
 }
 
 /* The schema cannot be created while the caller's transaction locks the file. The error advises
- * migrating first. */
-static void test_b8_locked_new_file(void **state)
+ * migrating first. Rule B8. */
+static void test_locked_new_file(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq_tx_params r = {.push = &item, .out = &statements};
@@ -1063,8 +1066,8 @@ static void test_b8_locked_new_file(void **state)
 }
 
 /* rule B6: a transactional push replaces a waiting job, or creates a single successor for a running
- * job. */
-static void test_b8_replace_in_a_transaction(void **state)
+ * job. Rule B8. */
+static void test_replace_in_a_transaction(void **state)
 {
     jobq_push item = job_item("a", "q");
     sqlite3 *db;
@@ -1103,9 +1106,9 @@ static void test_b8_replace_in_a_transaction(void **state)
     sqlite3_close(db);
 }
 
-/* rule N7: completing a job in a transaction retains its result and history. A tombstone is a
- * done job that is kept without its body, so that its id stays in use. */
-static void test_o1_done_with_its_result(void **state)
+/* rule N7: completing a job in a transaction retains its result and history. A tombstone is a done
+ * job that is kept without its body, so that its id stays in use. Rule O1. */
+static void test_done_with_its_result(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
@@ -1134,8 +1137,8 @@ static void test_o1_done_with_its_result(void **state)
     assert_string_equal(audit_orphans("q"), "");
 }
 
-/* Completing a job in a transaction deletes its progress and releases its unique key. */
-static void test_o1_done_removes_progress_and_key(void **state)
+/* Completing a job in a transaction deletes its progress and releases its unique key. Rule O1. */
+static void test_done_removes_progress_and_key(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
@@ -1165,8 +1168,8 @@ static void test_o1_done_removes_progress_and_key(void **state)
     assert_string_equal(audit_orphans("q"), "");
 }
 
-/* A stale token makes the application's transaction fail. */
-static void test_o1_done_in_a_transaction(void **state)
+/* A stale token makes the application's transaction fail. Rule O1. */
+static void test_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
@@ -1191,32 +1194,35 @@ static void test_o1_done_in_a_transaction(void **state)
     assert_int_equal(query_int("SELECT count(*) FROM work"), 1);
 }
 
-static void test_b8_all_as_text(void **state)
+/* Rule B8. */
+static void test_all_as_text(void **state)
 {
     as_text = true;
-    test_b8_push_in_a_transaction(state);
+    test_push_in_a_transaction(state);
     as_text = false;
 }
 
-static void test_b8_replace_as_text(void **state)
+/* Rule B8. */
+static void test_replace_as_text(void **state)
 {
     as_text = true;
-    test_b8_replace_in_a_transaction(state);
+    test_replace_in_a_transaction(state);
     as_text = false;
 }
 
-static void test_o1_done_as_text(void **state)
+/* Rule O1. */
+static void test_done_as_text(void **state)
 {
     as_text = true;
-    test_o1_done_with_its_result(state);
+    test_done_with_its_result(state);
     jobq__store_free(store);
     store = contract_open(contract_fresh_dsn());
-    test_o1_done_in_a_transaction(state);
+    test_done_in_a_transaction(state);
     as_text = false;
 }
 
 /* rule B7: $2 binds the second value regardless of its position. Named parameters are rejected. */
-static void test_b7_numbered_placeholders(void **state)
+static void test_placeholders_bind_by_number(void **state)
 {
     static const struct {
         const char *sql;
@@ -1242,7 +1248,7 @@ static void test_b7_numbered_placeholders(void **state)
 }
 
 /* rule B7: guards must be read-only, because their writes could persist after a rejected push. */
-static void test_b7_writing_guard(void **state)
+static void test_writing_guard_is_rejected(void **state)
 {
     static const char *const writing[] = {"DELETE FROM jobqueue_ready RETURNING 0",
                                           "UPDATE jobqueue_job SET name='x'",
@@ -1264,7 +1270,7 @@ static void test_b7_writing_guard(void **state)
 
 /* rules B7, O1: transaction control statements are rejected even after comments or whitespace. No
  * job in the batch is stored. */
-static void test_b7_disguised_commit(void **state)
+static void test_disguised_commit_is_rejected(void **state)
 {
     static const char *const disguised[] = {"/* x */ COMMIT",
                                             "-- x\nCOMMIT",
@@ -1299,7 +1305,8 @@ static void test_b7_disguised_commit(void **state)
     assert_int_equal(e.result, 0);
 }
 
-static void test_b7_guard_within_a_batch(void **state)
+/* Rule B7. */
+static void test_guard_within_a_batch(void **state)
 {
     (void)state;
     expect_guard_sees_its_batch("jobqueue_jobs");
@@ -1307,7 +1314,7 @@ static void test_b7_guard_within_a_batch(void **state)
 
 /* rules B7, O1: guards and fenced statements hold the write lock, so they are interrupted at
  * read_timeout. The call is rolled back and the connection stays usable. */
-static void test_o1_slow_statements(void **state)
+static void test_slow_statements_are_interrupted(void **state)
 {
     static const char slow[] =
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<50000000) ";
@@ -1351,7 +1358,7 @@ static void test_o1_slow_statements(void **state)
 }
 
 /* rules K3, O1: a full disk is reported as an I/O error, not as an invalid statement. */
-static void test_o1_fenced_statement_on_full_disk(void **state)
+static void test_fenced_statement_on_full_disk(void **state)
 {
     static const struct {
         const char *sql;
@@ -1705,7 +1712,7 @@ static void test_cost_with_one_large_queue(void **state)
 
 /* rule C6: a second row for the same job, inserted manually into one of the tables of ready,
  * rescued or reserved jobs, does not block the queue. */
-static void test_c6_duplicate_entry_does_not_block(void **state)
+static void test_duplicate_entry_does_not_block(void **state)
 {
     static const char *const duplicates[] = {
         "INSERT INTO jobqueue_ready SELECT queue, rank, available_at+1, seq FROM jobqueue_job "
@@ -1744,7 +1751,8 @@ static void force_orphan_check(void)
     jobq__store_disconnect(store); /* a new handle checks for orphans immediately */
 }
 
-static void test_c5_orphaned_jobs_are_rescued(void **state)
+/* Rule C5. */
+static void test_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
     expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
@@ -1756,7 +1764,7 @@ static void test_c5_orphaned_jobs_are_rescued(void **state)
  * The audit prints "ID/STATES" for each inconsistent job. STATES is the sum of 1 (ready), 2
  * (delayed), 4 (reserved), 8 (done) and 16 (dead). "!" means that its worker has no record, and
  * "#N" is an entry whose job, with primary key N, is missing. */
-static void test_n5_audit_finds_inconsistencies(void **state)
+static void test_audit_finds_inconsistencies(void **state)
 {
     (void)state;
     begin_worker("w", 3600000);
@@ -1849,7 +1857,7 @@ static void follow_advice(const char *advice)
 }
 
 /* rule N5: diagnostics report missing or altered schema objects, and their advice repairs them. */
-static void test_n5_schema_is_compared(void **state)
+static void test_schema_is_compared(void **state)
 {
     jobq_diagnose_params e = {.out = &statements};
     int seen = 0;
@@ -1893,7 +1901,7 @@ int statfs(const char *name, struct statfs *out)
 
 /* rule N5: network file systems are rejected. Diagnostics report this without opening the
  * database. */
-static void test_n5_network_file_system(void **state)
+static void test_network_file_system(void **state)
 {
     jobq_push item = job_item("b", "q");
 
@@ -1911,7 +1919,8 @@ static void test_n5_network_file_system(void **state)
     assert_int_equal(push_item(&item), 0);
 }
 
-static void test_n5_settings(void **state)
+/* Rule N5. */
+static void test_diagnose_reports_settings(void **state)
 {
     char url[400];
 
@@ -1936,7 +1945,7 @@ static void append_finding(void *user_data, const jobq_finding *f)
 }
 
 /* rule N5: diagnostics report that the current user cannot write the file. */
-static void test_n5_read_only(void **state)
+static void test_diagnose_reports_a_read_only_file(void **state)
 {
     char directory[200], url[300], found[4000] = "";
     jobq_queue *queue;
@@ -1970,7 +1979,7 @@ static void test_n5_read_only(void **state)
 }
 
 /* rule N5: the integrity check finds a corrupt page. */
-static void test_n5_corrupt_page_is_detected(void **state)
+static void test_corrupt_page_is_detected(void **state)
 {
     char garbage[4096] = "";
     int64_t root;
@@ -2009,46 +2018,46 @@ int main(void)
         .run_in_transaction = run_in_transaction,
     };
     static const struct CMUnitTest driver_tests[] = {
-        cmocka_unit_test(test_p2_file_is_private),
+        cmocka_unit_test(test_file_is_private),
         cmocka_unit_test(test_bad_files),
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_in_an_application_database),
         cmocka_unit_test(test_utf16_database_is_rejected),
-        cmocka_unit_test(test_n6_view),
-        cmocka_unit_test(test_n6_no_hooks_in_the_view),
-        cmocka_unit_test(test_n6_reasons_in_the_view),
+        cmocka_unit_test(test_view_shows_jobs_in_every_state),
+        cmocka_unit_test(test_no_hooks_in_the_view),
+        cmocka_unit_test(test_reasons_in_the_view),
         cmocka_unit_test(test_locked_beyond_the_deadline),
-        cmocka_unit_test(test_c5_lock_held_beyond_a_lease),
-        cmocka_unit_test(test_c5_push_waited_for_the_lock),
-        cmocka_unit_test(test_c5_grace_period_after_lock_wait),
-        cmocka_unit_test(test_c5_slow_writer_extends_leases),
+        cmocka_unit_test(test_lock_held_beyond_a_lease),
+        cmocka_unit_test(test_push_waited_for_the_lock),
+        cmocka_unit_test(test_grace_period_after_lock_wait),
+        cmocka_unit_test(test_slow_writer_extends_leases),
         cmocka_unit_test(test_deleted_file_fails_the_push),
         cmocka_unit_test(test_replaced_file_is_intact_after_reconnecting),
         cmocka_unit_test(test_replaced_file_is_intact_after_closing),
         cmocka_unit_test(test_replaced_file_is_intact_if_another_connection_is_first),
         cmocka_unit_test(test_wait_notices_deletion),
-        cmocka_unit_test(test_k3_disk_full),
+        cmocka_unit_test(test_push_to_a_full_disk_fails_atomically),
         cmocka_unit_test(test_jobs_can_be_deleted_on_a_full_disk),
-        cmocka_unit_test(test_k3_read_only),
-        cmocka_unit_test(test_b099_fork_with_open_handle),
-        cmocka_unit_test(test_c7_wakes_promptly),
-        cmocka_unit_test(test_c7_slow_commit),
-        cmocka_unit_test(test_b8_push_in_a_transaction),
-        cmocka_unit_test(test_b8_replace_in_a_transaction),
-        cmocka_unit_test(test_o1_done_in_a_transaction),
-        cmocka_unit_test(test_o1_done_with_its_result),
-        cmocka_unit_test(test_o1_done_removes_progress_and_key),
-        cmocka_unit_test(test_b8_all_as_text),
-        cmocka_unit_test(test_b8_replace_as_text),
-        cmocka_unit_test(test_o1_done_as_text),
-        cmocka_unit_test(test_b7_numbered_placeholders),
-        cmocka_unit_test(test_b7_disguised_commit),
-        cmocka_unit_test(test_b7_guard_within_a_batch),
-        cmocka_unit_test(test_b7_writing_guard),
-        cmocka_unit_test(test_b8_locked_new_file),
-        cmocka_unit_test(test_o1_fenced_statement_on_full_disk),
-        cmocka_unit_test(test_o1_slow_statements),
+        cmocka_unit_test(test_read_only_store_rejects_a_push),
+        cmocka_unit_test(test_fork_with_open_handle),
+        cmocka_unit_test(test_push_wakes_workers_promptly),
+        cmocka_unit_test(test_slow_commit_is_noticed),
+        cmocka_unit_test(test_push_in_a_transaction),
+        cmocka_unit_test(test_replace_in_a_transaction),
+        cmocka_unit_test(test_done_in_a_transaction),
+        cmocka_unit_test(test_done_with_its_result),
+        cmocka_unit_test(test_done_removes_progress_and_key),
+        cmocka_unit_test(test_all_as_text),
+        cmocka_unit_test(test_replace_as_text),
+        cmocka_unit_test(test_done_as_text),
+        cmocka_unit_test(test_placeholders_bind_by_number),
+        cmocka_unit_test(test_disguised_commit_is_rejected),
+        cmocka_unit_test(test_guard_within_a_batch),
+        cmocka_unit_test(test_writing_guard_is_rejected),
+        cmocka_unit_test(test_locked_new_file),
+        cmocka_unit_test(test_fenced_statement_on_full_disk),
+        cmocka_unit_test(test_slow_statements_are_interrupted),
         cmocka_unit_test(test_prerelease_schema_is_rejected),
         cmocka_unit_test(test_truncated_and_dropped_tables),
         cmocka_unit_test(test_unused_queues_are_deleted),
@@ -2059,14 +2068,14 @@ int main(void)
         cmocka_unit_test(test_cost_with_stale_statistics),
         cmocka_unit_test(test_cost_with_fresh_statistics),
         cmocka_unit_test(test_cost_with_one_large_queue),
-        cmocka_unit_test(test_c6_duplicate_entry_does_not_block),
-        cmocka_unit_test(test_c5_orphaned_jobs_are_rescued),
-        cmocka_unit_test(test_n5_audit_finds_inconsistencies),
-        cmocka_unit_test(test_n5_schema_is_compared),
-        cmocka_unit_test(test_n5_network_file_system),
-        cmocka_unit_test(test_n5_settings),
-        cmocka_unit_test(test_n5_read_only),
-        cmocka_unit_test(test_n5_corrupt_page_is_detected),
+        cmocka_unit_test(test_duplicate_entry_does_not_block),
+        cmocka_unit_test(test_orphaned_jobs_are_rescued),
+        cmocka_unit_test(test_audit_finds_inconsistencies),
+        cmocka_unit_test(test_schema_is_compared),
+        cmocka_unit_test(test_network_file_system),
+        cmocka_unit_test(test_diagnose_reports_settings),
+        cmocka_unit_test(test_diagnose_reports_a_read_only_file),
+        cmocka_unit_test(test_corrupt_page_is_detected),
     };
 
     return contract_main(&sqlite, driver_tests, sizeof(driver_tests) / sizeof(driver_tests[0]));

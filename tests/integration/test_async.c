@@ -171,8 +171,9 @@ static int64_t timed_run_ms(pool *p, const char *options)
     return jobq__clock_mono_ms() - start_ms;
 }
 
-/* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s when 50 run at once. */
-static void test_g1_fifty_jobs_run_concurrently(void **state)
+/* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s when 50 run at once. Rule
+ * G1. */
+static void test_fifty_jobs_run_concurrently(void **state)
 {
     pool *p = *state;
 
@@ -186,8 +187,8 @@ static void test_g1_fifty_jobs_run_concurrently(void **state)
 }
 
 /* Jobs on their last try also run concurrently, although each must wait until the store has
- * recorded its start. That record prevents an extra try if the worker dies. */
-static void test_g1_final_attempts_run_concurrently(void **state)
+ * recorded its start. That record prevents an extra try if the worker dies. Rule G1. */
+static void test_final_attempts_run_concurrently(void **state)
 {
     pool *p = *state;
 
@@ -197,8 +198,8 @@ static void test_g1_final_attempts_run_concurrently(void **state)
     assert_true(pool_ledger_count(p, "running 20 ") >= 1);
 }
 
-/* The descriptor wakes the child both when it is idle and while it has running jobs. */
-static void test_g1_descriptor_wakes_child(void **state)
+/* The descriptor wakes the child both when it is idle and while it has running jobs. Rule G1. */
+static void test_descriptor_wakes_child(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -218,8 +219,8 @@ static void test_g1_descriptor_wakes_child(void **state)
     assert_int_equal(pool_ledger_count(p, "missed wakeup"), 0);
 }
 
-/* A handler without async_concurrency runs alone in its child, and no job starves. */
-static void test_g1_sync_handler_runs_alone(void **state)
+/* A handler without async_concurrency runs alone in its child, and no job starves. Rule G1. */
+static void test_sync_handler_runs_alone(void **state)
 {
     pool *p = *state;
 
@@ -233,8 +234,8 @@ static void test_g1_sync_handler_runs_alone(void **state)
     assert_true(pool_ledger_count(p, "running 2 ") >= 1);
 }
 
-/* A child does not exceed the handler's async_concurrency. */
-static void test_g1_concurrency_limit(void **state)
+/* A child does not exceed the handler's async_concurrency. Rule G1. */
+static void test_child_obeys_async_concurrency(void **state)
 {
     pool *p = *state;
 
@@ -249,7 +250,7 @@ static void test_g1_concurrency_limit(void **state)
 
 /* Rule C5: when a child dies while running several jobs, each job records a crash. Its history
  * entry is marked "shared", because any of the jobs may have caused the crash. */
-static void test_c5_crash_is_shared(void **state)
+static void test_crash_is_shared(void **state)
 {
     pool *p = *state;
     char ids[2][64];
@@ -268,8 +269,9 @@ static void test_c5_crash_is_shared(void **state)
 }
 
 /* A handler's exit normally counts as a failure (rule D4). If the child is running several jobs,
- * each of them records a crash instead, because the _exit() call cannot be attributed to one. */
-static void test_c5_exit_is_shared(void **state)
+ * each of them records a crash instead, because the _exit() call cannot be attributed to one. Rule
+ * C5. */
+static void test_exit_is_shared(void **state)
 {
     pool *p = *state;
     char sleeping[64], exiting[64];
@@ -283,8 +285,8 @@ static void test_c5_exit_is_shared(void **state)
     pool_stop(p, 30);
 }
 
-/* A job that runs alone caused the crash, so its history entry is not marked "shared". */
-static void test_c5_lone_crash_is_not_shared(void **state)
+/* A job that runs alone caused the crash, so its history entry is not marked "shared". Rule C5. */
+static void test_lone_crash_is_not_shared(void **state)
 {
     pool *p = *state;
     char id[64];
@@ -296,7 +298,7 @@ static void test_c5_lone_crash_is_not_shared(void **state)
 }
 
 /* Rule I1: one job times out and stops, while the others continue. */
-static void test_i1_timeout_affects_one_job(void **state)
+static void test_timeout_affects_one_job(void **state)
 {
     pool *p = *state;
     char id[64];
@@ -312,8 +314,9 @@ static void test_i1_timeout_affects_one_job(void **state)
     pool_stop(p, 30);
 }
 
-/* When an unresponsive job gets its child killed, the other jobs are requeued without penalty. */
-static void test_i1_kill_spares_others(void **state)
+/* When an unresponsive job gets its child killed, the other jobs are requeued without penalty. Rule
+ * I1. */
+static void test_kill_spares_others(void **state)
 {
     pool *p = *state;
     char unresponsive[64], other[64];
@@ -331,7 +334,7 @@ static void test_i1_kill_spares_others(void **state)
 }
 
 /* Rule H1: running jobs finish, and no more start. */
-static void test_h1_shutdown_finishes_running_jobs(void **state)
+static void test_shutdown_finishes_running_jobs(void **state)
 {
     pool *p = *state;
 
@@ -347,7 +350,7 @@ static void test_h1_shutdown_finishes_running_jobs(void **state)
 }
 
 /* Rule H1: all running jobs are requeued when the drain timeout expires. */
-static void test_h1_drain_timeout_requeues_running_jobs(void **state)
+static void test_drain_timeout_requeues_running_jobs(void **state)
 {
     pool *p = *state;
 
@@ -362,7 +365,7 @@ static void test_h1_drain_timeout_requeues_running_jobs(void **state)
 
 /* Rule D1: after a failed cleanup, the child finishes its other jobs and accepts no more. The
  * failed job is retried only after that child has exited. */
-static void test_d1_failed_cleanup_retires_child(void **state)
+static void test_failed_cleanup_retires_child(void **state)
 {
     pool *p = *state;
 
@@ -423,7 +426,7 @@ static void test_new_dispatcher_adopts_running_jobs(void **state)
 }
 
 /* Rule L3: a hard cancellation does not affect the other jobs in the child. */
-static void test_l3_forced_cancel_affects_one_job(void **state)
+static void test_forced_cancel_affects_one_job(void **state)
 {
     pool *p = *state;
     char id[64];
@@ -444,23 +447,23 @@ static void test_l3_forced_cancel_affects_one_job(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_g1_fifty_jobs_run_concurrently),
-        STORE_TEST(test_g1_final_attempts_run_concurrently),
-        STORE_TEST(test_g1_descriptor_wakes_child),
-        STORE_TEST(test_g1_sync_handler_runs_alone),
-        STORE_TEST(test_g1_concurrency_limit),
-        STORE_TEST(test_c5_crash_is_shared),
-        STORE_TEST(test_c5_exit_is_shared),
-        STORE_TEST(test_c5_lone_crash_is_not_shared),
-        STORE_TEST(test_i1_timeout_affects_one_job),
-        STORE_TEST(test_i1_kill_spares_others),
-        STORE_TEST(test_h1_shutdown_finishes_running_jobs),
-        STORE_TEST(test_h1_drain_timeout_requeues_running_jobs),
-        STORE_TEST(test_d1_failed_cleanup_retires_child),
+        STORE_TEST(test_fifty_jobs_run_concurrently),
+        STORE_TEST(test_final_attempts_run_concurrently),
+        STORE_TEST(test_descriptor_wakes_child),
+        STORE_TEST(test_sync_handler_runs_alone),
+        STORE_TEST(test_child_obeys_async_concurrency),
+        STORE_TEST(test_crash_is_shared),
+        STORE_TEST(test_exit_is_shared),
+        STORE_TEST(test_lone_crash_is_not_shared),
+        STORE_TEST(test_timeout_affects_one_job),
+        STORE_TEST(test_kill_spares_others),
+        STORE_TEST(test_shutdown_finishes_running_jobs),
+        STORE_TEST(test_drain_timeout_requeues_running_jobs),
+        STORE_TEST(test_failed_cleanup_retires_child),
         STORE_TEST(test_blocked_loop_gets_no_more_jobs),
         STORE_TEST(test_heartbeat_covers_concurrent_jobs),
         STORE_TEST(test_new_dispatcher_adopts_running_jobs),
-        STORE_TEST(test_l3_forced_cancel_affects_one_job),
+        STORE_TEST(test_forced_cancel_affects_one_job),
     };
 
     return stores_run_on_all("integration/async", tests, sizeof(tests) / sizeof(tests[0]), set_up,

@@ -78,19 +78,20 @@ static void expect_jobs_run_once_during_slot_migration(fixture *f, const char *p
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-static void test_k2_jobs_run_once_during_slot_migration(void **state)
+/* Rule K2. */
+static void test_jobs_run_once_during_slot_migration(void **state)
 {
     expect_jobs_run_once_during_slot_migration(*state, NULL);
 }
 
-/* These jobs wait for the coordinator, whose keys and journal move with the slot. */
-static void test_k2_grouped_jobs_run_once_during_slot_migration(void **state)
+/* These jobs wait for the coordinator, whose keys and journal move with the slot. Rule K2. */
+static void test_grouped_jobs_run_once_during_slot_migration(void **state)
 {
     expect_jobs_run_once_during_slot_migration(*state, "group=tenant");
 }
 
-/* The node that owns the queue is killed and restarts with all acknowledged writes. */
-static void test_k2_jobs_survive_node_restart(void **state)
+/* The node that owns the queue is killed and restarts with all acknowledged writes. Rule K2. */
+static void test_jobs_survive_node_restart(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -111,7 +112,7 @@ static void test_k2_jobs_survive_node_restart(void **state)
 }
 
 /* Rules L1, L3: cancel, pause and restart reach the worker, whichever nodes hold their keys. */
-static void test_l3_control_reaches_workers(void **state)
+static void test_control_reaches_workers(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -133,12 +134,12 @@ static void test_l3_control_reaches_workers(void **state)
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_k2_jobs_run_once_during_slot_migration, set_up,
+        cmocka_unit_test_setup_teardown(test_jobs_run_once_during_slot_migration, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(test_k2_grouped_jobs_run_once_during_slot_migration, set_up,
+        cmocka_unit_test_setup_teardown(test_grouped_jobs_run_once_during_slot_migration, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(test_k2_jobs_survive_node_restart, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_l3_control_reaches_workers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_jobs_survive_node_restart, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_control_reaches_workers, set_up, tear_down),
     };
 
     if (!JOBQ_WITH_REDIS)

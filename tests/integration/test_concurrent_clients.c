@@ -151,8 +151,9 @@ static int64_t count_all(pool *p)
     return values[JOBQ_STAT_BACKLOG] + values[JOBQ_STAT_DEAD];
 }
 
-/* Producers fill the queue to its capacity, then keep pushing while a worker consumes jobs. */
-static void test_b4_capacity_limits_concurrent_pushes(void **state)
+/* Producers fill the queue to its capacity, then keep pushing while a worker consumes jobs. Rule
+ * B4. */
+static void test_capacity_limits_concurrent_pushes(void **state)
 {
     const int64_t max_jobs = CAPACITY + (capacity_is_exact() ? 0 : PUSHERS);
     pool *p = *state;
@@ -274,8 +275,9 @@ static void check_keys_are_free(pool *p, const char *const *keys)
         assert_int_equal(client_push(p, "succeed", 90 + i, keys[i], NULL), 0);
 }
 
-/* Keys stay unique under continuous pushes, kills, failures and administrative operations. */
-static void test_b6_unique_under_kills(void **state)
+/* Keys stay unique under continuous pushes, kills, failures and administrative operations. Rule
+ * B6. */
+static void test_unique_under_kills(void **state)
 {
     static const char *const keys[] = {"unique=k0", "unique=k1", "unique=k2",
                                        "unique=k3", "unique=k4", NULL};
@@ -315,8 +317,8 @@ static void replace_until_stopped(pool *p, int client_index)
     }
 }
 
-/* The last payload pushed runs last. At most one job waits and one runs. */
-static void test_b6_debounce_runs_last_payload(void **state)
+/* The last payload pushed runs last. At most one job waits and one runs. Rule B6. */
+static void test_debounce_runs_last_payload(void **state)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + 30000;
     pool *p = *state;
@@ -367,8 +369,8 @@ static void push_idempotent(pool *p, int client_index)
 }
 
 /* A repeated push takes effect once, even after its job has finished. A push with track=1 gets a
- * result even if its payload was replaced (rule N7). */
-static void test_b5_repeated_push_applies_once_under_kills(void **state)
+ * result even if its payload was replaced (rule N7). Rule B5. */
+static void test_repeated_push_applies_once_under_kills(void **state)
 {
     pool *p = *state;
     char text[32];
@@ -411,8 +413,8 @@ static void check_undelivered_invariants(pool *p, int client_index)
 }
 
 /* The key is durably released before the handler starts. A retry does not take the key from its new
- * owner. */
-static void test_b6_key_is_released_before_start(void **state)
+ * owner. Rule B6. */
+static void test_key_is_released_before_start(void **state)
 {
     pool *p = *state;
     client_group clients;
@@ -487,8 +489,8 @@ static void push_mixed_jobs(pool *p, int client_index)
     pool_push_many(p, "succeed", 1, NULL, SUCCEEDING_JOBS / 2);
 }
 
-/* Metrics match the ledger. They are flushed periodically and at shutdown. */
-static void test_n1_metrics_match_ledger(void **state)
+/* Metrics match the ledger. They are flushed periodically and at shutdown. Rule N1. */
+static void test_metrics_match_ledger(void **state)
 {
     pool *p = *state;
     jobq_metrics sum;
@@ -563,12 +565,14 @@ static void check_worker_status(pool *p, const char *options)
         assert_int_equal(sum.waits[k], 0);
 }
 
-static void test_n1_pool_reports_running_job_and_wait(void **state)
+/* Rule N1. */
+static void test_pool_reports_running_job_and_wait(void **state)
 {
     check_worker_status(*state, "processes=2 lease=6");
 }
 
-static void test_n1_inline_worker_reports_running_job_and_wait(void **state)
+/* Rule N1. */
+static void test_inline_worker_reports_running_job_and_wait(void **state)
 {
     check_worker_status(*state, "processes=0");
 }
@@ -587,8 +591,8 @@ static void check_retention(jobq_queue *queue, const char *id, const char *reaso
     jobq_info_free(info);
 }
 
-/* The retention deadline is set when a job is buried, for every failure reason. */
-static void test_f4_retention_set_on_burial(void **state)
+/* The retention deadline is set when a job is buried, for every failure reason. Rule F4. */
+static void test_retention_set_on_burial(void **state)
 {
     static const struct {
         const char *name, *options, *reason;
@@ -616,8 +620,8 @@ static void test_f4_retention_set_on_burial(void **state)
 }
 
 /* A connection's dead_retention applies to jobs that it cancels or reserves, and is the default for
- * its workers. */
-static void test_f4_connection_retention(void **state)
+ * its workers. Rule F4. */
+static void test_retention_of_the_connection_applies(void **state)
 {
     pool *p = *state, other;
     char cancelled[129], reserved[129], failed[129], overridden[129];
@@ -641,8 +645,8 @@ static void test_f4_connection_retention(void **state)
     pool_close(&other);
 }
 
-/* Workers delete dead jobs after the retention period, which frees capacity. */
-static void test_f4_expired_dead_jobs_are_deleted(void **state)
+/* Workers delete dead jobs after the retention period, which frees capacity. Rule F4. */
+static void test_expired_dead_jobs_are_deleted(void **state)
 {
     pool *p = *state;
 
@@ -659,8 +663,8 @@ static void test_f4_expired_dead_jobs_are_deleted(void **state)
     pool_stop(p, 30);
 }
 
-/* Dead jobs are also deleted by a worker whose only queue is paused. */
-static void test_f4_dead_jobs_are_deleted_while_paused(void **state)
+/* Dead jobs are also deleted by a worker whose only queue is paused. Rule F4. */
+static void test_dead_jobs_are_deleted_while_paused(void **state)
 {
     pool *p = *state;
 
@@ -711,8 +715,9 @@ static void retry_until_stopped(pool *p, int client_index)
     }
 }
 
-/* Retries race with deletion. An accepted retry runs, and the deadline is enforced exactly. */
-static void test_f4_retry_races_with_deletion(void **state)
+/* Retries race with deletion. An accepted retry runs, and the deadline is enforced exactly. Rule
+ * F4. */
+static void test_retry_races_with_deletion(void **state)
 {
     pool *p = *state;
     client_group clients;
@@ -731,19 +736,19 @@ static void test_f4_retry_races_with_deletion(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b4_capacity_limits_concurrent_pushes),
-        STORE_TEST(test_b6_unique_under_kills),
-        STORE_TEST(test_b6_debounce_runs_last_payload),
-        STORE_TEST(test_b6_key_is_released_before_start),
-        STORE_TEST(test_n1_metrics_match_ledger),
-        STORE_TEST(test_n1_pool_reports_running_job_and_wait),
-        STORE_TEST(test_n1_inline_worker_reports_running_job_and_wait),
-        STORE_TEST(test_f4_retention_set_on_burial),
-        STORE_TEST(test_f4_expired_dead_jobs_are_deleted),
-        STORE_TEST(test_f4_dead_jobs_are_deleted_while_paused),
-        STORE_TEST(test_f4_connection_retention),
-        STORE_TEST(test_b5_repeated_push_applies_once_under_kills),
-        STORE_TEST(test_f4_retry_races_with_deletion),
+        STORE_TEST(test_capacity_limits_concurrent_pushes),
+        STORE_TEST(test_unique_under_kills),
+        STORE_TEST(test_debounce_runs_last_payload),
+        STORE_TEST(test_key_is_released_before_start),
+        STORE_TEST(test_metrics_match_ledger),
+        STORE_TEST(test_pool_reports_running_job_and_wait),
+        STORE_TEST(test_inline_worker_reports_running_job_and_wait),
+        STORE_TEST(test_retention_set_on_burial),
+        STORE_TEST(test_expired_dead_jobs_are_deleted),
+        STORE_TEST(test_dead_jobs_are_deleted_while_paused),
+        STORE_TEST(test_retention_of_the_connection_applies),
+        STORE_TEST(test_repeated_push_applies_once_under_kills),
+        STORE_TEST(test_retry_races_with_deletion),
     };
 
     return stores_run_on_all("integration/concurrent_clients", tests,

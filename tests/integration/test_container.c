@@ -71,7 +71,7 @@ static void skip_without_pid_namespace(void)
 }
 
 /* Case B085: SIGTERM works although PID 1 has no default signal actions, and orphans are reaped. */
-static void test_b085_pid1_reaps_and_stops(void **state)
+static void test_pid1_reaps_and_stops(void **state)
 {
     pool *p = *state;
     pid_t master;
@@ -95,7 +95,7 @@ static void test_b085_pid1_reaps_and_stops(void **state)
 }
 
 /* Rule H1: a second stop signal interrupts running jobs. */
-static void test_h1_pid1_second_signal_interrupts(void **state)
+static void test_pid1_second_signal_interrupts(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -114,7 +114,7 @@ static void test_h1_pid1_second_signal_interrupts(void **state)
 }
 
 /* Rule C5: a child that dies is replaced. */
-static void test_c5_pid1_replaces_child(void **state)
+static void test_pid1_replaces_child(void **state)
 {
     pool *p = *state;
 
@@ -145,7 +145,7 @@ static int oom_score(pid_t pid)
 }
 
 /* Case B056: the OOM killer prefers children to the master and the dispatcher. */
-static void test_b056_oom_prefers_children(void **state)
+static void test_oom_prefers_children(void **state)
 {
     pool *p = *state;
     pid_t children[2];
@@ -163,8 +163,9 @@ static void test_b056_oom_prefers_children(void **state)
     assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
 }
 
-/* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run. */
-static void test_b056_repeatedly_killed_job_is_buried(void **state)
+/* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run.
+ * Case B056. */
+static void test_repeatedly_killed_job_is_buried(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -183,11 +184,11 @@ static void test_b056_repeatedly_killed_job_is_buried(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_b085_pid1_reaps_and_stops),
-        TEST(test_h1_pid1_second_signal_interrupts),
-        TEST(test_c5_pid1_replaces_child),
-        TEST(test_b056_oom_prefers_children),
-        TEST(test_b056_repeatedly_killed_job_is_buried),
+        TEST(test_pid1_reaps_and_stops),
+        TEST(test_pid1_second_signal_interrupts),
+        TEST(test_pid1_replaces_child),
+        TEST(test_oom_prefers_children),
+        TEST(test_repeatedly_killed_job_is_buried),
     };
 
     return cmocka_run_group_tests_name("integration/container", tests, NULL, NULL);

@@ -151,8 +151,8 @@ static const char *last_outcome(pool *p, const char *id)
 /* ---- pause (rule L1) ------------------------------------------------------------------------- */
 
 /* A pause stops fetching and requeues unstarted jobs without using a try. Running jobs finish, and
- * pushes still succeed. */
-static void test_l1_pause_lets_running_jobs_finish(void **state)
+ * pushes still succeed. Rule L1. */
+static void test_pause_lets_running_jobs_finish(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char last[129];
@@ -177,8 +177,8 @@ static void test_l1_pause_lets_running_jobs_finish(void **state)
     pool_stop(p, 30);
 }
 
-/* Prefetched jobs are requeued while the current job is still running, and never start. */
-static void test_l1_pause_requeues_prefetched(void **state)
+/* Prefetched jobs are requeued while the current job is still running, and never start. Rule L1. */
+static void test_pause_requeues_prefetched(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     int started;
@@ -200,7 +200,7 @@ static void test_l1_pause_requeues_prefetched(void **state)
 }
 
 /* Rule H2: SIGUSR2 also requeues prefetched jobs. */
-static void test_h2_usr2_requeues_prefetched(void **state)
+static void test_usr2_requeues_prefetched(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
@@ -214,8 +214,8 @@ static void test_h2_usr2_requeues_prefetched(void **state)
     stop_worker_forcibly(p);
 }
 
-/* An idle worker waits for the queues that are not paused. */
-static void test_l1_other_queues_are_served_during_pause(void **state)
+/* An idle worker waits for the queues that are not paused. Rule L1. */
+static void test_other_queues_are_served_during_pause(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
@@ -229,8 +229,8 @@ static void test_l1_other_queues_are_served_during_pause(void **state)
     pool_stop(p, 30);
 }
 
-/* A pause with a TTL expires by the store's clock. */
-static void test_l1_pause_expires_after_ttl(void **state)
+/* A pause with a TTL expires by the store's clock. Rule L1. */
+static void test_pause_expires_after_ttl(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     int64_t start_ms;
@@ -248,8 +248,8 @@ static void test_l1_pause_expires_after_ttl(void **state)
 
 /* A paused worker exits after stop_when_empty_for. At each heartbeat it still looks for pending
  * failure hooks (callbacks for dead jobs, rule F6), which must not count as activity and restart
- * that timer. */
-static void test_g3_idle_timeout_applies_while_paused(void **state)
+ * that timer. Rule G3. */
+static void test_idle_timeout_applies_while_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
@@ -260,9 +260,9 @@ static void test_g3_idle_timeout_applies_while_paused(void **state)
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
 }
 
-/* A worker with the option `force` ignores a global pause but not a queue's pause.
- * Pauses survive worker restarts. */
-static void test_l1_force_ignores_only_global_pause(void **state)
+/* A worker with the option `force` ignores a global pause but not a queue's pause. Pauses survive
+ * worker restarts. Rule L1. */
+static void test_force_ignores_only_global_pause(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -293,7 +293,7 @@ static void test_l1_force_ignores_only_global_pause(void **state)
 }
 
 /* Rule G3: a paused queue counts as empty, and the worker's last log line names it. */
-static void test_g3_paused_queue_counts_as_empty(void **state)
+static void test_paused_queue_counts_as_empty(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
@@ -316,7 +316,7 @@ static void test_g3_paused_queue_counts_as_empty(void **state)
 }
 
 /* Rule G5: the worker is ready as long as one of its queues is not paused. */
-static void test_g5_not_ready_while_all_are_paused(void **state)
+static void test_not_ready_while_all_are_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char file[300], options[400];
@@ -339,8 +339,9 @@ static void test_g5_not_ready_while_all_are_paused(void **state)
 
 /* ---- restart (rule L2) ----------------------------------------------------------------------- */
 
-/* Workers finish running jobs, requeue the rest and exit with 0. Later workers are unaffected. */
-static void test_l2_restart_stops_running_workers(void **state)
+/* Workers finish running jobs, requeue the rest and exit with 0. Later workers are unaffected. Rule
+ * L2. */
+static void test_restart_stops_running_workers(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool, *idle = &f->other;
@@ -370,8 +371,8 @@ static void test_l2_restart_stops_running_workers(void **state)
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
 }
 
-/* An idle worker reacts to a restart promptly. */
-static void test_l2_restart_idle_worker(void **state)
+/* An idle worker reacts to a restart promptly. Rule L2. */
+static void test_restart_idle_worker(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     int64_t start_ms;
@@ -386,7 +387,8 @@ static void test_l2_restart_idle_worker(void **state)
 
 /* ---- cancel (rule L3) ------------------------------------------------------------------------ */
 
-static void test_l3_cancel_waiting_job(void **state)
+/* Rule L3. */
+static void test_cancel_waiting_job(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char ready[129], delayed[129];
@@ -405,8 +407,8 @@ static void test_l3_cancel_waiting_job(void **state)
     assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
 }
 
-/* A cancelled job that was prefetched never starts, but the other prefetched jobs do. */
-static void test_l3_cancelled_prefetched_job_never_starts(void **state)
+/* A cancelled job that was prefetched never starts, but the other prefetched jobs do. Rule L3. */
+static void test_cancelled_prefetched_job_never_starts(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
@@ -426,8 +428,8 @@ static void test_l3_cancelled_prefetched_job_never_starts(void **state)
     pool_assert_job(p, id, "dead failures=0 crashes=0 ");
 }
 
-/* The handler sees the cancellation. If it returns normally, the job still succeeds. */
-static void test_l3_cancelled_job_may_still_succeed(void **state)
+/* The handler sees the cancellation. If it returns normally, the job still succeeds. Rule L3. */
+static void test_cancelled_job_may_still_succeed(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
@@ -448,8 +450,8 @@ static void test_l3_cancelled_job_may_still_succeed(void **state)
     pool_stop(p, 30);
 }
 
-/* A cancelled job that fails or is released becomes dead, even if it has tries left. */
-static void test_l3_cancelled_job_is_not_retried(void **state)
+/* A cancelled job that fails or is released becomes dead, even if it has tries left. Rule L3. */
+static void test_cancelled_job_is_not_retried(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char failing[129], releasing[129];
@@ -470,8 +472,9 @@ static void test_l3_cancelled_job_is_not_retried(void **state)
     pool_stop(p, 30);
 }
 
-/* A hard cancellation interrupts the handler, and kills it if necessary. Other jobs continue. */
-static void test_l3_forced_cancel_interrupts_handler(void **state)
+/* A hard cancellation interrupts the handler, and kills it if necessary. Other jobs continue. Rule
+ * L3. */
+static void test_forced_cancel_interrupts_handler(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char sleeping[129], unresponsive[129], ignoring[129];
@@ -498,8 +501,8 @@ static void test_l3_forced_cancel_interrupts_handler(void **state)
     assert_true(pool_output_contains(p, "Cancelled: unresponsive"));
 }
 
-/* A replacement dispatcher reads the pending cancellation from the store. */
-static void test_l3_cancel_survives_dispatcher_crash(void **state)
+/* A replacement dispatcher reads the pending cancellation from the store. Rule L3. */
+static void test_cancel_survives_dispatcher_crash(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
@@ -515,8 +518,9 @@ static void test_l3_cancel_survives_dispatcher_crash(void **state)
     pool_stop(p, 30);
 }
 
-/* If the whole worker dies, the next worker buries the cancelled job without starting it. */
-static void test_l3_cancel_survives_worker_crash(void **state)
+/* If the whole worker dies, the next worker buries the cancelled job without starting it. Rule
+ * L3. */
+static void test_cancel_survives_worker_crash(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
@@ -535,8 +539,8 @@ static void test_l3_cancel_survives_worker_crash(void **state)
     pool_stop(p, 30);
 }
 
-/* A cancelled job that fails during an outage is buried when the store recovers. */
-static void test_l3_cancel_survives_outage(void **state)
+/* A cancelled job that fails during an outage is buried when the store recovers. Rule L3. */
+static void test_cancel_survives_outage(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -558,26 +562,26 @@ static void test_l3_cancel_survives_outage(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_l1_pause_lets_running_jobs_finish),
-        STORE_TEST(test_l1_pause_requeues_prefetched),
-        STORE_TEST(test_h2_usr2_requeues_prefetched),
-        STORE_TEST(test_l1_other_queues_are_served_during_pause),
-        STORE_TEST(test_l1_pause_expires_after_ttl),
-        STORE_TEST(test_l1_force_ignores_only_global_pause),
-        STORE_TEST(test_g3_paused_queue_counts_as_empty),
-        STORE_TEST(test_g3_idle_timeout_applies_while_paused),
-        STORE_TEST(test_g5_not_ready_while_all_are_paused),
-        STORE_TEST(test_l2_restart_stops_running_workers),
-        STORE_TEST(test_l2_restart_idle_worker),
-        STORE_TEST(test_l3_cancel_waiting_job),
-        STORE_TEST(test_l3_cancelled_prefetched_job_never_starts),
-        STORE_TEST(test_l3_cancelled_job_may_still_succeed),
-        STORE_TEST(test_l3_cancelled_job_is_not_retried),
-        STORE_TEST(test_l3_forced_cancel_interrupts_handler),
-        STORE_TEST(test_l3_cancel_survives_dispatcher_crash),
-        STORE_TEST(test_l3_cancel_survives_worker_crash),
+        STORE_TEST(test_pause_lets_running_jobs_finish),
+        STORE_TEST(test_pause_requeues_prefetched),
+        STORE_TEST(test_usr2_requeues_prefetched),
+        STORE_TEST(test_other_queues_are_served_during_pause),
+        STORE_TEST(test_pause_expires_after_ttl),
+        STORE_TEST(test_force_ignores_only_global_pause),
+        STORE_TEST(test_paused_queue_counts_as_empty),
+        STORE_TEST(test_idle_timeout_applies_while_paused),
+        STORE_TEST(test_not_ready_while_all_are_paused),
+        STORE_TEST(test_restart_stops_running_workers),
+        STORE_TEST(test_restart_idle_worker),
+        STORE_TEST(test_cancel_waiting_job),
+        STORE_TEST(test_cancelled_prefetched_job_never_starts),
+        STORE_TEST(test_cancelled_job_may_still_succeed),
+        STORE_TEST(test_cancelled_job_is_not_retried),
+        STORE_TEST(test_forced_cancel_interrupts_handler),
+        STORE_TEST(test_cancel_survives_dispatcher_crash),
+        STORE_TEST(test_cancel_survives_worker_crash),
     };
-    static const store_test server_tests[] = {STORE_TEST(test_l3_cancel_survives_outage)};
+    static const store_test server_tests[] = {STORE_TEST(test_cancel_survives_outage)};
     const int failed = stores_run_on_all("integration/control", tests,
                                          sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 

@@ -98,7 +98,8 @@ static void check_each_runs_once(pool *p, const char *options, const char *name,
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-static void test_c5_final_attempt_runs_once(void **state)
+/* Rule C5. */
+static void test_final_attempt_runs_once(void **state)
 {
     pool *p = *state;
 
@@ -106,7 +107,8 @@ static void test_c5_final_attempt_runs_once(void **state)
     check_each_runs_once(p, "processes=1 stop_when_empty=1", "fail", MANY_JOBS);
 }
 
-static void test_c5_runs_once_with_four_children(void **state)
+/* Rule C5. */
+static void test_runs_once_with_four_children(void **state)
 {
     pool *p = *state;
 
@@ -114,8 +116,9 @@ static void test_c5_runs_once_with_four_children(void **state)
     check_each_runs_once(p, "processes=4 stop_when_empty=1", "fail", MANY_JOBS);
 }
 
-/* Each job also runs once if the worker prefetches a large backlog: 100 jobs of 5 ms each. */
-static void test_c5_slow_jobs_run_once(void **state)
+/* Each job also runs once if the worker prefetches a large backlog: 100 jobs of 5 ms each. Rule
+ * C5. */
+static void test_slow_jobs_run_once(void **state)
 {
     pool *p = *state;
 
@@ -123,8 +126,8 @@ static void test_c5_slow_jobs_run_once(void **state)
     check_each_runs_once(p, "processes=1 prefetch=100 stop_when_empty=1", "slow_fail", 200);
 }
 
-/* The last attempt allowed by max_crashes is also a final attempt. */
-static void test_c5_max_crashes_makes_attempt_final(void **state)
+/* The last attempt allowed by max_crashes is also a final attempt. Rule C5. */
+static void test_max_crashes_makes_attempt_final(void **state)
 {
     pool *p = *state;
 
@@ -132,8 +135,8 @@ static void test_c5_max_crashes_makes_attempt_final(void **state)
     check_each_runs_once(p, "processes=2 max_crashes=1 stop_when_empty=1", "call_fail", MANY_JOBS);
 }
 
-/* Final attempts do not block other jobs. */
-static void test_c5_final_attempts_do_not_block_others(void **state)
+/* Final attempts do not block other jobs. Rule C5. */
+static void test_final_attempts_do_not_block_others(void **state)
 {
     pool *p = *state;
 
@@ -149,8 +152,8 @@ static void test_c5_final_attempts_do_not_block_others(void **state)
 
 /* ---- crash attribution ----------------------------------------------------------------------- */
 
-/* When a child dies, only its running job counts as crashed, not the prefetched jobs. */
-static void test_c5_child_crash_counts_only_for_running_job(void **state)
+/* When a child dies, only its running job counts as crashed, not the prefetched jobs. Rule C5. */
+static void test_child_crash_counts_only_for_running_job(void **state)
 {
     pool *p = *state;
 
@@ -166,8 +169,8 @@ static void test_c5_child_crash_counts_only_for_running_job(void **state)
     assert_int_equal(summarize_dead(p->queue, NULL, "crash").crashed, 4);
 }
 
-/* When the whole worker dies, only the running jobs count as crashed. */
-static void test_c5_host_failure_counts_only_for_running_jobs(void **state)
+/* When the whole worker dies, only the running jobs count as crashed. Rule C5. */
+static void test_host_failure_counts_only_for_running_jobs(void **state)
 {
     pool *p = *state;
     dead_summary dead;
@@ -190,7 +193,8 @@ static void test_c5_host_failure_counts_only_for_running_jobs(void **state)
     pool_stop(p, 20);
 }
 
-static void test_c5_host_failure_buries_at_most_one_job_per_child(void **state)
+/* Rule C5. */
+static void test_host_failure_buries_at_most_one_job_per_child(void **state)
 {
     pool *p = *state;
     dead_summary dead;
@@ -207,8 +211,8 @@ static void test_c5_host_failure_buries_at_most_one_job_per_child(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* A final attempt never starts twice, regardless of when processes are killed. */
-static void test_c5_final_attempt_never_starts_twice(void **state)
+/* A final attempt never starts twice, regardless of when processes are killed. Rule C5. */
+static void test_final_attempt_never_starts_twice(void **state)
 {
     enum { JOBS = 1500, KILLS = 4 };
     pool *p = *state;
@@ -240,15 +244,15 @@ static void test_c5_final_attempt_never_starts_twice(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_c5_final_attempt_runs_once),
-        STORE_TEST(test_c5_runs_once_with_four_children),
-        STORE_TEST(test_c5_slow_jobs_run_once),
-        STORE_TEST(test_c5_max_crashes_makes_attempt_final),
-        STORE_TEST(test_c5_final_attempts_do_not_block_others),
-        STORE_TEST(test_c5_child_crash_counts_only_for_running_job),
-        STORE_TEST(test_c5_host_failure_counts_only_for_running_jobs),
-        STORE_TEST(test_c5_host_failure_buries_at_most_one_job_per_child),
-        STORE_TEST(test_c5_final_attempt_never_starts_twice),
+        STORE_TEST(test_final_attempt_runs_once),
+        STORE_TEST(test_runs_once_with_four_children),
+        STORE_TEST(test_slow_jobs_run_once),
+        STORE_TEST(test_max_crashes_makes_attempt_final),
+        STORE_TEST(test_final_attempts_do_not_block_others),
+        STORE_TEST(test_child_crash_counts_only_for_running_job),
+        STORE_TEST(test_host_failure_counts_only_for_running_jobs),
+        STORE_TEST(test_host_failure_buries_at_most_one_job_per_child),
+        STORE_TEST(test_final_attempt_never_starts_twice),
     };
 
     return stores_run_on_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]),

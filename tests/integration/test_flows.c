@@ -52,22 +52,26 @@ static void assert_finishes(pool *p, jobq_flow_kind kind, int members, const cha
     assert_ok(jobq_queue_flow_result(p->queue, id, strlen(id), "1", &result));
 }
 
-static void test_v1_pool_finishes_a_chain_before_it_stops(void **state)
+/* Rule V1. */
+static void test_pool_finishes_a_chain_before_it_stops(void **state)
 {
     assert_finishes(*state, JOBQ_FLOW_CHAIN, 8, "processes=2 stop_when_empty=true");
 }
 
-static void test_v1_inline_worker_finishes_a_chain_before_it_stops(void **state)
+/* Rule V1. */
+static void test_inline_worker_finishes_a_chain_before_it_stops(void **state)
 {
     assert_finishes(*state, JOBQ_FLOW_CHAIN, 8, "processes=0 stop_when_empty=true");
 }
 
-static void test_v7_batch_of_several_chunks(void **state)
+/* Rule V7. */
+static void test_batch_of_several_chunks(void **state)
 {
     assert_finishes(*state, JOBQ_FLOW_BATCH, 600, "processes=2 stop_when_empty=true");
 }
 
-static void test_v6_cancelled_batch_runs_only_its_callback(void **state)
+/* Rule V6. */
+static void test_cancelled_batch_runs_only_its_callback(void **state)
 {
     pool *p = *state;
     char id[JOBQ_FLOW_ID_SIZE];
@@ -108,12 +112,14 @@ static void assert_skips_members(pool *p, const char *options)
     assert_true(status.skipped == 20 && status.dead == 0);
 }
 
-static void test_v6_pool_starts_no_member_of_a_cancelled_flow(void **state)
+/* Rule V6. */
+static void test_pool_starts_no_member_of_a_cancelled_flow(void **state)
 {
     assert_skips_members(*state, "processes=2 stop_when_empty=true");
 }
 
-static void test_v6_inline_worker_starts_no_member_of_a_cancelled_flow(void **state)
+/* Rule V6. */
+static void test_inline_worker_starts_no_member_of_a_cancelled_flow(void **state)
 {
     assert_skips_members(*state, "processes=0 stop_when_empty=true");
 }
@@ -121,12 +127,12 @@ static void test_v6_inline_worker_starts_no_member_of_a_cancelled_flow(void **st
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_SMOKE_TEST(test_v1_pool_finishes_a_chain_before_it_stops),
-        STORE_TEST(test_v1_inline_worker_finishes_a_chain_before_it_stops),
-        STORE_TEST(test_v6_cancelled_batch_runs_only_its_callback),
-        STORE_TEST(test_v6_pool_starts_no_member_of_a_cancelled_flow),
-        STORE_TEST(test_v6_inline_worker_starts_no_member_of_a_cancelled_flow),
-        STORE_TEST(test_v7_batch_of_several_chunks),
+        STORE_SMOKE_TEST(test_pool_finishes_a_chain_before_it_stops),
+        STORE_TEST(test_inline_worker_finishes_a_chain_before_it_stops),
+        STORE_TEST(test_cancelled_batch_runs_only_its_callback),
+        STORE_TEST(test_pool_starts_no_member_of_a_cancelled_flow),
+        STORE_TEST(test_inline_worker_starts_no_member_of_a_cancelled_flow),
+        STORE_TEST(test_batch_of_several_chunks),
     };
 
     return stores_run_on_all("integration/flows", tests, sizeof(tests) / sizeof(tests[0]),

@@ -163,7 +163,7 @@ static void test_outcome_table(void **state)
 /* ---- attempts -------------------------------------------------------------------------------- */
 
 /* Rule C4: `attempt` is failures + crashes + 1, whatever else happened to the job. */
-static void test_c4_attempt_counts_failures_and_crashes(void **state)
+static void test_attempt_counts_failures_and_crashes(void **state)
 {
     pool *p = *state;
 
@@ -175,7 +175,7 @@ static void test_c4_attempt_counts_failures_and_crashes(void **state)
 }
 
 /* Rule E1: retry k waits at least as long as backoff entry k. The last entry repeats. */
-static void test_e1_retries_follow_backoff_list(void **state)
+static void test_retries_follow_backoff_list(void **state)
 {
     static const int64_t backoff_ms[] = {200, 400, 400};
     pool *p = *state;
@@ -198,7 +198,7 @@ static void test_e1_retries_follow_backoff_list(void **state)
 }
 
 /* Rule E2: retry_until without tries lifts the default limit of three tries. */
-static void test_e2_retry_until_lifts_default_tries(void **state)
+static void test_retry_until_lifts_default_tries(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -215,7 +215,7 @@ static void test_e2_retry_until_lifts_default_tries(void **state)
 
 /* Rules F1, F4, F5, N3: retrying a dead job resets its counters and keeps its enqueue time. The
  * history holds the last ten attempts. */
-static void test_f4_retry_dead_job(void **state)
+static void test_retry_dead_job(void **state)
 {
     pool *p = *state;
     const char *ids[1], *class_name, *message;
@@ -247,7 +247,7 @@ static void test_f4_retry_dead_job(void **state)
 }
 
 /* Rule F5: errors=class stores the class name but not the message, which may be sensitive. */
-static void test_f5_errors_class_omits_message(void **state)
+static void test_errors_class_omits_message(void **state)
 {
     pool *p = *state;
     const char *class_name, *message;
@@ -268,7 +268,7 @@ static void test_f5_errors_class_omits_message(void **state)
 
 /* Rules A7, C6, F2: an undecodable job is buried unchanged, and buried again if it is retried.
  * Other jobs still run. */
-static void test_a7_undecodable_job_is_buried(void **state)
+static void test_undecodable_job_is_buried(void **state)
 {
     static const char *const ids[] = {"broken"};
     pool *p = *state;
@@ -306,7 +306,7 @@ static void test_a7_undecodable_job_is_buried(void **state)
 
 /* Rule A9: a job written in a newer format waits for a newer worker instead of being buried. The
  * first byte of the header is the protocol version. */
-static void test_a9_newer_format_waits(void **state)
+static void test_newer_format_waits(void **state)
 {
     pool *p = *state;
     jobq_push item = {.id = jobq__slice_text("newer"),
@@ -336,7 +336,7 @@ static void capture_finding(void *user_data, const jobq_finding *finding)
 }
 
 /* Rule F3: unknown jobs are postponed for ten seconds without using a try, and logged only once. */
-static void test_f3_unknown_is_postponed(void **state)
+static void test_unknown_is_postponed(void **state)
 {
     pool *p = *state;
     char *output, id[129], found[256] = "";
@@ -367,7 +367,7 @@ static void test_f3_unknown_is_postponed(void **state)
 
 /* Rule F3: while another live worker on the queue handles the name, the job is postponed by one
  * second and unknown_handler_timeout does not elapse. This makes rolling deployments safe. */
-static void test_f3_unknown_job_waits_for_upgraded_worker(void **state)
+static void test_unknown_job_waits_for_upgraded_worker(void **state)
 {
     pool *old = *state, upgraded;
     char id[129];
@@ -395,7 +395,7 @@ static void test_f3_unknown_job_waits_for_upgraded_worker(void **state)
 }
 
 /* Rules G1, N4: the worker's name appears in its first log line and in the store. */
-static void test_n4_worker_name_is_logged_and_stored(void **state)
+static void test_worker_name_is_logged_and_stored(void **state)
 {
     pool *p = *state;
     jobq_workers *w;
@@ -414,7 +414,7 @@ static void test_n4_worker_name_is_logged_and_stored(void **state)
 }
 
 /* Rule G1: the option `rest` makes the worker pause after each job, not before the first. */
-static void test_g1_rest_pauses_between_jobs(void **state)
+static void test_rest_pauses_between_jobs(void **state)
 {
     pool *p = *state;
     int64_t start_ms;
@@ -431,7 +431,7 @@ static void test_g1_rest_pauses_between_jobs(void **state)
 /* ---- stop_when_empty_for --------------------------------------------------------------------- */
 
 /* Rule G3: running a job resets the idle time. Delayed jobs do not keep the worker running. */
-static void test_g3_running_a_job_resets_idle_time(void **state)
+static void test_running_a_job_resets_idle_time(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -449,18 +449,18 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_outcome_table),
-        STORE_TEST(test_c4_attempt_counts_failures_and_crashes),
-        STORE_TEST(test_e1_retries_follow_backoff_list),
-        STORE_TEST(test_e2_retry_until_lifts_default_tries),
-        STORE_TEST(test_f4_retry_dead_job),
-        STORE_TEST(test_f5_errors_class_omits_message),
-        STORE_TEST(test_a7_undecodable_job_is_buried),
-        STORE_TEST(test_a9_newer_format_waits),
-        STORE_TEST(test_f3_unknown_is_postponed),
-        STORE_TEST(test_n4_worker_name_is_logged_and_stored),
-        STORE_TEST(test_g1_rest_pauses_between_jobs),
-        STORE_TEST(test_f3_unknown_job_waits_for_upgraded_worker),
-        STORE_TEST(test_g3_running_a_job_resets_idle_time),
+        STORE_TEST(test_attempt_counts_failures_and_crashes),
+        STORE_TEST(test_retries_follow_backoff_list),
+        STORE_TEST(test_retry_until_lifts_default_tries),
+        STORE_TEST(test_retry_dead_job),
+        STORE_TEST(test_errors_class_omits_message),
+        STORE_TEST(test_undecodable_job_is_buried),
+        STORE_TEST(test_newer_format_waits),
+        STORE_TEST(test_unknown_is_postponed),
+        STORE_TEST(test_worker_name_is_logged_and_stored),
+        STORE_TEST(test_rest_pauses_between_jobs),
+        STORE_TEST(test_unknown_job_waits_for_upgraded_worker),
+        STORE_TEST(test_running_a_job_resets_idle_time),
     };
 
     return stores_run_on_all("integration/job_lifecycle", tests, sizeof(tests) / sizeof(tests[0]),

@@ -81,7 +81,8 @@ static void run_both(fixture *f, int jobs)
     pool_stop(&f->second, 30);
 }
 
-static void test_u3_queue_concurrency_holds_across_workers(void **state)
+/* Rule U3. */
+static void test_queue_concurrency_holds_across_workers(void **state)
 {
     fixture *f = *state;
 
@@ -92,8 +93,8 @@ static void test_u3_queue_concurrency_holds_across_workers(void **state)
     assert_in_range(peak_concurrency(&f->first), 1, 2);
 }
 
-/* The tenth start needs a permit that has returned twice. */
-static void test_u4_rate_holds_across_workers(void **state)
+/* The tenth start needs a permit that has returned twice. Rule U4. */
+static void test_rate_holds_across_workers(void **state)
 {
     fixture *f = *state;
     const int64_t started_ms = jobq__clock_mono_ms();
@@ -104,7 +105,8 @@ static void test_u4_rate_holds_across_workers(void **state)
     assert_true(jobq__clock_mono_ms() - started_ms >= 800);
 }
 
-static void test_u5_order_survives_retries_and_crashes(void **state)
+/* Rule U5. */
+static void test_order_survives_retries_and_crashes(void **state)
 {
     fixture *f = *state;
 
@@ -115,7 +117,8 @@ static void test_u5_order_survives_retries_and_crashes(void **state)
     assert_true(last_line(&f->first, "end mixed_outcomes") < last_line(&f->first, "begin noop"));
 }
 
-static void test_u3_killed_worker_leaks_no_slot(void **state)
+/* Rule U3. */
+static void test_killed_worker_leaks_no_slot(void **state)
 {
     fixture *f = *state;
 
@@ -132,7 +135,8 @@ static void test_u3_killed_worker_leaks_no_slot(void **state)
     pool_stop(&f->second, 30);
 }
 
-static void test_u6_raised_limit_wakes_an_idle_worker(void **state)
+/* Rule U6. */
+static void test_raised_limit_wakes_an_idle_worker(void **state)
 {
     pool *p = &((fixture *)*state)->first;
 
@@ -148,7 +152,8 @@ static void test_u6_raised_limit_wakes_an_idle_worker(void **state)
     pool_stop(p, 30);
 }
 
-static void test_u2_small_group_does_not_wait_for_a_backlog(void **state)
+/* Rule U2. */
+static void test_small_group_does_not_wait_for_a_backlog(void **state)
 {
     pool *p = &((fixture *)*state)->first;
 
@@ -162,12 +167,12 @@ static void test_u2_small_group_does_not_wait_for_a_backlog(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_u2_small_group_does_not_wait_for_a_backlog),
-        STORE_TEST(test_u3_queue_concurrency_holds_across_workers),
-        STORE_SMOKE_TEST(test_u3_killed_worker_leaks_no_slot),
-        STORE_TEST(test_u4_rate_holds_across_workers),
-        STORE_TEST(test_u5_order_survives_retries_and_crashes),
-        STORE_TEST(test_u6_raised_limit_wakes_an_idle_worker),
+        STORE_TEST(test_small_group_does_not_wait_for_a_backlog),
+        STORE_TEST(test_queue_concurrency_holds_across_workers),
+        STORE_SMOKE_TEST(test_killed_worker_leaks_no_slot),
+        STORE_TEST(test_rate_holds_across_workers),
+        STORE_TEST(test_order_survives_retries_and_crashes),
+        STORE_TEST(test_raised_limit_wakes_an_idle_worker),
     };
 
     return stores_run_on_all("integration/limits", tests, sizeof(tests) / sizeof(tests[0]), set_up,

@@ -197,7 +197,7 @@ static int push_numbered(fixture *f, int k)
 }
 
 /* Rule B5, case B045: a push correctly reports stored, not stored or unknown. */
-static void test_b5_cut_push_reports_accurately(void **state)
+static void test_cut_push_reports_accurately(void **state)
 {
     fixture *f = *state;
     int64_t bytes[2];
@@ -296,7 +296,7 @@ static int requeue_all(fixture *f, const char *worker)
 
 /* Rules K2, D6: after an interrupted exchange, all reserved jobs can be listed and requeued. No job
  * is lost or left in two states. */
-static void test_k2_cut_exchange_loses_no_job(void **state)
+static void test_cut_exchange_loses_no_job(void **state)
 {
     fixture *f = *state;
     int64_t bytes[2];
@@ -480,8 +480,8 @@ static void seed_jobs(fixture *f)
     jobq__batch_free(&out);
 }
 
-/* An outage never looks like an empty or partial result, and the next call succeeds. */
-static void test_k2_every_operation_recovers_from_cut(void **state)
+/* An outage never looks like an empty or partial result, and the next call succeeds. Rule K2. */
+static void test_every_operation_recovers_from_cut(void **state)
 {
     fixture *f = *state;
     int failed = 0;
@@ -541,7 +541,8 @@ static void expect_success(fixture *f)
             fail_msg("%s: %s", operations[op].name, jobq_error_message(jobq_error_last()));
 }
 
-static void test_k2_frozen_server_times_out(void **state)
+/* Rule K2. */
+static void test_frozen_server_times_out(void **state)
 {
     fixture *f = *state;
 
@@ -554,7 +555,8 @@ static void test_k2_frozen_server_times_out(void **state)
     assert_int_equal(job_state(f, "waiting"), JOBQ_READY);
 }
 
-static void test_k2_dropped_replies_time_out(void **state)
+/* Rule K2. */
+static void test_dropped_replies_time_out(void **state)
 {
     fixture *f = *state;
 
@@ -566,7 +568,8 @@ static void test_k2_dropped_replies_time_out(void **state)
     expect_success(f);
 }
 
-static void test_k2_refused_connection_is_retryable(void **state)
+/* Rule K2. */
+static void test_refused_connection_is_retryable(void **state)
 {
     fixture *f = *state;
 
@@ -584,7 +587,7 @@ static void test_k2_refused_connection_is_retryable(void **state)
 
 /* Rule K2: after a firewall drops an idle connection, reads succeed, and writes either succeed or
  * report an accurate error. */
-static void test_k2_idle_connection_reset(void **state)
+static void test_idle_connection_reset(void **state)
 {
     fixture *f = *state;
 
@@ -602,8 +605,8 @@ static void test_k2_idle_connection_reset(void **state)
 }
 
 /* Slow, fragmented replies are reassembled. This uses the default timeouts, because several round
- * trips can exceed 0.5 s under load. */
-static void test_k2_slow_network(void **state)
+ * trips can exceed 0.5 s under load. Rule K2. */
+static void test_fragmented_replies_are_reassembled(void **state)
 {
     fixture *f = *state;
     const char *dsn = proxy_dsn(f->proxy, server_dsn(f->server), server_port(f->server));
@@ -618,8 +621,8 @@ static void test_k2_slow_network(void **state)
     assert_int_equal(job_state(f, "push-1"), JOBQ_READY);
 }
 
-/* A reply that arrives after its call timed out is not mistaken for the next reply. */
-static void test_k2_late_reply_is_discarded(void **state)
+/* A reply that arrives after its call timed out is not mistaken for the next reply. Rule K2. */
+static void test_late_reply_is_discarded(void **state)
 {
     fixture *f = *state;
     jobq_batch out = {0};
@@ -679,15 +682,15 @@ static void test_wait_returns_when_connection_closes(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b5_cut_push_reports_accurately),
-        STORE_TEST(test_k2_cut_exchange_loses_no_job),
-        STORE_TEST(test_k2_every_operation_recovers_from_cut),
-        STORE_TEST(test_k2_frozen_server_times_out),
-        STORE_TEST(test_k2_dropped_replies_time_out),
-        STORE_TEST(test_k2_refused_connection_is_retryable),
-        STORE_TEST(test_k2_idle_connection_reset),
-        STORE_TEST(test_k2_slow_network),
-        STORE_TEST(test_k2_late_reply_is_discarded),
+        STORE_TEST(test_cut_push_reports_accurately),
+        STORE_TEST(test_cut_exchange_loses_no_job),
+        STORE_TEST(test_every_operation_recovers_from_cut),
+        STORE_TEST(test_frozen_server_times_out),
+        STORE_TEST(test_dropped_replies_time_out),
+        STORE_TEST(test_refused_connection_is_retryable),
+        STORE_TEST(test_idle_connection_reset),
+        STORE_TEST(test_fragmented_replies_are_reassembled),
+        STORE_TEST(test_late_reply_is_discarded),
         STORE_TEST(test_wait_returns_when_connection_closes),
     };
 

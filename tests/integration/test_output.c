@@ -115,7 +115,7 @@ static void check_order(const char *text, const char *id)
 }
 
 /* Rules D7 and G4: four children print line fragments, and stdout and stderr share one file. */
-static void test_d7_lines_stay_intact_and_ordered(void **state)
+static void test_lines_stay_intact_and_ordered(void **state)
 {
     static char ids[JOBS][129];
     pool *p = *state;
@@ -143,8 +143,8 @@ static int read_file(const char *path, char *text, size_t size)
     return (int)n;
 }
 
-/* Standard error is kept separate from standard output. */
-static void test_d7_stderr_is_kept_separate(void **state)
+/* Standard error is kept separate from standard output. Rule D7. */
+static void test_stderr_is_kept_separate(void **state)
 {
     static char err[1 << 20];
     pool *p = *state;
@@ -172,8 +172,8 @@ static void check_tail_order(pool *p, const char *id)
     free(text);
 }
 
-/* Buffered text and an unterminated last line are flushed before the job's log line. */
-static void test_g4_output_precedes_log_line(void **state)
+/* Buffered text and an unterminated last line are flushed before the job's log line. Rule G4. */
+static void test_output_precedes_log_line(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -183,8 +183,8 @@ static void test_g4_output_precedes_log_line(void **state)
     check_tail_order(p, id);
 }
 
-/* The order also holds when the master receives the output and the log line together. */
-static void test_g4_order_with_delayed_master(void **state)
+/* The order also holds when the master receives the output and the log line together. Rule G4. */
+static void test_order_with_delayed_master(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -203,7 +203,7 @@ static void test_g4_order_with_delayed_master(void **state)
 }
 
 /* Case B149: an unterminated line is flushed when the child is idle, not only when it exits. */
-static void test_b149_idle_child_flushes_partial_line(void **state)
+static void test_idle_child_flushes_partial_line(void **state)
 {
     pool *p = *state;
     char line[200];
@@ -214,8 +214,8 @@ static void test_b149_idle_child_flushes_partial_line(void **state)
     pool_stop(p, 20);
 }
 
-/* Binary data passes through unchanged, and overlong lines are split. */
-static void test_d7_long_binary_line_is_split(void **state)
+/* Binary data passes through unchanged, and overlong lines are split. Rule D7. */
+static void test_long_binary_line_is_split(void **state)
 {
     enum { N = 300000 };
     pool *p = *state;
@@ -240,7 +240,7 @@ static void test_d7_long_binary_line_is_split(void **state)
 }
 
 /* Rule D7: a handler may redirect or close stdout and stderr. */
-static void test_d7_handler_redirects_output(void **state)
+static void test_handler_redirects_output(void **state)
 {
     pool *p = *state;
 
@@ -260,7 +260,7 @@ static bool is_json_object(const char *line)
 }
 
 /* Rule G4: with JSON every line of stdout is an object, whatever handlers print. */
-static void test_g4_json_wraps_handler_output(void **state)
+static void test_json_wraps_handler_output(void **state)
 {
     pool *p = *state;
     char *text, *rest, *line, id[129];
@@ -298,7 +298,8 @@ static void check_killed(pool *p, const char *id, const char *label)
     free(text);
 }
 
-static void test_b149_partial_line_survives_kill(void **state)
+/* Case B149. */
+static void test_partial_line_survives_kill(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -311,7 +312,8 @@ static void test_b149_partial_line_survives_kill(void **state)
     check_killed(p, id, "Crashed");
 }
 
-static void test_b149_partial_line_survives_timeout(void **state)
+/* Case B149. */
+static void test_partial_line_survives_timeout(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -357,7 +359,8 @@ static void test_output_survives_master_crash(void **state)
 
 /* ---- unwritable output ----------------------------------------------------------------------- */
 
-static void test_b149_jobs_run_with_closed_output(void **state)
+/* Case B149. */
+static void test_jobs_run_with_closed_output(void **state)
 {
     pool *p = *state;
 
@@ -373,7 +376,8 @@ static void test_b149_jobs_run_with_closed_output(void **state)
     assert_int_equal(pool_ledger_count(p, "end print_lines"), 20);
 }
 
-static void test_b149_jobs_run_with_broken_pipe(void **state)
+/* Case B149. */
+static void test_jobs_run_with_broken_pipe(void **state)
 {
     pool *p = *state;
     int fds[2];
@@ -388,7 +392,8 @@ static void test_b149_jobs_run_with_broken_pipe(void **state)
     assert_int_equal(pool_ledger_count(p, "end"), 11);
 }
 
-static void test_b149_jobs_run_with_full_disk(void **state)
+/* Case B149. */
+static void test_jobs_run_with_full_disk(void **state)
 {
     pool *p = *state;
 
@@ -436,7 +441,7 @@ static int count_whole_lines(const char *path, int *dropped)
 
 /* Rules G4, J1, case B149: the worker keeps running while the log disk is full. Afterwards it
  * writes intact lines again and reports exactly how many it dropped. */
-static void test_g4_dropped_lines_are_reported(void **state)
+static void test_dropped_lines_are_reported(void **state)
 {
     pool *p = *state;
     char directory[200], log[256], filler[256];
@@ -471,8 +476,8 @@ static void test_g4_dropped_lines_are_reported(void **state)
 }
 
 /* If nothing reads the worker's stdout, a handler that prints is blocked for one second. The worker
- * then drops output that it cannot write, so that all jobs still finish. */
-static void test_b149_jobs_run_with_full_pipe(void **state)
+ * then drops output that it cannot write, so that all jobs still finish. Case B149. */
+static void test_jobs_run_with_full_pipe(void **state)
 {
     static char text[1 << 20];
     pool *p = *state;
@@ -540,7 +545,7 @@ static void check_fields(const char *line)
 
 /* Rules G4, D7, case B149: children are killed while printing. Every line is still a complete JSON
  * object, and no output of a completed job is lost. */
-static void test_g4_json_stays_valid_under_kills(void **state)
+static void test_json_stays_valid_under_kills(void **state)
 {
     enum { PRINTING_JOBS = 400 };
     pool *p = *state;
@@ -604,7 +609,7 @@ static size_t read_output(int fd, size_t max_bytes, size_t *lines)
 
 /* Rule D7: a handler prints 100 MB to a slow reader. No output is lost, the one-second lease does
  * not expire, and the other child keeps running jobs. */
-static void test_d7_slow_reader_loses_no_output(void **state)
+static void test_slow_reader_loses_no_output(void **state)
 {
     pool *p = *state;
     size_t total = 0, lines = 0;
@@ -647,9 +652,9 @@ static bool is_alive(pid_t pid)
     return kill(pid, 0) == 0;
 }
 
-/* A detached process that holds an exited child's pipe is not killed and does not block the
- * worker. */
-static void test_d7_detached_process_holds_pipe(void **state)
+/* A detached process that holds an exited child's pipe is not killed and does not block the worker.
+ * Rule D7. */
+static void test_detached_process_holds_pipe(void **state)
 {
     pool *p = *state;
     pid_t detached;
@@ -678,8 +683,8 @@ static void append(void *user_data, const char *lines, size_t n)
     jobq__buf_add(b, lines, n);
 }
 
-/* The resulting lines do not depend on how the input is fragmented. */
-static void test_d7_line_splitting(void **state)
+/* The resulting lines do not depend on how the input is fragmented. Rule D7. */
+static void test_lines_do_not_depend_on_fragmentation(void **state)
 {
     static const char text[] = "a\nbc\n\n\ndef\nx";
 
@@ -701,8 +706,8 @@ static void test_d7_line_splitting(void **state)
     }
 }
 
-/* A line of the maximum length stays intact. One more byte splits it. */
-static void test_d7_line_is_split_only_above_maximum(void **state)
+/* A line of the maximum length stays intact. One more byte splits it. Rule D7. */
+static void test_line_is_split_only_above_maximum(void **state)
 {
     static char text[JOBQ__LINE_MAX + 2];
 
@@ -732,28 +737,28 @@ static void test_d7_line_is_split_only_above_maximum(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_d7_line_splitting),
-        cmocka_unit_test(test_d7_line_is_split_only_above_maximum),
-        TEST(test_d7_lines_stay_intact_and_ordered),
-        TEST(test_d7_stderr_is_kept_separate),
-        TEST(test_g4_output_precedes_log_line),
-        TEST(test_g4_order_with_delayed_master),
-        TEST(test_b149_idle_child_flushes_partial_line),
-        TEST(test_d7_long_binary_line_is_split),
-        TEST(test_d7_handler_redirects_output),
-        TEST(test_g4_json_wraps_handler_output),
-        TEST(test_b149_partial_line_survives_kill),
-        TEST(test_g4_json_stays_valid_under_kills),
-        TEST(test_b149_partial_line_survives_timeout),
+        cmocka_unit_test(test_lines_do_not_depend_on_fragmentation),
+        cmocka_unit_test(test_line_is_split_only_above_maximum),
+        TEST(test_lines_stay_intact_and_ordered),
+        TEST(test_stderr_is_kept_separate),
+        TEST(test_output_precedes_log_line),
+        TEST(test_order_with_delayed_master),
+        TEST(test_idle_child_flushes_partial_line),
+        TEST(test_long_binary_line_is_split),
+        TEST(test_handler_redirects_output),
+        TEST(test_json_wraps_handler_output),
+        TEST(test_partial_line_survives_kill),
+        TEST(test_json_stays_valid_under_kills),
+        TEST(test_partial_line_survives_timeout),
         TEST(test_output_survives_dispatcher_crash),
         TEST(test_output_survives_master_crash),
-        TEST(test_b149_jobs_run_with_closed_output),
-        TEST(test_b149_jobs_run_with_broken_pipe),
-        TEST(test_b149_jobs_run_with_full_disk),
-        TEST(test_g4_dropped_lines_are_reported),
-        TEST(test_b149_jobs_run_with_full_pipe),
-        TEST(test_d7_slow_reader_loses_no_output),
-        TEST(test_d7_detached_process_holds_pipe),
+        TEST(test_jobs_run_with_closed_output),
+        TEST(test_jobs_run_with_broken_pipe),
+        TEST(test_jobs_run_with_full_disk),
+        TEST(test_dropped_lines_are_reported),
+        TEST(test_jobs_run_with_full_pipe),
+        TEST(test_slow_reader_loses_no_output),
+        TEST(test_detached_process_holds_pipe),
     };
 
     return cmocka_run_group_tests_name("integration/output", tests, NULL, NULL);

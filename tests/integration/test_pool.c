@@ -123,7 +123,7 @@ static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int max_lin
 
 /* Rule G7: children take 700 ms to start. The replacement starts during the old child's last job,
  * but runs nothing until that job ends, so processes=1 is respected. */
-static void test_g7_replacement_starts_early(void **state)
+static void test_replacement_starts_early(void **state)
 {
     static const char *const order[] = {"started child",    "begin noop",         "end noop",
                                         "begin noop",       "end noop",           "begin noop",
@@ -148,7 +148,7 @@ static void test_g7_replacement_starts_early(void **state)
 }
 
 /* Rule G1: no child exceeds recycle_jobs, however short the jobs are. */
-static void test_g1_recycle_jobs_is_exact(void **state)
+static void test_recycle_jobs_is_exact(void **state)
 {
     pool *p = *state;
     char lines[400][32];
@@ -169,7 +169,7 @@ static void test_g1_recycle_jobs_is_exact(void **state)
 }
 
 /* Rule G7: children that run long jobs are due too, but must not keep the others from working. */
-static void test_g7_recycling_continues_beside_long_jobs(void **state)
+static void test_recycling_continues_beside_long_jobs(void **state)
 {
     pool *p = *state;
 
@@ -185,7 +185,7 @@ static void test_g7_recycling_continues_beside_long_jobs(void **state)
 }
 
 /* Rules G1, G7: recycle_time also applies to idle children. */
-static void test_g1_recycle_time_replaces_idle_child(void **state)
+static void test_recycle_time_replaces_idle_child(void **state)
 {
     pool *p = *state;
     pid_t old_child = 0, new_child = 0;
@@ -275,7 +275,7 @@ static void test_retire_at_startup_stops_worker(void **state)
 
 /* Rule G7: children that start but die before their first job are respawned with backoff. The pool
  * recovers when the cause is removed. */
-static void test_g7_crash_loop_backs_off(void **state)
+static void test_crash_loop_backs_off(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -415,10 +415,10 @@ int main(void)
         STORE_TEST(test_max_jobs_is_exact),
         STORE_TEST(test_max_time_stops_worker),
         STORE_TEST(test_recycle_jobs_replaces_children),
-        STORE_TEST(test_g7_replacement_starts_early),
-        STORE_TEST(test_g1_recycle_jobs_is_exact),
-        STORE_TEST(test_g1_recycle_time_replaces_idle_child),
-        STORE_TEST(test_g7_recycling_continues_beside_long_jobs),
+        STORE_TEST(test_replacement_starts_early),
+        STORE_TEST(test_recycle_jobs_is_exact),
+        STORE_TEST(test_recycle_time_replaces_idle_child),
+        STORE_TEST(test_recycling_continues_beside_long_jobs),
         STORE_TEST(test_recycle_time_replaces_children),
         STORE_TEST(test_memory_limit_replaces_child),
         STORE_TEST(test_bodies_arrive_unchanged),
@@ -440,7 +440,7 @@ int main(void)
                                         pool_tear_down),
         cmocka_unit_test_setup_teardown(test_memory_limit_at_startup_stops_worker, pool_set_up,
                                         pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_g7_crash_loop_backs_off, pool_set_up, pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_crash_loop_backs_off, pool_set_up, pool_tear_down),
     };
     const int failed = stores_run_on_all(
         "integration/pool", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up, pool_tear_down);

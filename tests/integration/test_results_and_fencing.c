@@ -281,8 +281,8 @@ static double progress_of(pool *p, const char *id)
 }
 
 /* Several clients wait for each result, before and after the job finishes. Progress is visible and
- * advances while the job runs. */
-static void test_n7_waiting_clients_receive_results(void **state)
+ * advances while the job runs. Rule N7. */
+static void test_waiting_clients_receive_results(void **state)
 {
     pool *p = *state;
     char options[64];
@@ -309,8 +309,8 @@ static void test_n7_waiting_clients_receive_results(void **state)
     }
 }
 
-/* Checks what jobq_queue_wait() returns for jobs without a result. */
-static void test_n7_wait_without_result(void **state)
+/* Checks what jobq_queue_wait() returns for jobs without a result. Rule N7. */
+static void test_wait_without_result(void **state)
 {
     pool *p = *state;
     const char *result_error = NULL;
@@ -334,8 +334,8 @@ static void test_n7_wait_without_result(void **state)
     pool_stop(p, 30);
 }
 
-/* Rule D6: a submitted result survives the death of both the child and the dispatcher. */
-static void test_n7_result_survives_child_crash(void **state)
+/* Rule D6: a submitted result survives the death of both the child and the dispatcher. Rule N7. */
+static void test_result_survives_child_crash(void **state)
 {
     pool *p = *state;
     int idle_count;
@@ -410,8 +410,8 @@ static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatche
 }
 
 /* A worker that was suspended past its lease can neither execute a statement nor complete the job.
- * Only the new owner's statement takes effect. */
-static void test_o1_lost_lease_rejects_fenced_statement(void **state)
+ * Only the new owner's statement takes effect. Rule O1. */
+static void test_lost_lease_rejects_fenced_statement(void **state)
 {
     pool *p = *state, other;
     pid_t children[8], dispatcher;
@@ -443,7 +443,7 @@ static void test_o1_lost_lease_rejects_fenced_statement(void **state)
  * reuses their numbers for its own sockets. The library must not write to those sockets. On server
  * stores, a fenced statement still succeeds in the same job. On SQLite it fails, and statements
  * work again in the next child. */
-static void test_d7_fenced_statement_after_closing_descriptors(void **state)
+static void test_fenced_statement_after_closing_descriptors(void **state)
 {
     pool *p = *state;
 
@@ -486,8 +486,8 @@ static int64_t count_done(pool *p)
 }
 
 /* The application's write and the job's completion are atomic under kills. Each committed job has
- * one row, each rolled-back job has none, and all jobs complete once. */
-static void test_o1_completion_is_atomic_under_kills(void **state)
+ * one row, each rolled-back job has none, and all jobs complete once. Rule O1. */
+static void test_completion_is_atomic_under_kills(void **state)
 {
     pool *p = *state;
     const int rolled_back = TX_JOBS / SCENARIOS;
@@ -510,7 +510,7 @@ static void test_o1_completion_is_atomic_under_kills(void **state)
 }
 
 /* Rule G8: results and fenced statements also work in a worker without children. */
-static void test_g8_inline_results_and_fenced_statements(void **state)
+static void test_inline_results_and_fenced_statements(void **state)
 {
     pool *p = *state;
     const bool sql = store_under_test() != STORE_REDIS;
@@ -536,8 +536,9 @@ static void test_g8_inline_results_and_fenced_statements(void **state)
     assert_int_equal(count_rows(p), sql ? 3 : 1);
 }
 
-/* A handler that continues after committing its completion is not reported as losing its lease. */
-static void test_o1_work_after_commit_keeps_lease(void **state)
+/* A handler that continues after committing its completion is not reported as losing its lease.
+ * Rule O1. */
+static void test_work_after_commit_keeps_lease(void **state)
 {
     pool *p = *state;
 
@@ -594,8 +595,9 @@ static int loop_concurrent(jobq_worker *worker)
     return jobq_worker_finish(worker);
 }
 
-/* Concurrent jobs keep separate progress and results despite sharing a connection and a buffer. */
-static void test_n7_concurrent_results(void **state)
+/* Concurrent jobs keep separate progress and results despite sharing a connection and a buffer.
+ * Rule N7. */
+static void test_concurrent_jobs_keep_separate_results(void **state)
 {
     pool *p = *state;
     char id[32];
@@ -647,8 +649,8 @@ static void push_until_confirmed(pool *p, int client_index)
 }
 
 /* Connections are cut at random during pushes. Repeating a push never runs a job twice, even if the
- * job has already finished. */
-static void test_b5_repeated_push_runs_once(void **state)
+ * job has already finished. Rule B5. */
+static void test_repeated_push_runs_once(void **state)
 {
     const bool is_sqlite = store_under_test() == STORE_SQLITE;
     pool *p = *state, proxied;
@@ -679,16 +681,16 @@ int main(void)
 {
     enum { NO_SQL = 1u << STORE_REDIS };
     static const store_test tests[] = {
-        STORE_TEST(test_n7_waiting_clients_receive_results),
-        STORE_TEST(test_n7_wait_without_result),
-        STORE_TEST(test_n7_result_survives_child_crash),
-        STORE_TEST(test_o1_lost_lease_rejects_fenced_statement),
-        STORE_TEST(test_d7_fenced_statement_after_closing_descriptors),
-        STORE_TEST_EXCEPT(test_o1_completion_is_atomic_under_kills, NO_SQL),
-        STORE_TEST_EXCEPT(test_o1_work_after_commit_keeps_lease, NO_SQL),
-        STORE_TEST(test_g8_inline_results_and_fenced_statements),
-        STORE_TEST(test_n7_concurrent_results),
-        STORE_TEST(test_b5_repeated_push_runs_once),
+        STORE_TEST(test_waiting_clients_receive_results),
+        STORE_TEST(test_wait_without_result),
+        STORE_TEST(test_result_survives_child_crash),
+        STORE_TEST(test_lost_lease_rejects_fenced_statement),
+        STORE_TEST(test_fenced_statement_after_closing_descriptors),
+        STORE_TEST_EXCEPT(test_completion_is_atomic_under_kills, NO_SQL),
+        STORE_TEST_EXCEPT(test_work_after_commit_keeps_lease, NO_SQL),
+        STORE_TEST(test_inline_results_and_fenced_statements),
+        STORE_TEST(test_concurrent_jobs_keep_separate_results),
+        STORE_TEST(test_repeated_push_runs_once),
     };
 
     return stores_run_on_all("integration/results_and_fencing", tests,

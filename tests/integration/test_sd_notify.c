@@ -118,7 +118,8 @@ static void check_ready_then_stopping(fixture *f, const char *options)
     assert_non_null(strstr(f->received, "READY=1|STOPPING=1|"));
 }
 
-static void test_g5_pool_notifies_ready_and_stopping(void **state)
+/* Rule G5. */
+static void test_pool_notifies_ready_and_stopping(void **state)
 {
     char path[256];
     fixture *f = *state;
@@ -131,7 +132,8 @@ static void test_g5_pool_notifies_ready_and_stopping(void **state)
     check_ready_then_stopping(f, "processes=2");
 }
 
-static void test_g5_inline_worker_notifies_ready_and_stopping(void **state)
+/* Rule G5. */
+static void test_inline_worker_notifies_ready_and_stopping(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -141,8 +143,9 @@ static void test_g5_inline_worker_notifies_ready_and_stopping(void **state)
     check_ready_then_stopping(f, "processes=0");
 }
 
-/* The worker pings twice per watchdog interval, even while a handler blocks or during shutdown. */
-static void test_g5_busy_worker_pings_watchdog(void **state)
+/* The worker pings twice per watchdog interval, even while a handler blocks or during shutdown.
+ * Rule G5. */
+static void test_busy_worker_pings_watchdog(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -162,8 +165,8 @@ static void test_g5_busy_worker_pings_watchdog(void **state)
     assert_int_equal(pool_wait(&f->pool, 20), JOBQ_EXIT_INTERRUPTED);
 }
 
-/* An idle worker must wake up to send watchdog pings. */
-static void test_g5_idle_worker_pings_watchdog(void **state)
+/* An idle worker must wake up to send watchdog pings. Rule G5. */
+static void test_idle_worker_pings_watchdog(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -181,8 +184,9 @@ static void test_g5_idle_worker_pings_watchdog(void **state)
     }
 }
 
-/* The worker ignores a watchdog meant for another process, and a missing or invalid socket. */
-static void test_g5_ignores_unusable_settings(void **state)
+/* The worker ignores a watchdog meant for another process, and a missing or invalid socket. Rule
+ * G5. */
+static void test_ignores_unusable_settings(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -210,11 +214,11 @@ static void test_g5_ignores_unusable_settings(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_g5_pool_notifies_ready_and_stopping),
-        TEST(test_g5_inline_worker_notifies_ready_and_stopping),
-        TEST(test_g5_busy_worker_pings_watchdog),
-        TEST(test_g5_idle_worker_pings_watchdog),
-        TEST(test_g5_ignores_unusable_settings),
+        TEST(test_pool_notifies_ready_and_stopping),
+        TEST(test_inline_worker_notifies_ready_and_stopping),
+        TEST(test_busy_worker_pings_watchdog),
+        TEST(test_idle_worker_pings_watchdog),
+        TEST(test_ignores_unusable_settings),
     };
 
     return cmocka_run_group_tests_name("integration/sd_notify", tests, NULL, NULL);

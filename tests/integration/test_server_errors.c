@@ -128,7 +128,7 @@ static const char *const make_writable[SERVER_STORE_KINDS] = {
     "SET GLOBAL read_only = 0"};
 
 /* Rules K2, K3: a read-only server counts as a temporary outage, and no jobs are lost. */
-static void test_k2_read_only_server_is_an_outage(void **state)
+static void test_read_only_server_is_an_outage(void **state)
 {
     fixture *f = *state;
     jobq_batch out = {0};
@@ -151,7 +151,7 @@ static void test_k2_read_only_server_is_an_outage(void **state)
 }
 
 /* Rule K3: reserved jobs can still be completed or marked as dead when Redis is out of memory. */
-static void test_k3_jobs_settle_when_redis_is_full(void **state)
+static void test_jobs_settle_when_redis_is_full(void **state)
 {
     fixture *f = *state;
     jobq_batch out = {0};
@@ -196,7 +196,7 @@ static const char *const lock_all[SERVER_STORE_KINDS] = {
 
 /* Rule K2, lock timeouts such as MySQL error 1205: while another session holds locks, each call
  * returns by its deadline with success, no change or an unknown outcome. No job is lost. */
-static void test_k2_lock_contention_loses_no_job(void **state)
+static void test_lock_contention_loses_no_job(void **state)
 {
     fixture *f = *state;
     jobq_batch out = {0}, reserved_jobs = {0};
@@ -331,7 +331,7 @@ static int push_to_peer(store_kind kind, const char *reply, size_t n, peer_mode 
 }
 
 /* Rule K2: transient errors are retryable, and permanent errors are fatal. */
-static void test_k2_redis_error_classes(void **state)
+static void test_redis_error_classes(void **state)
 {
     static const struct {
         const char *reply;
@@ -374,7 +374,7 @@ static void check_outage(int rc, const char *expected)
 }
 
 /* Rule K2: a real Redis replica that has lost its master node. */
-static void test_k2_redis_masterdown(void **state)
+static void test_redis_masterdown_is_an_outage(void **state)
 {
     fixture *f = *state;
     jobq_counts c;
@@ -403,7 +403,7 @@ static pid_t restart_in_background(server *s)
 }
 
 /* Rule K2: a real server replies LOADING at startup. key-load-delay simulates a slow disk. */
-static void test_k2_redis_loading(void **state)
+static void test_redis_loading_is_an_outage(void **state)
 {
     server *slow =
         server_start_with("redis", /* shiftable_clock */ false,
@@ -588,7 +588,8 @@ static void substitute_port(char *out, size_t size, const char *dsn, int port)
         snprintf(out, size, "%s", dsn);
 }
 
-static void test_j1_bad_dsn_prints_one_error(void **state)
+/* Rule J1. */
+static void test_bad_dsn_prints_one_error(void **state)
 {
     fixture *f = *state;
     char dsn[256];
@@ -610,14 +611,14 @@ static void test_j1_bad_dsn_prints_one_error(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_k2_read_only_server_is_an_outage),
-        STORE_TEST_ONLY(test_k3_jobs_settle_when_redis_is_full, STORE_REDIS),
-        STORE_TEST_EXCEPT(test_k2_lock_contention_loses_no_job, 1u << STORE_REDIS),
-        STORE_TEST_ONLY(test_k2_redis_error_classes, STORE_REDIS),
-        STORE_TEST_ONLY(test_k2_redis_masterdown, STORE_REDIS),
-        STORE_TEST_ONLY(test_k2_redis_loading, STORE_REDIS),
+        STORE_TEST(test_read_only_server_is_an_outage),
+        STORE_TEST_ONLY(test_jobs_settle_when_redis_is_full, STORE_REDIS),
+        STORE_TEST_EXCEPT(test_lock_contention_loses_no_job, 1u << STORE_REDIS),
+        STORE_TEST_ONLY(test_redis_error_classes, STORE_REDIS),
+        STORE_TEST_ONLY(test_redis_masterdown_is_an_outage, STORE_REDIS),
+        STORE_TEST_ONLY(test_redis_loading_is_an_outage, STORE_REDIS),
         STORE_TEST(test_malformed_replies_fail_safely),
-        STORE_TEST(test_j1_bad_dsn_prints_one_error),
+        STORE_TEST(test_bad_dsn_prints_one_error),
     };
 
     return stores_run_on_servers("integration/server_errors", tests,

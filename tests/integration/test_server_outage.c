@@ -110,7 +110,7 @@ static void check_ledger(pool *p, const char *name, int jobs)
 
 /* Rules D6, K1, K2: jobs that finish during an outage are acknowledged later, under their original
  * reservations. */
-static void test_d6_results_survive_outage(void **state)
+static void test_results_survive_outage(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -168,7 +168,7 @@ static void check_result(pool *p, const char *id, size_t size)
 }
 
 /* Rules D6, N7: results of any size are kept during an outage. */
-static void test_d6_large_results_survive(void **state)
+static void test_large_results_survive(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -193,7 +193,7 @@ static void test_d6_large_results_survive(void **state)
 }
 
 /* Rules K1, J1: the worker exits after max_reserve_failures and logs the lost results. */
-static void test_k1_exits_after_max_failures(void **state)
+static void test_exits_after_max_failures(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -240,7 +240,7 @@ static int64_t timed_stop_ms(pool *p)
 
 /* Rule H2: shutdown does not wait for a store that refuses connections or does not respond. The
  * time limits are generous, and the measured times are printed. */
-static void test_h2_shutdown_does_not_wait_for_store(void **state)
+static void test_shutdown_does_not_wait_for_store(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -285,7 +285,8 @@ static void wait_for_progress(pool *p, int percent)
     wait_until(pool_ledger_count(p, "end sleep") >= LOAD_JOBS * percent / 100, 60);
 }
 
-static void test_k2_jobs_survive_server_restarts(void **state)
+/* Rule K2. */
+static void test_jobs_survive_server_restarts(void **state)
 {
     fixture *f = *state;
 
@@ -298,8 +299,8 @@ static void test_k2_jobs_survive_server_restarts(void **state)
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
-/* Acknowledged writes survive a SIGKILL of the server. */
-static void test_k2_jobs_survive_server_kill(void **state)
+/* Acknowledged writes survive a SIGKILL of the server. Rule K2. */
+static void test_jobs_survive_server_kill(void **state)
 {
     fixture *f = *state;
 
@@ -311,7 +312,8 @@ static void test_k2_jobs_survive_server_kill(void **state)
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
-static void test_k2_jobs_survive_frozen_server(void **state)
+/* Rule K2. */
+static void test_jobs_survive_frozen_server(void **state)
 {
     fixture *f = *state;
 
@@ -327,8 +329,8 @@ static void test_k2_jobs_survive_frozen_server(void **state)
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
-/* Connections are cut repeatedly, in either direction, after a random number of bytes. */
-static void test_k2_jobs_survive_cut_connections(void **state)
+/* Connections are cut repeatedly, in either direction, after a random number of bytes. Rule K2. */
+static void test_jobs_survive_cut_connections(void **state)
 {
     fixture *f = *state;
     unsigned seed = (unsigned)time(NULL);
@@ -349,8 +351,8 @@ static void test_k2_jobs_survive_cut_connections(void **state)
     assert_true(proxy_cuts(f->proxy) >= 2);
 }
 
-/* When replies are dropped, the call ends by timeout rather than by a connection reset. */
-static void test_k2_jobs_survive_dropped_replies(void **state)
+/* When replies are dropped, the call ends by timeout rather than by a connection reset. Rule K2. */
+static void test_jobs_survive_dropped_replies(void **state)
 {
     fixture *f = *state;
 
@@ -392,7 +394,8 @@ static void kill_connections(const fixture *f)
     }
 }
 
-static void test_k2_jobs_survive_killed_connections(void **state)
+/* Rule K2. */
+static void test_jobs_survive_killed_connections(void **state)
 {
     fixture *f = *state;
 
@@ -405,8 +408,8 @@ static void test_k2_jobs_survive_killed_connections(void **state)
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
-/* An idle worker reconnects each time, without reaching max_reserve_failures. */
-static void test_k2_idle_worker_reconnects(void **state)
+/* An idle worker reconnects each time, without reaching max_reserve_failures. Rule K2. */
+static void test_idle_worker_reconnects(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
@@ -427,7 +430,7 @@ static void test_k2_idle_worker_reconnects(void **state)
 
 /* Rule C2, case B104: heartbeats that are delayed for less than a lease lose no job to another
  * worker. */
-static void test_c2_short_freeze_keeps_lease(void **state)
+static void test_short_freeze_keeps_lease(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool, other;
@@ -451,7 +454,7 @@ static void test_c2_short_freeze_keeps_lease(void **state)
 }
 
 /* Rule C5: no jobs are rescued for one lease after the store has started. */
-static void test_c5_no_rescue_after_server_start(void **state)
+static void test_no_rescue_after_server_start(void **state)
 {
     fixture *f = *state;
     jobq_job *job = NULL;
@@ -477,7 +480,7 @@ static void test_c5_no_rescue_after_server_start(void **state)
 }
 
 /* Rules C3, C5: a worker cut off from a healthy store loses its job, and its result is rejected. */
-static void test_c5_disconnected_worker_loses_its_job(void **state)
+static void test_disconnected_worker_loses_its_job(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool, other;
@@ -502,20 +505,20 @@ static void test_c5_disconnected_worker_loses_its_job(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_d6_results_survive_outage),
-        STORE_TEST(test_d6_large_results_survive),
-        STORE_TEST(test_k1_exits_after_max_failures),
-        STORE_TEST(test_h2_shutdown_does_not_wait_for_store),
-        STORE_TEST(test_k2_jobs_survive_server_restarts),
-        STORE_TEST(test_k2_jobs_survive_server_kill),
-        STORE_TEST(test_k2_jobs_survive_frozen_server),
-        STORE_TEST(test_k2_jobs_survive_cut_connections),
-        STORE_TEST(test_k2_jobs_survive_dropped_replies),
-        STORE_TEST(test_k2_jobs_survive_killed_connections),
-        STORE_TEST(test_k2_idle_worker_reconnects),
-        STORE_TEST(test_c2_short_freeze_keeps_lease),
-        STORE_TEST(test_c5_no_rescue_after_server_start),
-        STORE_TEST(test_c5_disconnected_worker_loses_its_job),
+        STORE_TEST(test_results_survive_outage),
+        STORE_TEST(test_large_results_survive),
+        STORE_TEST(test_exits_after_max_failures),
+        STORE_TEST(test_shutdown_does_not_wait_for_store),
+        STORE_TEST(test_jobs_survive_server_restarts),
+        STORE_TEST(test_jobs_survive_server_kill),
+        STORE_TEST(test_jobs_survive_frozen_server),
+        STORE_TEST(test_jobs_survive_cut_connections),
+        STORE_TEST(test_jobs_survive_dropped_replies),
+        STORE_TEST(test_jobs_survive_killed_connections),
+        STORE_TEST(test_idle_worker_reconnects),
+        STORE_TEST(test_short_freeze_keeps_lease),
+        STORE_TEST(test_no_rescue_after_server_start),
+        STORE_TEST(test_disconnected_worker_loses_its_job),
     };
 
     return stores_run_on_servers("integration/server_outage", tests,

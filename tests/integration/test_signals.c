@@ -174,7 +174,7 @@ static void test_pause_resume_and_status_signals(void **state)
 
 /* Rule H2: SIGUSR1 prints each child's job, run time and timeout, and why fetching is paused. A
  * pause promptly requeues unstarted jobs. */
-static void test_h2_status_lists_children(void **state)
+static void test_status_lists_children(void **state)
 {
     pool *p = *state;
     int64_t paused_ms;
@@ -323,7 +323,7 @@ int main(void)
         STORE_TEST(test_sigterm_to_all_processes),
         STORE_TEST(test_pause_resume_and_status_signals),
         STORE_TEST(test_ignored_sighup_stays_ignored),
-        STORE_TEST(test_h2_status_lists_children),
+        STORE_TEST(test_status_lists_children),
     };
     /* These tests do not depend on the store. */
     const struct CMUnitTest store_independent[] = {

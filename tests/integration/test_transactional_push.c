@@ -77,8 +77,8 @@ static void set_guard_flag(jobq_job *fencing_job, bool open)
     assert_ok(jobq_job_execute_fenced(fencing_job, &s, NULL));
 }
 
-/* The guard and the push are atomic: no job is stored after the guard has become false. */
-static void test_b7_guard_and_push_are_atomic(void **state)
+/* The guard and the push are atomic: no job is stored after the guard has become false. Rule B7. */
+static void test_guard_and_push_are_atomic(void **state)
 {
     pool *p = *state;
     unsigned seed = 7;
@@ -159,7 +159,8 @@ static void compare_with_orders(const pool *p)
     fclose(ledger);
 }
 
-static void test_b8_push_commits_with_transaction(void **state)
+/* Rule B8. */
+static void test_push_commits_with_transaction(void **state)
 {
     pool *p = *state;
     unsigned seed = 8;
@@ -186,8 +187,8 @@ static void test_b8_push_commits_with_transaction(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b7_guard_and_push_are_atomic),
-        STORE_SMOKE_TEST_EXCEPT(test_b8_push_commits_with_transaction, 1u << STORE_REDIS),
+        STORE_TEST(test_guard_and_push_are_atomic),
+        STORE_SMOKE_TEST_EXCEPT(test_push_commits_with_transaction, 1u << STORE_REDIS),
     };
 
     return stores_run_on_all("integration/transactional_push", tests,

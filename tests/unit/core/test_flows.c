@@ -204,7 +204,8 @@ static int64_t resolve_dead(int action)
 
 /* ---- order and results ----------------------------------------------------------------------- */
 
-static void test_v1_chain_passes_results_across_queues(void **state)
+/* Rule V1. */
+static void test_chain_passes_results_across_queues(void **state)
 {
     jobq_flow_result result;
     jobq_job *job;
@@ -233,7 +234,8 @@ static void test_v1_chain_passes_results_across_queues(void **state)
     assert_int_equal(count_keys("a", JOBQ__KEY_OUTBOX) + count_keys("b", JOBQ__KEY_OUTBOX), 0);
 }
 
-static void test_v1_member_waits_for_all_dependencies(void **state)
+/* Rule V1. */
+static void test_member_waits_for_all_dependencies(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_GRAPH);
@@ -245,7 +247,8 @@ static void test_v1_member_waits_for_all_dependencies(void **state)
     assert_runs("root left right join then finally");
 }
 
-static void test_v1_wide_graph_takes_several_rounds(void **state)
+/* Rule V1. */
+static void test_wide_graph_takes_several_rounds(void **state)
 {
     char key[16];
 
@@ -261,7 +264,8 @@ static void test_v1_wide_graph_takes_several_rounds(void **state)
     assert_status("done 0 4501 0 0");
 }
 
-static void test_v2_invalid_flows_store_nothing(void **state)
+/* Rule V2. */
+static void test_invalid_flows_store_nothing(void **state)
 {
     const char *const options[][2] = {{"id", "x"}, {"unique", "x"}, {"on_expire", "drop"}};
     jobq_flow_status list[1];
@@ -294,7 +298,8 @@ static void test_v2_invalid_flows_store_nothing(void **state)
     assert_runs("");
 }
 
-static void test_v2_capacity_refuses_producers_but_not_successors(void **state)
+/* Rule V2. */
+static void test_capacity_refuses_producers_but_not_successors(void **state)
 {
     const char *const members[] = {"x", "x@a"};
 
@@ -315,7 +320,8 @@ static void test_v2_capacity_refuses_producers_but_not_successors(void **state)
     assert_runs("root x y then finally");
 }
 
-static void test_v3_missing_result_is_not_nil(void **state)
+/* Rule V3. */
+static void test_missing_result_is_not_nil(void **state)
 {
     jobq_flow_result result;
     jobq_job *job;
@@ -342,7 +348,8 @@ static void test_v3_missing_result_is_not_nil(void **state)
 
 /* ---- failures -------------------------------------------------------------------------------- */
 
-static void test_v4_empty_batch_succeeds(void **state)
+/* Rule V4. */
+static void test_empty_batch_succeeds(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_BATCH);
@@ -351,7 +358,8 @@ static void test_v4_empty_batch_succeeds(void **state)
     assert_runs("then finally");
 }
 
-static void test_v5_retry_resumes_a_failed_flow(void **state)
+/* Rule V5. */
+static void test_retry_resumes_a_failed_flow(void **state)
 {
     jobq_flow_status status;
 
@@ -375,7 +383,8 @@ static void test_v5_retry_resumes_a_failed_flow(void **state)
     assert_ok(jobq_queue_wait_flow(queue, id, strlen(id), 0, &status));
 }
 
-static void test_v5_cleared_members_fail(void **state)
+/* Rule V5. */
+static void test_cleared_members_fail(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_BATCH);
@@ -386,7 +395,8 @@ static void test_v5_cleared_members_fail(void **state)
     assert_status("failed 0 0 3 0");
 }
 
-static void test_v6_cancellation_is_final(void **state)
+/* Rule V6. */
+static void test_cancellation_is_final(void **state)
 {
     jobq_job *running;
 
@@ -409,7 +419,8 @@ static void test_v6_cancellation_is_final(void **state)
     assert_status("cancelled 0 1 0 3");
 }
 
-static void test_v6_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
+/* Rule V6. */
+static void test_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
 {
     char member[JOBQ_FLOW_ID_SIZE];
     jobq_job *job;
@@ -441,7 +452,8 @@ static int read_unless_home(void *store, jobq_kv_read *read)
                                                                  : real_read(store, read);
 }
 
-static void test_v6_member_waits_while_its_flow_cannot_be_read(void **state)
+/* Rule V6. */
+static void test_member_waits_while_its_flow_cannot_be_read(void **state)
 {
     const jobq_driver *real = queue->store->driver;
     jobq_driver faulty = *real;
@@ -461,7 +473,8 @@ static void test_v6_member_waits_while_its_flow_cannot_be_read(void **state)
     assert_status("done 0 2 0 0");
 }
 
-static void test_v6_failure_can_cancel_the_flow(void **state)
+/* Rule V6. */
+static void test_failure_can_cancel_the_flow(void **state)
 {
     jobq_job *job;
 
@@ -479,7 +492,8 @@ static void test_v6_failure_can_cancel_the_flow(void **state)
 
 /* ---- growing flows --------------------------------------------------------------------------- */
 
-static void test_v7_large_batch_stores_nothing_per_member(void **state)
+/* Rule V7. */
+static void test_large_batch_stores_nothing_per_member(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_BATCH);
@@ -493,7 +507,8 @@ static void test_v7_large_batch_stores_nothing_per_member(void **state)
     assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), 1); /* the unused callback */
 }
 
-static void test_v7_unfinished_batch_is_abandoned(void **state)
+/* Rule V7. */
+static void test_unfinished_batch_is_abandoned(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_BATCH);
@@ -521,7 +536,8 @@ static void test_v7_unfinished_batch_is_abandoned(void **state)
     commit(); /* the abandoned members use no capacity */
 }
 
-static void test_v8_running_member_adds_members(void **state)
+/* Rule V8. */
+static void test_running_member_adds_members(void **state)
 {
     jobq_message *added[] = {fill(jobq_message_new(), "near"), fill(jobq_message_new(), "far@b")};
     jobq_job *job;
@@ -549,7 +565,8 @@ static void test_v8_running_member_adds_members(void **state)
 
 /* ---- retention and listing ------------------------------------------------------------------- */
 
-static void test_v9_flow_is_kept_while_a_job_needs_it(void **state)
+/* Rule V9. */
+static void test_flow_is_kept_while_a_job_needs_it(void **state)
 {
     jobq_flow_status status;
 
@@ -602,7 +619,8 @@ static int failing_commit(void *store, jobq_kv_commit *c)
     return --commits_until_failure < 0 ? JOBQ_EIO : real_commit(store, c);
 }
 
-static void test_v4_sender_may_die_at_any_commit(void **state)
+/* Rule V4. */
+static void test_sender_may_die_at_any_commit(void **state)
 {
     const jobq_driver *real = queue->store->driver;
     jobq_driver faulty = *real;
@@ -697,8 +715,8 @@ static void test_repeating_an_abandoned_flow_fails(void **state)
     assert_error(try_add("x", NULL, NULL, NULL), JOBQ_EEXISTS, "was abandoned");
 }
 
-/* The n-th allocation of the commit or of the rounds after it fails. */
-static void test_v4_allocation_failure_loses_nothing(void **state)
+/* The n-th allocation of the commit or of the rounds after it fails. Rule V4. */
+static void test_allocation_failure_loses_nothing(void **state)
 {
     bool is_reached = true;
 
@@ -822,7 +840,8 @@ static void assert_damage_is_confined(damage d, const char *runs, const char *st
     } while (++d.offset < d.size);
 }
 
-static void test_v5_damaged_record_affects_only_its_flow(void **state)
+/* Rule V5. */
+static void test_damaged_record_affects_only_its_flow(void **state)
 {
     const damage records[] = {{jobq__member_node_key, .index = 2},
                               {jobq__member_unmet_key, .index = 2}};
@@ -1079,30 +1098,30 @@ static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_v1_chain_passes_results_across_queues),
-        TEST(test_v1_member_waits_for_all_dependencies),
-        TEST(test_v1_wide_graph_takes_several_rounds),
-        TEST(test_v2_invalid_flows_store_nothing),
-        TEST(test_v2_capacity_refuses_producers_but_not_successors),
-        TEST(test_v3_missing_result_is_not_nil),
-        TEST(test_v4_empty_batch_succeeds),
-        TEST(test_v5_retry_resumes_a_failed_flow),
-        TEST(test_v5_cleared_members_fail),
-        TEST(test_v6_cancellation_is_final),
-        TEST(test_v6_no_retry_runs_a_member_of_a_cancelled_flow),
-        TEST(test_v6_member_waits_while_its_flow_cannot_be_read),
-        TEST(test_v6_failure_can_cancel_the_flow),
-        TEST(test_v7_large_batch_stores_nothing_per_member),
-        TEST(test_v7_unfinished_batch_is_abandoned),
-        TEST(test_v8_running_member_adds_members),
-        TEST(test_v9_flow_is_kept_while_a_job_needs_it),
+        TEST(test_chain_passes_results_across_queues),
+        TEST(test_member_waits_for_all_dependencies),
+        TEST(test_wide_graph_takes_several_rounds),
+        TEST(test_invalid_flows_store_nothing),
+        TEST(test_capacity_refuses_producers_but_not_successors),
+        TEST(test_missing_result_is_not_nil),
+        TEST(test_empty_batch_succeeds),
+        TEST(test_retry_resumes_a_failed_flow),
+        TEST(test_cleared_members_fail),
+        TEST(test_cancellation_is_final),
+        TEST(test_no_retry_runs_a_member_of_a_cancelled_flow),
+        TEST(test_member_waits_while_its_flow_cannot_be_read),
+        TEST(test_failure_can_cancel_the_flow),
+        TEST(test_large_batch_stores_nothing_per_member),
+        TEST(test_unfinished_batch_is_abandoned),
+        TEST(test_running_member_adds_members),
+        TEST(test_flow_is_kept_while_a_job_needs_it),
         TEST(test_flows_are_listed_newest_first),
-        TEST(test_v4_sender_may_die_at_any_commit),
+        TEST(test_sender_may_die_at_any_commit),
         TEST(test_idempotent_flow_can_be_repeated_after_a_lost_reply),
         TEST(test_repeating_an_abandoned_flow_fails),
-        TEST(test_v4_allocation_failure_loses_nothing),
+        TEST(test_allocation_failure_loses_nothing),
         TEST(test_doctor_reports_lost_messages),
-        TEST(test_v5_damaged_record_affects_only_its_flow),
+        TEST(test_damaged_record_affects_only_its_flow),
         TEST(test_unreadable_flow_continues_once_it_is_readable),
         TEST(test_unreadable_flow_can_be_cancelled),
         TEST(test_damaged_result_is_not_returned),

@@ -90,7 +90,8 @@ static int64_t assert_blocked_by(jobq_queue *queue, const char *id, const char *
 
 /* ---- turns and weights ----------------------------------------------------------------------- */
 
-static void test_u2_groups_take_turns(void **state)
+/* Rule U2. */
+static void test_groups_take_turns(void **state)
 {
     const char *id;
 
@@ -112,7 +113,8 @@ static void test_grouped_and_plain_jobs_alternate(void **state)
     assert_int_equal(count_letter(run_jobs(*state, 8), 'n'), 3);
 }
 
-static void test_u2_weights_set_the_shares(void **state)
+/* Rule U2. */
+static void test_weights_set_the_shares(void **state)
 {
     const char *letters;
 
@@ -123,7 +125,8 @@ static void test_u2_weights_set_the_shares(void **state)
     assert_in_range(count_letter(letters, 'a'), 59, 61);
 }
 
-static void test_u2_late_group_neither_waits_nor_catches_up(void **state)
+/* Rule U2. */
+static void test_late_group_neither_waits_nor_catches_up(void **state)
 {
     push_jobs(*state, "a", 100);
     run_jobs(*state, 50);
@@ -131,7 +134,8 @@ static void test_u2_late_group_neither_waits_nor_catches_up(void **state)
     assert_in_range(count_letter(run_jobs(*state, 20), 'b'), 9, 11);
 }
 
-static void test_u2_new_groups_do_not_starve_a_backlog(void **state)
+/* Rule U2. */
+static void test_new_groups_do_not_starve_a_backlog(void **state)
 {
     char group[16];
     int backlog_runs = 0;
@@ -145,8 +149,8 @@ static void test_u2_new_groups_do_not_starve_a_backlog(void **state)
     assert_true(backlog_runs >= 5);
 }
 
-/* There are more groups than one round reads. */
-static void test_u2_every_group_runs_before_any_runs_twice(void **state)
+/* There are more groups than one round reads. Rule U2. */
+static void test_every_group_runs_before_any_runs_twice(void **state)
 {
     char group[16];
 
@@ -161,7 +165,8 @@ static void test_u2_every_group_runs_before_any_runs_twice(void **state)
 
 /* ---- concurrency ----------------------------------------------------------------------------- */
 
-static void test_u3_limits_each_group_of_a_prefix(void **state)
+/* Rule U3. */
+static void test_limits_each_group_of_a_prefix(void **state)
 {
     jobq_job *first, *second;
     const char *id;
@@ -180,7 +185,8 @@ static void test_u3_limits_each_group_of_a_prefix(void **state)
     assert_int_equal(run_at_once(*state), 2);
 }
 
-static void test_u3_queue_limit_covers_jobs_without_a_group(void **state)
+/* Rule U3. */
+static void test_queue_limit_covers_jobs_without_a_group(void **state)
 {
     jobq_job *first, *second;
     const char *id;
@@ -199,7 +205,8 @@ static void test_u3_queue_limit_covers_jobs_without_a_group(void **state)
     assert_int_equal(run_at_once(*state), 4);
 }
 
-static void test_u1_prefix_does_not_match_jobs_without_a_group(void **state)
+/* Rule U1. */
+static void test_prefix_does_not_match_jobs_without_a_group(void **state)
 {
     limit(*state, NULL, "concurrency=3");
     limit(*state, "*", "concurrency=1");
@@ -207,7 +214,8 @@ static void test_u1_prefix_does_not_match_jobs_without_a_group(void **state)
     assert_int_equal(run_at_once(*state), 3);
 }
 
-static void test_u3_backoff_frees_the_slot(void **state)
+/* Rule U3. */
+static void test_backoff_frees_the_slot(void **state)
 {
     jobq_job *job;
 
@@ -219,7 +227,8 @@ static void test_u3_backoff_frees_the_slot(void **state)
     assert_string_equal(run_jobs(*state, 9), "a");
 }
 
-static void test_u3_cleared_jobs_leave_no_slot_in_use(void **state)
+/* Rule U3. */
+static void test_cleared_jobs_leave_no_slot_in_use(void **state)
 {
     limit(*state, "a", "concurrency=2");
     push_jobs(*state, "a", 50);
@@ -267,7 +276,8 @@ static void test_cleared_groups_do_not_take_a_round_each(void **state)
     assert_in_range(commit_count, 3, 20);
 }
 
-static void test_u1_longest_match_wins_per_option(void **state)
+/* Rule U1. */
+static void test_longest_match_wins_per_option(void **state)
 {
     limit(*state, "shop:1*", "concurrency=3");
     limit(*state, "*", "concurrency=1 rate=5 per=60");
@@ -280,7 +290,8 @@ static void test_u1_longest_match_wins_per_option(void **state)
 
 /* ---- rates ----------------------------------------------------------------------------------- */
 
-static void test_u4_permit_returns_one_period_after_the_start(void **state)
+/* Rule U4. */
+static void test_permit_returns_one_period_after_the_start(void **state)
 {
     const char *id;
 
@@ -296,8 +307,8 @@ static void test_u4_permit_returns_one_period_after_the_start(void **state)
     assert_string_equal(run_jobs(*state, 9), "a");
 }
 
-/* The handler of a job that has not ended may not have begun when its start is counted. */
-static void test_u4_running_job_counts_with_a_margin(void **state)
+/* The handler of a job that has not ended may not have begun when its start is counted. Rule U4. */
+static void test_running_job_counts_with_a_margin(void **state)
 {
     jobq_job *running;
     const char *id;
@@ -324,8 +335,8 @@ static int read_with_early_clock(void *handle, jobq_kv_read *read)
 }
 
 /* The parts of a read are not one snapshot, so the journal may have starts that are later than the
- * time which the same read reports. */
-static void test_u4_start_is_not_counted_before_it_happened(void **state)
+ * time which the same read reports. Rule U4. */
+static void test_start_is_not_counted_before_it_happened(void **state)
 {
     jobq_queue *queue = *state;
     jobq_driver driver;
@@ -342,7 +353,8 @@ static void test_u4_start_is_not_counted_before_it_happened(void **state)
     assert_int_equal(assert_blocked_by(queue, id, "group_rate"), 60001);
 }
 
-static void test_u4_retries_count_towards_the_queue_rate(void **state)
+/* Rule U4. */
+static void test_retries_count_towards_the_queue_rate(void **state)
 {
     jobq_job *job;
     const char *id;
@@ -359,7 +371,8 @@ static void test_u4_retries_count_towards_the_queue_rate(void **state)
     assert_int_equal(assert_blocked_by(*state, id, "queue_rate"), 10001);
 }
 
-static void test_u4_backlog_reaches_the_rate(void **state)
+/* Rule U4. */
+static void test_backlog_reaches_the_rate(void **state)
 {
     size_t starts = 0;
 
@@ -374,7 +387,8 @@ static void test_u4_backlog_reaches_the_rate(void **state)
 
 /* ---- ordered groups -------------------------------------------------------------------------- */
 
-static void test_u5_nothing_overtakes_a_retry(void **state)
+/* Rule U5. */
+static void test_nothing_overtakes_a_retry(void **state)
 {
     jobq_job *job;
     char id[129];
@@ -394,7 +408,8 @@ static void test_u5_nothing_overtakes_a_retry(void **state)
     assert_string_equal(run_jobs(*state, 9), "xy");
 }
 
-static void test_u5_group_can_opt_out_of_ordering(void **state)
+/* Rule U5. */
+static void test_group_can_opt_out_of_ordering(void **state)
 {
     limit(*state, "*", "ordered=true");
     limit(*state, "a", "ordered=false");
@@ -405,7 +420,8 @@ static void test_u5_group_can_opt_out_of_ordering(void **state)
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-static void test_u6_changed_prefix_reaches_all_waiting_groups(void **state)
+/* Rule U6. */
+static void test_changed_prefix_reaches_all_waiting_groups(void **state)
 {
     char group[16];
 
@@ -421,7 +437,8 @@ static void test_u6_changed_prefix_reaches_all_waiting_groups(void **state)
     assert_int_equal(run_at_once(*state), 250);
 }
 
-static void test_u6_shorter_period_applies_at_once(void **state)
+/* Rule U6. */
+static void test_shorter_period_applies_at_once(void **state)
 {
     limit(*state, "a", "rate=1 per=86400");
     push_jobs(*state, "a", 3);
@@ -431,7 +448,8 @@ static void test_u6_shorter_period_applies_at_once(void **state)
     assert_string_equal(run_jobs(*state, 9), "a");
 }
 
-static void test_u6_new_limit_counts_running_jobs(void **state)
+/* Rule U6. */
+static void test_new_limit_counts_running_jobs(void **state)
 {
     jobq_job *first, *second;
 
@@ -454,7 +472,8 @@ static int reject_commit(void *store, jobq_kv_commit *commit)
     return 0;
 }
 
-static void test_u6_unchanged_limit_writes_nothing(void **state)
+/* Rule U6. */
+static void test_unchanged_limit_writes_nothing(void **state)
 {
     static const char *const groups[] = {NULL, "a", "a*"};
     static jobq_driver read_only;
@@ -482,7 +501,8 @@ static size_t count_limits(jobq_queue *queue)
     return count;
 }
 
-static void test_u1_rejects_impossible_limits(void **state)
+/* Rule U1. */
+static void test_rejects_impossible_limits(void **state)
 {
     static const struct {
         const char *group, *options, *error;
@@ -508,7 +528,8 @@ static void test_u1_rejects_impossible_limits(void **state)
     assert_int_equal(count_limits(*state), 0);
 }
 
-static void test_u1_bounds_prefixes_but_not_single_groups(void **state)
+/* Rule U1. */
+static void test_bounds_prefixes_but_not_single_groups(void **state)
 {
     char group[16];
 
@@ -526,7 +547,8 @@ static void test_u1_bounds_prefixes_but_not_single_groups(void **state)
     assert_int_equal(count_limits(*state), 1105);
 }
 
-static void test_u7_lists_limits_with_their_usage(void **state)
+/* Rule U7. */
+static void test_lists_limits_with_their_usage(void **state)
 {
     const jobq_limit *item;
     jobq_limits *limits;
@@ -555,7 +577,8 @@ static void test_u7_lists_limits_with_their_usage(void **state)
     finish(job);
 }
 
-static void test_u7_blocked_jobs_age_only_without_a_worker(void **state)
+/* Rule U7. */
+static void test_blocked_jobs_age_only_without_a_worker(void **state)
 {
     jobq_job *job;
 
@@ -572,34 +595,34 @@ static void test_u7_blocked_jobs_age_only_without_a_worker(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_memory(test_u1_prefix_does_not_match_jobs_without_a_group),
-        on_memory(test_u1_longest_match_wins_per_option),
-        on_memory(test_u1_rejects_impossible_limits),
-        on_memory(test_u1_bounds_prefixes_but_not_single_groups),
-        on_memory(test_u2_groups_take_turns),
-        on_memory(test_u2_weights_set_the_shares),
+        on_memory(test_prefix_does_not_match_jobs_without_a_group),
+        on_memory(test_longest_match_wins_per_option),
+        on_memory(test_rejects_impossible_limits),
+        on_memory(test_bounds_prefixes_but_not_single_groups),
+        on_memory(test_groups_take_turns),
+        on_memory(test_weights_set_the_shares),
         on_memory(test_grouped_and_plain_jobs_alternate),
         on_memory(test_cleared_groups_do_not_take_a_round_each),
-        on_memory(test_u2_late_group_neither_waits_nor_catches_up),
-        on_memory(test_u2_new_groups_do_not_starve_a_backlog),
-        on_memory(test_u2_every_group_runs_before_any_runs_twice),
-        on_memory(test_u3_limits_each_group_of_a_prefix),
-        on_memory(test_u3_queue_limit_covers_jobs_without_a_group),
-        on_memory(test_u3_backoff_frees_the_slot),
-        on_memory(test_u3_cleared_jobs_leave_no_slot_in_use),
-        on_memory(test_u4_permit_returns_one_period_after_the_start),
-        on_memory(test_u4_running_job_counts_with_a_margin),
-        on_memory(test_u4_start_is_not_counted_before_it_happened),
-        on_memory(test_u4_retries_count_towards_the_queue_rate),
-        on_memory(test_u4_backlog_reaches_the_rate),
-        on_memory(test_u5_nothing_overtakes_a_retry),
-        on_memory(test_u5_group_can_opt_out_of_ordering),
-        on_memory(test_u6_changed_prefix_reaches_all_waiting_groups),
-        on_memory(test_u6_shorter_period_applies_at_once),
-        on_memory(test_u6_new_limit_counts_running_jobs),
-        on_memory(test_u6_unchanged_limit_writes_nothing),
-        on_memory(test_u7_blocked_jobs_age_only_without_a_worker),
-        on_memory(test_u7_lists_limits_with_their_usage),
+        on_memory(test_late_group_neither_waits_nor_catches_up),
+        on_memory(test_new_groups_do_not_starve_a_backlog),
+        on_memory(test_every_group_runs_before_any_runs_twice),
+        on_memory(test_limits_each_group_of_a_prefix),
+        on_memory(test_queue_limit_covers_jobs_without_a_group),
+        on_memory(test_backoff_frees_the_slot),
+        on_memory(test_cleared_jobs_leave_no_slot_in_use),
+        on_memory(test_permit_returns_one_period_after_the_start),
+        on_memory(test_running_job_counts_with_a_margin),
+        on_memory(test_start_is_not_counted_before_it_happened),
+        on_memory(test_retries_count_towards_the_queue_rate),
+        on_memory(test_backlog_reaches_the_rate),
+        on_memory(test_nothing_overtakes_a_retry),
+        on_memory(test_group_can_opt_out_of_ordering),
+        on_memory(test_changed_prefix_reaches_all_waiting_groups),
+        on_memory(test_shorter_period_applies_at_once),
+        on_memory(test_new_limit_counts_running_jobs),
+        on_memory(test_unchanged_limit_writes_nothing),
+        on_memory(test_blocked_jobs_age_only_without_a_worker),
+        on_memory(test_lists_limits_with_their_usage),
     };
 
     jobq__clock_freeze(true);

@@ -33,7 +33,7 @@ static int try_reserve(jobq_queue *queue, jobq_job **job_out)
 
 /* Rule B5: the push is not resent. The error contains the job id so that the caller can look the
  * job up. */
-static void test_b5_push_reports_unknown_outcome(void **state)
+static void test_push_reports_unknown_outcome(void **state)
 {
     static const struct {
         scripted_timing timing;
@@ -55,8 +55,8 @@ static void test_b5_push_reports_unknown_outcome(void **state)
     }
 }
 
-/* In a batch push, each message reports an unknown outcome with its own id. */
-static void test_b5_batch_reports_unknown_outcomes(void **state)
+/* In a batch push, each message reports an unknown outcome with its own id. Rule B5. */
+static void test_batch_reports_unknown_outcomes(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m[3];
@@ -76,7 +76,7 @@ static void test_b5_batch_reports_unknown_outcomes(void **state)
 /* Rules B4, B5: with the connection option `capacity`, a push first stores the capacity of the
  * queue in a separate call. Here that call fails. No job has been sent yet, so the caller can
  * safely repeat the push, which also repeats the call for the capacity. */
-static void test_b5_lost_capacity_reply_is_retryable(void **state)
+static void test_lost_capacity_reply_is_retryable(void **state)
 {
     static const scripted_timing timings[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
     jobq_queue *queue;
@@ -106,7 +106,7 @@ static void test_b5_lost_capacity_reply_is_retryable(void **state)
 
 /* Rule K2: a job was reserved but the reply was lost. The next reserve requeues and receives it,
  * without using an attempt or waiting for the lease to expire. */
-static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
+static void test_recovers_job_after_lost_reserve_reply(void **state)
 {
     static const int codes[] = {JOBQ_EUNKNOWN, JOBQ_EIO, JOBQ_ETIMEOUT};
     jobq_queue *queue = *state;
@@ -133,8 +133,8 @@ static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
 }
 
 /* If connecting fails, the store cannot have reserved a job. Unlike after a lost reply, the next
- * reserve therefore does not ask the store which jobs this handle has reserved. */
-static void test_k2_connect_failure_reserves_nothing(void **state)
+ * reserve therefore does not ask the store which jobs this handle has reserved. Rule K2. */
+static void test_connect_failure_reserves_nothing(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job = NULL;
@@ -150,7 +150,7 @@ static void test_k2_connect_failure_reserves_nothing(void **state)
 
 /* Rule C5: after a store failure, the handle waits for one lease period before it rescues (takes
  * back) the jobs of workers whose lease has expired. */
-static void test_c5_failure_suspends_rescue(void **state)
+static void test_failure_suspends_rescue(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job = NULL;
@@ -170,8 +170,8 @@ static void test_c5_failure_suspends_rescue(void **state)
 
 /* The acknowledgement was stored, but its reply was lost. The store rejects a second
  * acknowledgement because the job is gone. The handle cannot tell this from a lost lease, so both
- * calls report an unknown outcome with the job id. */
-static void test_k2_lost_ack_reply_is_unknown_outcome(void **state)
+ * calls report an unknown outcome with the job id. Rule K2. */
+static void test_lost_ack_reply_is_unknown_outcome(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
@@ -188,8 +188,9 @@ static void test_k2_lost_ack_reply_is_unknown_outcome(void **state)
     jobq_job_free(job);
 }
 
-/* If the acknowledgement never reached the store, a retry completes the job exactly once. */
-static void test_k2_unsent_ack_can_be_retried(void **state)
+/* If the acknowledgement never reached the store, a retry completes the job exactly once. Rule
+ * K2. */
+static void test_unsent_ack_can_be_retried(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
@@ -210,14 +211,14 @@ static void test_k2_unsent_ack_can_be_retried(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_b5_push_reports_unknown_outcome),
-        TEST(test_b5_batch_reports_unknown_outcomes),
-        cmocka_unit_test(test_b5_lost_capacity_reply_is_retryable),
-        TEST(test_k2_recovers_job_after_lost_reserve_reply),
-        TEST(test_k2_connect_failure_reserves_nothing),
-        TEST(test_c5_failure_suspends_rescue),
-        TEST(test_k2_lost_ack_reply_is_unknown_outcome),
-        TEST(test_k2_unsent_ack_can_be_retried),
+        TEST(test_push_reports_unknown_outcome),
+        TEST(test_batch_reports_unknown_outcomes),
+        cmocka_unit_test(test_lost_capacity_reply_is_retryable),
+        TEST(test_recovers_job_after_lost_reserve_reply),
+        TEST(test_connect_failure_reserves_nothing),
+        TEST(test_failure_suspends_rescue),
+        TEST(test_lost_ack_reply_is_unknown_outcome),
+        TEST(test_unsent_ack_can_be_retried),
     };
 
     return cmocka_run_group_tests_name("core/lost_replies", tests, NULL, NULL);

@@ -133,7 +133,7 @@ static void test_rejects_malformed_dsns(void **state)
 }
 
 /* Rule P2: passwords are masked, even in malformed DSNs. */
-static void test_p2_masks_passwords(void **state)
+static void test_passwords_are_masked(void **state)
 {
     static const char *const rows[][2] = {
         {"sqlite:queue.db", "sqlite:queue.db"},
@@ -207,7 +207,7 @@ static bool has_driver(const char *name)
 }
 
 /* Covers rule P2 with mistyped server DSNs and option names from other libraries. */
-static void test_p2_rejects_invalid_server_dsns(void **state)
+static void test_rejects_invalid_server_dsns(void **state)
 {
     static const struct {
         const char *driver, *dsn, *expected_error; /* skipped unless `driver` is built */
@@ -315,12 +315,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_splits_dsn_into_parts),
         cmocka_unit_test(test_rejects_malformed_dsns),
-        cmocka_unit_test(test_p2_masks_passwords),
+        cmocka_unit_test(test_passwords_are_masked),
         cmocka_unit_test(test_rejects_invalid_store_settings),
         cmocka_unit_test(test_explicit_verification_overrides_alias),
         cmocka_unit_test(test_resolves_default_and_named_connections),
         cmocka_unit_test(test_explicit_options_override_dsn),
-        cmocka_unit_test(test_p2_rejects_invalid_server_dsns),
+        cmocka_unit_test(test_rejects_invalid_server_dsns),
     };
     int failed = cmocka_run_group_tests_name("dsn", tests, NULL, NULL);
 

@@ -266,7 +266,7 @@ static void test_opens_once(void **state)
 }
 
 /* Rule K4: a forked child opens its own connection and does not close its parent's. */
-static void test_k4_child_reconnects_after_fork(void **state)
+static void test_child_reconnects_after_fork(void **state)
 {
     int64_t now_ms;
     int status;
@@ -492,7 +492,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_missing_features, set_up),
         cmocka_unit_test_setup(test_opens_once, set_up),
-        cmocka_unit_test_setup(test_k4_child_reconnects_after_fork, set_up),
+        cmocka_unit_test_setup(test_child_reconnects_after_fork, set_up),
         cmocka_unit_test_setup(test_push_is_split, set_up),
         cmocka_unit_test_setup(test_exchange_is_split, set_up),
         cmocka_unit_test_setup(test_rejected_value_does_not_block_batch, set_up),

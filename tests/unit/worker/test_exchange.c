@@ -156,7 +156,7 @@ static void assert_job_counts(fixture *f, size_t prefetched, size_t ended, int64
 /* Rule K2: a fetch fails with an unknown outcome, and the store executes it only after the worker
  * has reconciled. The worker does not know about the jobs that this fetch reserved. It finds them
  * because it reconciles once more when it becomes idle. */
-static void test_k2_fetch_executed_after_reconciliation(void **state)
+static void test_fetch_executed_after_reconciliation(void **state)
 {
     fixture *f = *state;
     jobq_exchange late = {.worker = f->scheduler->id,
@@ -180,7 +180,7 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
 
 /* Rule K2: the exchange was applied but its reply was lost. The two results are reported as
  * unknown, not as lost leases. The two fetched jobs are requeued immediately. */
-static void test_k2_reconciles_after_lost_reply(void **state)
+static void test_reconciles_after_lost_reply(void **state)
 {
     fixture *f = *state;
 
@@ -206,8 +206,9 @@ static void test_k2_reconciles_after_lost_reply(void **state)
     assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 2);
 }
 
-/* Rule C4: a job whose fetch reply was lost keeps its attempts and its position in the queue. */
-static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
+/* Rule C4: a job whose fetch reply was lost keeps its attempts and its position in the queue. Rule
+ * K2. */
+static void test_lost_fetch_keeps_attempts_and_order(void **state)
 {
     fixture *f = *state;
 
@@ -228,8 +229,8 @@ static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
     }
 }
 
-/* If the request never reached the store, the next exchange settles the results. */
-static void test_k2_resends_unapplied_settlements(void **state)
+/* If the request never reached the store, the next exchange settles the results. Rule K2. */
+static void test_resends_unapplied_settlements(void **state)
 {
     fixture *f = *state;
 
@@ -246,8 +247,8 @@ static void test_k2_resends_unapplied_settlements(void **state)
     }
 }
 
-/* A store without transactions applies only one of four settlements. */
-static void test_k2_completes_partially_applied_batch(void **state)
+/* A store without transactions applies only one of four settlements. Rule K2. */
+static void test_completes_partially_applied_batch(void **state)
 {
     fixture *f = *state;
 
@@ -267,8 +268,8 @@ static void test_k2_completes_partially_applied_batch(void **state)
 
 /* The store executes an exchange only after the worker has given up on it and reconciled. The
  * worker sends the settlement again, and the store rejects it because the job is already done. This
- * rejection must not count as a lost lease. */
-static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
+ * rejection must not count as a lost lease. Rule K2. */
+static void test_late_settlement_is_not_a_lost_lease(void **state)
 {
     fixture *f = *state;
     jobq_settlement late;
@@ -291,8 +292,8 @@ static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
 }
 
-/* A reservation that timed out may still have been applied. */
-static void test_k2_requeues_jobs_of_timed_out_fetch(void **state)
+/* A reservation that timed out may still have been applied. Rule K2. */
+static void test_requeues_jobs_of_timed_out_fetch(void **state)
 {
     fixture *f = *state;
 
@@ -306,8 +307,8 @@ static void test_k2_requeues_jobs_of_timed_out_fetch(void **state)
     assert_job_counts(f, 0, 0, 2, 0);
 }
 
-/* Reconciliation is repeated if listing or requeueing the reserved jobs fails. */
-static void test_k2_retries_failed_reconciliation(void **state)
+/* Reconciliation is repeated if listing or requeueing the reserved jobs fails. Rule K2. */
+static void test_retries_failed_reconciliation(void **state)
 {
     fixture *f = *state;
 
@@ -329,8 +330,8 @@ static void test_k2_retries_failed_reconciliation(void **state)
     assert_false(f->scheduler->reconcile->needed);
 }
 
-/* Reconciliation finds more jobs than one call can requeue. */
-static void test_k2_reconciles_in_batches(void **state)
+/* Reconciliation finds more jobs than one call can requeue. Rule K2. */
+static void test_reconciles_in_batches(void **state)
 {
     fixture *f = *state;
 
@@ -348,8 +349,8 @@ static void test_k2_reconciles_in_batches(void **state)
     assert_job_counts(f, 0, 0, 5, 0);
 }
 
-/* The worker keeps the jobs that it had fetched before the reply was lost. */
-static void test_k2_keeps_prefetched_jobs(void **state)
+/* The worker keeps the jobs that it had fetched before the reply was lost. Rule K2. */
+static void test_keeps_prefetched_jobs(void **state)
 {
     fixture *f = *state;
 
@@ -367,7 +368,7 @@ static void test_k2_keeps_prefetched_jobs(void **state)
 /* ---- partial failures ------------------------------------------------------------------------ */
 
 /* Rule D6: settlements committed before the fetch failed count as confirmed. */
-static void test_d6_confirms_settlements_before_failed_fetch(void **state)
+static void test_confirms_settlements_before_failed_fetch(void **state)
 {
     fixture *f = *state;
 
@@ -385,7 +386,7 @@ static void test_d6_confirms_settlements_before_failed_fetch(void **state)
 /* Rule C3: the store rejects a batch, so its settlements are resent one by one. The store becomes
  * busy after two of them. These two must not be sent again, because the store would reject them and
  * the worker would report a lost lease. */
-static void test_c3_rejected_batch_then_busy_store(void **state)
+static void test_rejected_batch_then_busy_store(void **state)
 {
     fixture *f = *state;
 
@@ -407,7 +408,7 @@ static void test_c3_rejected_batch_then_busy_store(void **state)
 /* ---- leases ---------------------------------------------------------------------------------- */
 
 /* Rule C5: after a store failure, a worker rescues no jobs for one lease period. */
-static void test_c5_failure_suspends_rescue(void **state)
+static void test_failure_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
@@ -429,7 +430,7 @@ static void test_c5_failure_suspends_rescue(void **state)
 
 /* Rule K1: the time spent in the failed call is subtracted from the backoff, so a call that took
  * 5 s is retried almost at once. The backoff is also at most a third of the lease. */
-static void test_k1_retry_delay(void **state)
+static void test_failed_call_counts_towards_the_backoff(void **state)
 {
     jobq__scheduler *scheduler = ((fixture *)*state)->scheduler;
 
@@ -442,7 +443,7 @@ static void test_k1_retry_delay(void **state)
 }
 
 /* Rule C5: a failure of any call suspends rescues. */
-static void test_c5_any_failed_call_suspends_rescue(void **state)
+static void test_any_failed_call_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
@@ -477,8 +478,9 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
     }
 }
 
-/* A worker keeps its jobs after an outage longer than the lease if they were not rescued. */
-static void test_c5_late_renewal_keeps_jobs(void **state)
+/* A worker keeps its jobs after an outage longer than the lease if they were not rescued. Rule
+ * C5. */
+static void test_late_renewal_keeps_jobs(void **state)
 {
     fixture *f = *state;
 
@@ -498,8 +500,8 @@ static void test_c5_late_renewal_keeps_jobs(void **state)
 }
 
 /* If another worker rescued the jobs, prefetched jobs are dropped and the pending result is
- * rejected as a lost lease. */
-static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
+ * rejected as a lost lease. Rule C5. */
+static void test_drops_jobs_rescued_by_a_peer(void **state)
 {
     fixture *f = *state;
     jobq_maintenance maintenance = {.limit = 100, .allow_rescue = true, .stalls_per_crash = 10};
@@ -521,8 +523,8 @@ static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
 }
 
-/* Losing the reply to a renewal does not affect the prefetched jobs. */
-static void test_k2_lost_renewal_reply_is_harmless(void **state)
+/* Losing the reply to a renewal does not affect the prefetched jobs. Rule K2. */
+static void test_lost_renewal_reply_is_harmless(void **state)
 {
     fixture *f = *state;
 
@@ -538,8 +540,8 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
 }
 
 /* The reply to a lease renewal says how many jobs the store has reserved for the worker. The worker
- * reconciles if that number differs from its own count twice in a row. */
-static void test_k2_count_mismatch_triggers_reconciliation(void **state)
+ * reconciles if that number differs from its own count twice in a row. Rule K2. */
+static void test_count_mismatch_triggers_reconciliation(void **state)
 {
     fixture *f = *state;
     jobq_batch lost = {0};
@@ -567,7 +569,7 @@ static void test_k2_count_mismatch_triggers_reconciliation(void **state)
 /* ---- waiting, giving up ---------------------------------------------------------------------- */
 
 /* Rule C9: a wait interrupted by a signal does not count as a failure. */
-static void test_c9_interrupted_wait(void **state)
+static void test_interrupted_wait_is_no_failure(void **state)
 {
     fixture *f = *state;
 
@@ -578,7 +580,7 @@ static void test_c9_interrupted_wait(void **state)
 }
 
 /* Rule K1: by default the worker keeps retrying, and counts every failure. */
-static void test_k1_retries_indefinitely_by_default(void **state)
+static void test_retries_indefinitely_by_default(void **state)
 {
     fixture *f = *state;
     jobq__actions actions;
@@ -597,7 +599,7 @@ static void test_k1_retries_indefinitely_by_default(void **state)
 
 /* Rule K1: the worker gives up on an unreachable store while it has three unconfirmed results. The
  * first was sent and may have been stored, so only the other two are counted as lost. */
-static void test_k1_abandons_results(void **state)
+static void test_worker_abandons_unconfirmed_results(void **state)
 {
     fixture *f = *state;
 
@@ -643,7 +645,7 @@ static jobq__inflight *fetch_unique_job(fixture *f)
 
 /* Rule B6: a job with unique_scope=until_started may start only after the store has freed its
  * unique key. The worker repeats that request after an outage or a lost reply. */
-static void test_b6_retries_key_release_after_outage(void **state)
+static void test_retries_key_release_after_outage(void **state)
 {
     fixture *f = *state;
     jobq__inflight *inflight = fetch_unique_job(f);
@@ -666,7 +668,7 @@ static void test_b6_retries_key_release_after_outage(void **state)
 
 /* Rule B6: if the store rejects the key release, the lease is lost. The worker drops the job
  * without starting or settling it. */
-static void test_b6_rejected_key_release_drops_job(void **state)
+static void test_rejected_key_release_drops_job(void **state)
 {
     fixture *f = *state;
     jobq__inflight *inflight = fetch_unique_job(f);
@@ -683,7 +685,7 @@ static void test_b6_rejected_key_release_drops_job(void **state)
  * counts the rejected job as done if the handler requested the statement (has_statement). If the
  * worker knows that it has lost the lease (lost), the handler must also have succeeded, because the
  * statement fails without a lease. */
-static void test_o1_rejected_settlement_with_done_statement(void **state)
+static void test_rejected_settlement_with_done_statement(void **state)
 {
     static const struct {
         bool has_statement, lost;
@@ -722,7 +724,7 @@ static void test_o1_rejected_settlement_with_done_statement(void **state)
 
 /* Rule N1: metrics stay buffered during an outage. After a lost reply they are not resent, because
  * the store may already have added them and would then count them twice. */
-static void test_n1_metrics_are_stored_once(void **state)
+static void test_metrics_are_stored_once(void **state)
 {
     fixture *f = *state;
     jobq_metrics *list;
@@ -753,32 +755,32 @@ static void test_n1_metrics_are_stored_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_k2_reconciles_after_lost_reply),
-        TEST(test_k2_lost_fetch_keeps_attempts_and_order),
-        TEST(test_k2_resends_unapplied_settlements),
-        TEST(test_k2_completes_partially_applied_batch),
-        TEST(test_k2_late_settlement_is_not_a_lost_lease),
-        TEST(test_k2_fetch_executed_after_reconciliation),
-        TEST(test_k2_requeues_jobs_of_timed_out_fetch),
-        TEST(test_k2_retries_failed_reconciliation),
-        TEST(test_k2_reconciles_in_batches),
-        TEST(test_k2_keeps_prefetched_jobs),
-        TEST(test_d6_confirms_settlements_before_failed_fetch),
-        TEST(test_c3_rejected_batch_then_busy_store),
-        TEST(test_c5_failure_suspends_rescue),
-        TEST(test_k1_retry_delay),
-        TEST(test_c5_any_failed_call_suspends_rescue),
-        TEST(test_c5_late_renewal_keeps_jobs),
-        TEST(test_c5_drops_jobs_rescued_by_a_peer),
-        TEST(test_k2_lost_renewal_reply_is_harmless),
-        TEST(test_k2_count_mismatch_triggers_reconciliation),
-        TEST(test_c9_interrupted_wait),
-        TEST(test_k1_retries_indefinitely_by_default),
-        TEST(test_k1_abandons_results),
-        TEST(test_b6_retries_key_release_after_outage),
-        TEST(test_b6_rejected_key_release_drops_job),
-        TEST(test_o1_rejected_settlement_with_done_statement),
-        TEST(test_n1_metrics_are_stored_once),
+        TEST(test_reconciles_after_lost_reply),
+        TEST(test_lost_fetch_keeps_attempts_and_order),
+        TEST(test_resends_unapplied_settlements),
+        TEST(test_completes_partially_applied_batch),
+        TEST(test_late_settlement_is_not_a_lost_lease),
+        TEST(test_fetch_executed_after_reconciliation),
+        TEST(test_requeues_jobs_of_timed_out_fetch),
+        TEST(test_retries_failed_reconciliation),
+        TEST(test_reconciles_in_batches),
+        TEST(test_keeps_prefetched_jobs),
+        TEST(test_confirms_settlements_before_failed_fetch),
+        TEST(test_rejected_batch_then_busy_store),
+        TEST(test_failure_suspends_rescue),
+        TEST(test_failed_call_counts_towards_the_backoff),
+        TEST(test_any_failed_call_suspends_rescue),
+        TEST(test_late_renewal_keeps_jobs),
+        TEST(test_drops_jobs_rescued_by_a_peer),
+        TEST(test_lost_renewal_reply_is_harmless),
+        TEST(test_count_mismatch_triggers_reconciliation),
+        TEST(test_interrupted_wait_is_no_failure),
+        TEST(test_retries_indefinitely_by_default),
+        TEST(test_worker_abandons_unconfirmed_results),
+        TEST(test_retries_key_release_after_outage),
+        TEST(test_rejected_key_release_drops_job),
+        TEST(test_rejected_settlement_with_done_statement),
+        TEST(test_metrics_are_stored_once),
     };
 
     return cmocka_run_group_tests_name("worker/exchange", tests, NULL, NULL);

@@ -56,7 +56,7 @@ static bool emits_idle(void)
 }
 
 /* Rule M1: `looping` is emitted exactly once before each job. */
-static void test_m1_before_each_job(void **state)
+static void test_before_each_job(void **state)
 {
     (void)state;
     for (int i = 0; i < 3; i++) {
@@ -70,7 +70,7 @@ static void test_m1_before_each_job(void **state)
 /* Rule M1: a job arrives while the `idle` listeners are running. `looping` was emitted before
  * `idle`, but its listeners may want to veto by now, so it is emitted again before the job
  * starts. */
-static void test_m1_after_idle(void **state)
+static void test_looping_is_emitted_again_after_idle(void **state)
 {
     (void)state;
     assert_true(emits_looping_on_timer());
@@ -83,7 +83,7 @@ static void test_m1_after_idle(void **state)
 }
 
 /* Rule M1: an idle worker emits `looping` once per polling interval (the option `sleep`). */
-static void test_m1_on_timer(void **state)
+static void test_idle_worker_emits_looping_periodically(void **state)
 {
     (void)state;
     assert_true(emits_looping_on_timer());
@@ -95,7 +95,7 @@ static void test_m1_on_timer(void **state)
 }
 
 /* Rule M1: a veto lasts until the next `looping` event and suppresses `idle`. */
-static void test_m1_veto(void **state)
+static void test_veto_lasts_until_the_next_looping(void **state)
 {
     (void)state;
     assert_true(emits_looping_on_timer());
@@ -107,8 +107,8 @@ static void test_m1_veto(void **state)
     assert_false(worker->loop.vetoed);
 }
 
-/* No events are emitted without listeners. */
-static void test_m1_no_events_without_listeners(void **state)
+/* No events are emitted without listeners. Rule M1. */
+static void test_no_events_without_listeners(void **state)
 {
     (void)state;
     worker->loop.wants_looping = worker->loop.wants_idle = false;
@@ -123,11 +123,11 @@ static void test_m1_no_events_without_listeners(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_m1_before_each_job),
-        TEST(test_m1_after_idle),
-        TEST(test_m1_on_timer),
-        TEST(test_m1_veto),
-        TEST(test_m1_no_events_without_listeners),
+        TEST(test_before_each_job),
+        TEST(test_looping_is_emitted_again_after_idle),
+        TEST(test_idle_worker_emits_looping_periodically),
+        TEST(test_veto_lasts_until_the_next_looping),
+        TEST(test_no_events_without_listeners),
     };
 
     return cmocka_run_group_tests_name("worker/loop_events", tests, NULL, NULL);

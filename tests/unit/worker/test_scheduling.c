@@ -263,7 +263,8 @@ static void start_final_attempts(fixture *f, int count)
     assign(f);
 }
 
-static void test_c5_lists_one_job_per_slot(void **state)
+/* Rule C5. */
+static void test_lists_one_job_per_slot(void **state)
 {
     fixture *f = *state;
 
@@ -272,7 +273,8 @@ static void test_c5_lists_one_job_per_slot(void **state)
     assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
-static void test_c5_one_exchange_settles_and_starts(void **state)
+/* Rule C5. */
+static void test_one_exchange_settles_and_starts(void **state)
 {
     fixture *f = *state;
     int exchanges, renewals;
@@ -291,8 +293,8 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     assert_rescue_counts(f, CHILDREN, /* others */ 16);
 }
 
-/* A fetch of its own would double the commits per job. */
-static void test_c13_prefetch_waits_for_the_next_write_ahead(void **state)
+/* A fetch of its own would double the commits per job. Rule C13. */
+static void test_prefetch_waits_for_the_next_write_ahead(void **state)
 {
     fixture *f = *state;
 
@@ -304,7 +306,8 @@ static void test_c13_prefetch_waits_for_the_next_write_ahead(void **state)
     assert_true(f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count);
 }
 
-static void test_c5_finished_job_stays_listed_until_settled(void **state)
+/* Rule C5. */
+static void test_finished_job_stays_listed_until_settled(void **state)
 {
     fixture *f = *state;
 
@@ -315,7 +318,8 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
-static void test_c5_revoked_job_leaves_running_list(void **state)
+/* Rule C5. */
+static void test_revoked_job_leaves_running_list(void **state)
 {
     fixture *f = *state;
 
@@ -327,7 +331,8 @@ static void test_c5_revoked_job_leaves_running_list(void **state)
     assert_rescue_counts(f, /* crashed */ 1, /* others */ 1);
 }
 
-static void test_c5_no_start_after_a_lost_reply(void **state)
+/* Rule C5. */
+static void test_no_start_after_a_lost_reply(void **state)
 {
     fixture *f = *state;
 
@@ -342,7 +347,8 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
     assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
 }
 
-static void test_c5_no_start_after_a_rescue(void **state)
+/* Rule C5. */
+static void test_no_start_after_a_rescue(void **state)
 {
     fixture *f = *state;
 
@@ -355,7 +361,8 @@ static void test_c5_no_start_after_a_rescue(void **state)
     assert_int_equal(f->scheduler->jobs->assigned, 0);
 }
 
-static void test_c5_record_starts_covers_every_attempt(void **state)
+/* Rule C5. */
+static void test_record_starts_covers_every_attempt(void **state)
 {
     fixture *f = *state;
 
@@ -367,7 +374,8 @@ static void test_c5_record_starts_covers_every_attempt(void **state)
     assert_rescue_counts(f, CHILDREN, /* others */ 3);
 }
 
-static void test_c5_lists_one_job_per_async_slot(void **state)
+/* Rule C5. */
+static void test_lists_one_job_per_async_slot(void **state)
 {
     fixture *f = *state;
 
@@ -384,7 +392,8 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     assert_rescue_counts(f, /* crashed */ 8, /* others */ 12);
 }
 
-static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
+/* Rule B6. */
+static void test_key_is_freed_only_for_a_free_slot(void **state)
 {
     fixture *f = *state;
 
@@ -406,7 +415,8 @@ static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
 
 /* ---- order ----------------------------------------------------------------------------------- */
 
-static void test_c1_nothing_overtakes_a_final_attempt(void **state)
+/* Rule C1. */
+static void test_nothing_overtakes_a_final_attempt(void **state)
 {
     fixture *f = *state;
 
@@ -424,8 +434,9 @@ static void test_c1_nothing_overtakes_a_final_attempt(void **state)
     assert_string_equal(start_job(f, 0)->delivery->name, "one_try");
 }
 
-/* A job that is not async needs a child to itself, so one child stops receiving async jobs. */
-static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
+/* A job that is not async needs a child to itself, so one child stops receiving async jobs. Rule
+ * G1. */
+static void test_one_child_drains_for_an_exclusive_job(void **state)
 {
     fixture *f = *state;
 
@@ -445,7 +456,8 @@ static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
 
 /* ---- prefetch -------------------------------------------------------------------------------- */
 
-static void test_c13_allowance_follows_recent_jobs(void **state)
+/* Rule C13. */
+static void test_allowance_follows_recent_jobs(void **state)
 {
     fixture *f = *state;
 
@@ -460,8 +472,9 @@ static void test_c13_allowance_follows_recent_jobs(void **state)
     assert_int_equal(f->scheduler->input.demand, CHILDREN);
 }
 
-/* Once a prefetched job has waited for 120 ms, all unstarted jobs go back to the store. */
-static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
+/* Once a prefetched job has waited for 120 ms, all unstarted jobs go back to the store. Rule
+ * C13. */
+static void test_timeout_returns_all_unstarted_jobs(void **state)
 {
     fixture *f = *state;
 
@@ -481,7 +494,8 @@ static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
     assert_int_equal(f->scheduler->input.demand, 0);
 }
 
-static void test_c13_large_payloads_stop_prefetching(void **state)
+/* Rule C13. */
+static void test_large_payloads_stop_prefetching(void **state)
 {
     fixture *f = *state;
 
@@ -497,8 +511,9 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
 }
 
 /* Jobs that were fetched together share one block of memory (a fetch batch). A job that runs for
- * long moves to a batch of its own, so that it does not keep the other payloads in memory. */
-static void test_c13_long_job_releases_its_fetch_batch(void **state)
+ * long moves to a batch of its own, so that it does not keep the other payloads in memory. Rule
+ * C13. */
+static void test_long_job_releases_its_fetch_batch(void **state)
 {
     fixture *f = *state;
     const jobq__inflight *inflight;
@@ -514,8 +529,8 @@ static void test_c13_long_job_releases_its_fetch_batch(void **state)
 }
 
 /* Another worker may still return the jobs that it prefetched. A worker that exits when its queues
- * are empty therefore fetches once more, after twice the prefetch timeout of 120 ms. */
-static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
+ * are empty therefore fetches once more, after twice the prefetch timeout of 120 ms. Rule G3. */
+static void test_waits_once_for_jobs_prefetched_by_a_peer(void **state)
 {
     fixture *f = *state;
     jobq_batch batch = {0};
@@ -550,23 +565,23 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_c5_lists_one_job_per_slot),
-        TEST(test_c5_one_exchange_settles_and_starts),
-        TEST(test_c13_prefetch_waits_for_the_next_write_ahead),
-        TEST(test_c5_finished_job_stays_listed_until_settled),
-        TEST(test_c5_revoked_job_leaves_running_list),
-        TEST(test_c5_no_start_after_a_lost_reply),
-        TEST(test_c5_no_start_after_a_rescue),
-        TEST(test_c5_record_starts_covers_every_attempt),
-        TEST(test_c5_lists_one_job_per_async_slot),
-        TEST(test_b6_key_is_freed_only_for_a_free_slot),
-        TEST(test_c1_nothing_overtakes_a_final_attempt),
-        TEST(test_g1_one_child_drains_for_an_exclusive_job),
-        TEST(test_c13_allowance_follows_recent_jobs),
-        TEST(test_c13_timeout_returns_all_unstarted_jobs),
-        TEST(test_c13_large_payloads_stop_prefetching),
-        TEST(test_c13_long_job_releases_its_fetch_batch),
-        TEST(test_g3_waits_once_for_jobs_prefetched_by_a_peer),
+        TEST(test_lists_one_job_per_slot),
+        TEST(test_one_exchange_settles_and_starts),
+        TEST(test_prefetch_waits_for_the_next_write_ahead),
+        TEST(test_finished_job_stays_listed_until_settled),
+        TEST(test_revoked_job_leaves_running_list),
+        TEST(test_no_start_after_a_lost_reply),
+        TEST(test_no_start_after_a_rescue),
+        TEST(test_record_starts_covers_every_attempt),
+        TEST(test_lists_one_job_per_async_slot),
+        TEST(test_key_is_freed_only_for_a_free_slot),
+        TEST(test_nothing_overtakes_a_final_attempt),
+        TEST(test_one_child_drains_for_an_exclusive_job),
+        TEST(test_allowance_follows_recent_jobs),
+        TEST(test_timeout_returns_all_unstarted_jobs),
+        TEST(test_large_payloads_stop_prefetching),
+        TEST(test_long_job_releases_its_fetch_batch),
+        TEST(test_waits_once_for_jobs_prefetched_by_a_peer),
     };
 
     return cmocka_run_group_tests_name("worker/scheduling", tests, NULL, NULL);
