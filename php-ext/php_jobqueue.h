@@ -4,11 +4,6 @@
  * between PHP values and the library's types, and worker/ runs user code for the worker.
  *
  * A function that returns FAILURE has thrown an exception.
- *
- * Terms: an attempt is one run of a job. To settle a job is to report its outcome to the store. An
- * inline worker runs jobs in the calling process. Otherwise a supervisor process (the master)
- * starts child processes that run them. A failure hook is the `failed` callback that runs when a
- * job has failed permanently.
  */
 #ifndef PHP_JOBQUEUE_H
 #define PHP_JOBQUEUE_H

@@ -3,9 +3,7 @@
  * The operations of the store layer. Each validates its arguments, connects if necessary and calls
  * the driver. reply_check.c validates the results.
  *
- * An exchange is one store call that applies settlements (the outcomes of a worker's finished
- * jobs), records which jobs are running, and reserves new jobs. A cached connection is one that was
- * kept open between web requests.
+ * A cached connection is one that was kept open between web requests.
  */
 #include "driver/driver.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::chain(), batch() and flow(), which create flows from iterables. The jobs of a flow are its
- * members. Each is given as an item like those of pushMany().
+ * Queue::chain(), batch() and flow(), which create flows from iterables. Each member is given as an
+ * item like those of pushMany().
  */
 #include "php_jobqueue.h"
 

@@ -1,7 +1,5 @@
 --TEST--
 Invalid DSNs and options are rejected, and passwords are never shown (rules B1, P2)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

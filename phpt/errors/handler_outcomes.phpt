@@ -1,11 +1,10 @@
 --TEST--
 Outcomes of exceptions, exit, fatal errors and signals in a handler (rules D2 - D5, E2; case B067)
 --DESCRIPTION--
-Each output line shows a job's state after one attempt, followed by its stored error.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-"gone" means that the job has succeeded and was deleted.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B067 are listed in doc/internals/cases.md.
+Each output line shows a job's state after one attempt, followed by its stored error. job_summary()
+prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. "gone"
+means that the job has succeeded and was deleted. work() runs a worker until its queues are empty;
+journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

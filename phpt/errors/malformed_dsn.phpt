@@ -1,7 +1,5 @@
 --TEST--
 A malformed DSN is a usage error, not a connection error; an unknown option lists the valid ones (rule J1)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,11 +1,10 @@
 --TEST--
 A payload that exceeds memory_limit crashes its job rather than being "undecodable"; the worker continues (rules A7, C5, D5)
 --DESCRIPTION--
-The two error lines come from the failure hook, the step in which the worker reports a dead job.
-The hook decodes the payload again, so it runs out of memory too.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+The two error lines come from the failure hook, the step in which the worker reports a dead job. The
+hook decodes the payload again, so it runs out of memory too. job_summary() prints NAME STATE REASON
+LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. work() runs a worker until its
+queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

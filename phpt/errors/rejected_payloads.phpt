@@ -2,7 +2,6 @@
 Unserializable values are rejected with their path, and nothing is stored (rule A4; case B020)
 --DESCRIPTION--
 36 in the output is the length of a generated job id, so it means that the push succeeded.
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B020 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

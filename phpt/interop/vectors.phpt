@@ -2,7 +2,6 @@
 Reference payloads decode and encode exactly; malformed payloads are kept and reported (rules A5, A6, A7)
 --DESCRIPTION--
 The vectors are MessagePack bodies with their expected values; see tests/interop/vectors/README.md.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 sqlite3

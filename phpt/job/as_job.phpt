@@ -1,9 +1,9 @@
 --TEST--
 Job classes: pushed by their properties, rebuilt by named arguments with declared types (rules B2, A7)
 --DESCRIPTION--
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
+is dead. work() runs a worker until its queues are empty; journal() returns the lines that any
+process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

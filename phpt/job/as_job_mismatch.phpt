@@ -1,8 +1,8 @@
 --TEST--
 Job classes: scalars are not coerced, maps convert to stdClass, and no payload means no arguments (rules A5, A7)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

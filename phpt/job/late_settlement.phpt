@@ -1,10 +1,9 @@
 --TEST--
 Calling release() or fail() after the handler has ended throws LogicException; the outcome of fail() is "failed" (rules D3, F2)
 --DESCRIPTION--
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-"gone" means that the job has succeeded and was deleted.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
+is dead. "gone" means that the job has succeeded and was deleted. work() runs a worker until its
+queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

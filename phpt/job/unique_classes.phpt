@@ -1,7 +1,5 @@
 --TEST--
 Different job classes with equal unique parameters do not conflict (rule B6)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

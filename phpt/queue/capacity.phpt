@@ -2,7 +2,6 @@
 Queue capacity: QueueFull, which jobs count, and how the limit is set (rules B4, F4)
 --DESCRIPTION--
 36 in the output is the length of a generated job id, so it means that the push succeeded.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

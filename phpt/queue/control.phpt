@@ -1,7 +1,5 @@
 --TEST--
 Queue::pause, resume, restartWorkers, cancel, clear, prune (rules L1, L2, L3, F4)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

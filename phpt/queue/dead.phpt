@@ -1,7 +1,5 @@
 --TEST--
 Listing, retrying and deleting dead jobs with dead(), retry() and forget(): pagination, filters and invalid requests (rules F1, F4)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

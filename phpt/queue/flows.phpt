@@ -1,7 +1,5 @@
 --TEST--
 chain(), batch(), flow() and the flow methods of Job (rules V1 to V8)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

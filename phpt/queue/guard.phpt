@@ -3,7 +3,6 @@ A guarded push is stored only if the guard is true (rule B7)
 --DESCRIPTION--
 A guard is a condition (SQL, or Lua on Redis) that the store checks atomically with the push.
 36 in the output is the length of a generated job id, so it means that the push succeeded.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

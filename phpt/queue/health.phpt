@@ -1,8 +1,8 @@
 --TEST--
 Queue::workers lists live workers, doctor runs health checks, and flush deletes dead jobs (rules N4, N5, F4)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,7 +1,5 @@
 --TEST--
 limit(), removeLimit(), limits() and JobInfo::$blockedBy (rules U1, U4, U7)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

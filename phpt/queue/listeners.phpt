@@ -2,7 +2,6 @@
 job.pushed fires after the store confirms the push; a listener that throws has no effect (rule M2)
 --DESCRIPTION--
 36 in the output is the length of a generated job id, so it means that the push succeeded.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,7 +1,5 @@
 --TEST--
 An attempt whose lease expires appears in the job's history, and the job gets an error if that makes it dead (rule F5; cases B037, B065)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B037 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --ENV--

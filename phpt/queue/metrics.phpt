@@ -1,9 +1,8 @@
 --TEST--
 Per-minute metrics and the audit (rules N1, N5)
 --DESCRIPTION--
-The audit is a check of doctor() that every job is in exactly one state.
-work() runs a worker until its queues are empty.
-Rule numbers refer to doc/reference/behaviour.md.
+The audit is a check of doctor() that every job is in exactly one state. work() runs a worker until
+its queues are empty.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 Options: unknown names are always rejected, a list is not a number, and a past date means now (rules B9, G1, G6)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 Options of the wrong type are rejected with the option name, the expected type and the given value (rule G1)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 Pagination continues after the job at the cursor has been removed (rules N1, F4)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -2,7 +2,6 @@
 Persistent connections are reused for the same options and working directory, limited to 8, and not shared with forked processes (rule K9)
 --DESCRIPTION--
 work() runs a worker until its queues are empty.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 pcntl

@@ -2,7 +2,6 @@
 pushMany: results in order, invalid items fail individually, generators in constant memory (rule B3)
 --DESCRIPTION--
 36 in the output is the length of a generated job id, so it means that the push succeeded.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

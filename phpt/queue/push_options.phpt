@@ -1,7 +1,5 @@
 --TEST--
 Push options: behaviour and validation (rules A1, B2, B6, B9; case B141)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B141 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,9 +1,8 @@
 --TEST--
 Queue::reserve: jobs come in priority order, the caller acknowledges them, and an expired lease prevents that (rules C1, C3, D3, O3)
 --DESCRIPTION--
-A job's fence is a fencing token: a number that increases with each delivery.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-Rule numbers refer to doc/reference/behaviour.md.
+A job's fence is a fencing token: a number that increases with each delivery. job_summary() prints
+NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 Payloads keep their values and types in a round trip (rules A2, A3; cases B016, B020)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B016 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --INI--

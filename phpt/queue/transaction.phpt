@@ -1,7 +1,5 @@
 --TEST--
 Pushing and completing a job inside the application's transaction (rules B8, O1)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 pdo

@@ -1,7 +1,5 @@
 --TEST--
 Queue statements through mysqli, ext-pgsql and SQLite3: rollback, commit and job completion (rules B8, O1)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

@@ -1,9 +1,8 @@
 --TEST--
 Unique keys: keep, replace with one successor, error, until_started; idempotent pushes (rules B5, B6)
 --DESCRIPTION--
-A successor is a job that waits for a running job to give up the same unique key.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

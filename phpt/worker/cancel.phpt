@@ -2,7 +2,6 @@
 Cancellation: isCancelled(), checkpoint(), hard cancel; returning completes a cancelled job and throwing makes it dead (rule L3)
 --DESCRIPTION--
 journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 posix

@@ -1,9 +1,8 @@
 --TEST--
 Child exit: flushes Monolog and runs the child's shutdown functions and destructors, but not the master's (rule K7)
 --DESCRIPTION--
-The master is the process that forks the children, which run the jobs.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+The master is the process that forks the children, which run the jobs. work() runs a worker until
+its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 pdo_sqlite

@@ -2,7 +2,6 @@
 Output: a job that closes STDOUT and STDERR does not affect later jobs (rule K8)
 --DESCRIPTION--
 work() runs a worker until its queues are empty.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

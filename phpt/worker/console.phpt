@@ -2,7 +2,6 @@
 Console::run with a given worker and with --bootstrap; exit codes (rules G2, J1)
 --DESCRIPTION--
 journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

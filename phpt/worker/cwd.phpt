@@ -1,9 +1,9 @@
 --TEST--
 The working directory is restored after a job, including interrupted and inline jobs (rule D7, case B146)
 --DESCRIPTION--
-An inline worker runs jobs in the calling process instead of in child processes.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B146 are listed in doc/internals/cases.md.
+An inline worker runs jobs in the calling process instead of in child processes. work() runs a
+worker until its queues are empty; journal() returns the lines that any process has passed to
+record().
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,9 +1,9 @@
 --TEST--
 Middleware order, $next, defer, events and listeners that throw (rules D1, D2, D8, M1, M2; case B140)
 --DESCRIPTION--
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B140 are listed in doc/internals/cases.md.
+job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
+is dead. work() runs a worker until its queues are empty; journal() returns the lines that any
+process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,10 +1,9 @@
 --TEST--
 executeFenced() runs a statement only under a valid lease; fingerprint() (rules O1, O2, C11)
 --DESCRIPTION--
-executeFenced() runs SQL (on Redis, Lua) atomically with a check that this attempt still owns the job.
-fingerprint() is a hash of the job's name, version and payload.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+executeFenced() runs SQL (on Redis, Lua) atomically with a check that this attempt still owns the
+job. fingerprint() is a hash of the job's name, version and payload. work() runs a worker until its
+queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

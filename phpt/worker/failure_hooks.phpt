@@ -1,9 +1,8 @@
 --TEST--
 The failure hook: all handler types and causes of death, its arguments, log line and event (rule F6, M1, M2)
 --DESCRIPTION--
-A failure hook is the `failed` callback, which runs when a job has failed permanently (is dead).
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

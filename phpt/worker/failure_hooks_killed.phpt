@@ -1,9 +1,8 @@
 --TEST--
 A killed failure hook is retried; its third and last try does not receive the job's payload (rule F6)
 --DESCRIPTION--
-A failure hook is the `failed` callback, which runs when a job has failed permanently (is dead).
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 posix

@@ -2,7 +2,6 @@
 Fork: an open PDO connection prevents the start, unless each child loads the application (rules K5, K6)
 --DESCRIPTION--
 work() runs a worker until its queues are empty.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 pdo_sqlite

@@ -1,9 +1,8 @@
 --TEST--
 Fork: phpredis reconnects in each child, and the master keeps its connection (rule K5)
 --DESCRIPTION--
-The master is the process that forks the children, which run the jobs.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+The master is the process that forks the children, which run the jobs. work() runs a worker until
+its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 redis

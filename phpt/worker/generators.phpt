@@ -2,7 +2,6 @@
 A callback that contains yield is rejected or fails its job (rule D9)
 --DESCRIPTION--
 work() runs a worker until its queues are empty.
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

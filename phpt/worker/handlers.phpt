@@ -1,9 +1,9 @@
 --TEST--
 Kinds of handlers, resolvers, registration errors (rules F3, G6)
 --DESCRIPTION--
-A resolver is a callback or container that supplies the handler for a job name that is not registered.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-Rule numbers refer to doc/reference/behaviour.md.
+A resolver is a callback or container that supplies the handler for a job name that is not
+registered. job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-"
+unless the job is dead.
 --EXTENSIONS--
 jobqueue
 --FILE--

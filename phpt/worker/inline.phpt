@@ -1,11 +1,10 @@
 --TEST--
 An inline worker (processes: 0) fires events and records timeouts, exit() and fatal errors (rules D4, D5, G8)
 --DESCRIPTION--
-The exit code 13 means that a job was interrupted.
-An inline worker runs jobs in the calling process instead of in child processes.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+The exit code 13 means that a job was interrupted. An inline worker runs jobs in the calling process
+instead of in child processes. job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters.
+REASON is "-" unless the job is dead. journal() returns the lines that any process has passed to
+record().
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,9 +1,8 @@
 --TEST--
 A process is not reused after a timeout, even a swallowed one (rules I2, I4, I5)
 --DESCRIPTION--
-executeFenced() runs a statement only while this attempt still owns the job.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+executeFenced() runs a statement only while this attempt still owns the job. work() runs a worker
+until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,8 +1,8 @@
 --TEST--
 Memory of a child stays flat over many jobs of every kind (case B144; tests/bench/leak.php runs a million)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Cases such as B144 are listed in doc/internals/cases.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

@@ -1,10 +1,9 @@
 --TEST--
 The looping and idle events, vetoing from looping, and the queue.paused and queue.resumed events (rules M1, M2, L1, G3)
 --DESCRIPTION--
-The looping event fires before each job. A listener that returns false vetoes it: no job starts.
-An inline worker runs jobs in the calling process instead of in child processes.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+The looping event fires before each job. A listener that returns false vetoes it: no job starts. An
+inline worker runs jobs in the calling process instead of in child processes. work() runs a worker
+until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

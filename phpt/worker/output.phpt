@@ -1,8 +1,8 @@
 --TEST--
 Output buffers are neither lost nor duplicated; children have separate state and random numbers (rule D7; cases B146, B149)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B146 are listed in doc/internals/cases.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

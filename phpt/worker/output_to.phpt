@@ -1,9 +1,8 @@
 --TEST--
 The output option sends the worker's log to a stream or a callable, in a pool and inline (rule G4)
 --DESCRIPTION--
-An inline worker runs jobs in the calling process instead of in child processes.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-Rule numbers refer to doc/reference/behaviour.md.
+An inline worker runs jobs in the calling process instead of in child processes. job_summary()
+prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 --EXTENSIONS--
 jobqueue
 --INI--

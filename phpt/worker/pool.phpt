@@ -1,8 +1,8 @@
 --TEST--
 A pool runs every job exactly once; options, queues, counters, exit code (rules B1, C1, G2, G3, J1; case B151)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B151 are listed in doc/internals/cases.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 Option precedence: push, handler, command line, run(), constructor, default (rules B2, G1)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,9 +1,8 @@
 --TEST--
 A class or object from a resolver keeps the options of its #[AsJob] (rule G6)
 --DESCRIPTION--
-A resolver is a callback that supplies the handler for a job name that is not registered.
-work() runs a worker until its queues are empty.
-Rule numbers refer to doc/reference/behaviour.md.
+A resolver is a callback that supplies the handler for a job name that is not registered. work()
+runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,9 +1,8 @@
 --TEST--
 Tracked jobs: progress(), results and wait(); results that cannot be stored (rules N7, D1)
 --DESCRIPTION--
-A job pushed with track: true keeps its progress and result after it ends.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+A job pushed with track: true keeps its progress and result after it ends. work() runs a worker
+until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

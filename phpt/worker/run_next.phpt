@@ -1,9 +1,8 @@
 --TEST--
 runNext() runs one job inline without log output; exit ends the process after the job is recorded (rules D4, G2, G8)
 --DESCRIPTION--
-An inline worker runs jobs in the calling process instead of in child processes.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-Rule numbers refer to doc/reference/behaviour.md.
+An inline worker runs jobs in the calling process instead of in child processes. job_summary()
+prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 --EXTENSIONS--
 jobqueue
 --FILE--

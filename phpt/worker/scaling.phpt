@@ -1,8 +1,8 @@
 --TEST--
 The options weights and maxProcesses (rules W1, W3)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 set_time_limit() of one handler does not affect the next one (rules C5, D7)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

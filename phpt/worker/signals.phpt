@@ -1,11 +1,10 @@
 --TEST--
 SIGTERM is visible to the job and lets it finish; a second SIGTERM throws JobStop without using a try (rules C11, H1)
 --DESCRIPTION--
-Each line starts with the worker's exit code, which is 13 if a job was interrupted.
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-"gone" means that the job has succeeded and was deleted.
-journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+Each line starts with the worker's exit code, which is 13 if a job was interrupted. job_summary()
+prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. "gone"
+means that the job has succeeded and was deleted. journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 posix

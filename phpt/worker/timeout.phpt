@@ -1,10 +1,9 @@
 --TEST--
 Timeouts interrupt sleeps and loops with an exception; the child is killed if it swallows the exception (rules I1, I2, D1)
 --DESCRIPTION--
-job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
-"gone" means that the job has succeeded and was deleted.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
+is dead. "gone" means that the job has succeeded and was deleted. work() runs a worker until its
+queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--

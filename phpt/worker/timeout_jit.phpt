@@ -1,8 +1,8 @@
 --TEST--
 Timeouts interrupt JIT-compiled loops and never affect the next job (case B070)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Cases such as B070 are listed in doc/internals/cases.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 opcache

@@ -1,8 +1,8 @@
 --TEST--
 Security: a job's name or payload cannot reach unregistered classes, functions or files (rule P1); extend() works in a child process (rule O1)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
-Rule numbers refer to doc/reference/behaviour.md.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has
+passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,7 +1,5 @@
 --TEST--
 Handler output is complete, in whole lines, in order, and precedes the job's log line (rules D7, G4; case B149)
---DESCRIPTION--
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B149 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

@@ -3,8 +3,6 @@
 
 The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
 registers a handler and record() passes values to the test.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

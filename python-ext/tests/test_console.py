@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""python -m jobqueue offers the same commands as the jobqueue program.
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""python -m jobqueue offers the same commands as the jobqueue program."""
 from __future__ import annotations
 
 import os

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Compares the run times of schedules with croniter, and time zones with zoneinfo (rule T2).
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Compares the run times of schedules with croniter, and time zones with zoneinfo (rule T2)."""
 from __future__ import annotations
 
 import random

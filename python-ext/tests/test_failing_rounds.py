@@ -1,7 +1,4 @@
-"""Workers whose rounds of the coordinator fail. tests/unit/core/test_damage.c covers the records.
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Workers whose rounds of the coordinator fail. tests/unit/core/test_damage.c covers the records."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests chain(), batch(), flow() and the flow methods of Job (rules V1 to V8).
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Tests chain(), batch(), flow() and the flow methods of Job (rules V1 to V8)."""
 from __future__ import annotations
 
 import asyncio

@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: MIT
 """Tests capacity, unique keys, guards, results, progress and fenced statements on every store.
 
-A guard is a condition that the store checks atomically with a push. A fenced statement is SQL (on
-Redis, Lua) that the store executes only while the attempt still owns its job. An inline worker
-(processes=0) runs jobs in the calling process. The `program` fixture (conftest.py) runs a worker
-script in a subprocess. In the script, @on(name) registers a handler and record() passes values to
-the test.
-
-Rule numbers refer to doc/reference/behaviour.md.
+A fenced statement is SQL (on Redis, Lua) that the store executes only while the attempt still owns
+its job. An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
+(conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
+record() passes values to the test.
 """
 from __future__ import annotations
 

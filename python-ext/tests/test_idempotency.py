@@ -6,8 +6,6 @@ A tracked job keeps its result after it ends. Repeating an idempotent push with 
 effect during its window (idempotent_for). A push with on_duplicate="replace" overwrites the waiting
 job that has the same unique key. If that push is idempotent, its id is kept as an alias of that
 job.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

@@ -6,8 +6,6 @@ runs jobs in the calling process. In a pool, the master process forks and superv
 which run the jobs. Exit code 13 means that the worker stopped because a job was interrupted. The
 `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
 registers a handler and record() passes values to the test.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

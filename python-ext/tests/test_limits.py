@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests limit(), remove_limit(), limits() and JobInfo.blocked_by (rules U1, U4, U7).
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Tests limit(), remove_limit(), limits() and JobInfo.blocked_by (rules U1, U4, U7)."""
 from __future__ import annotations
 
 import asyncio

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Messages and log lines use a decimal point even if the locale uses a comma (rule G4).
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Messages and log lines use a decimal point even if the locale uses a comma (rule G4)."""
 from __future__ import annotations
 
 import os

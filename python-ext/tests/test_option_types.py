@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Options of the wrong type are rejected with the option name, the expected type and the actual
 type. They never fall back to a default silently (rule G1).
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

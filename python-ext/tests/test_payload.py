@@ -2,8 +2,6 @@
 """Payload encoding and decoding (rules A2 to A7).
 
 The vectors are MessagePack bodies with their expected values, shared with the C and PHP tests.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

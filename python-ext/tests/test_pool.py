@@ -4,8 +4,6 @@
 In a pool, the master process forks and supervises the children, which run the jobs. The `program`
 fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a
 handler and record() passes values to the test.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Queue: pushing, reserving, listing and administering jobs.
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Queue: pushing, reserving, listing and administering jobs."""
 from __future__ import annotations
 
 import gc

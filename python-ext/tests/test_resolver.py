@@ -4,8 +4,6 @@
 A resolver is a callback that returns the handler for a job name that is not registered. The
 `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
 registers a handler and record() passes values to the test.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

@@ -1,11 +1,6 @@
 # SPDX-License-Identifier: MIT
 """An invalid guard or fenced statement raises ValueError with the server's message (rules B7, O1).
 Nothing is stored, and the Queue remains usable.
-
-A guard is a condition that the store checks atomically with a push. A fenced statement is one that
-the store executes only while the attempt still owns its job.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

@@ -4,8 +4,6 @@ lose jobs, hang or crash if the worker shared the Queue's handle.
 
 An inline worker (processes=0) runs jobs in the calling process. A handle is the library's
 connection to the store.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

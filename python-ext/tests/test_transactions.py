@@ -6,8 +6,6 @@ push_statement() and done_statement() return SQL that the application executes o
 connection. An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
 (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
 record() passes values to the test.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

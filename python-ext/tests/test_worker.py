@@ -3,8 +3,6 @@
 
 An inline worker (processes=0) runs jobs in the calling process. run_one() pushes and runs one job,
 and returns its JobInfo, or None if the job succeeded and was deleted.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

@@ -9,9 +9,8 @@
  *     --against=TREE      compares this build with the one in another source tree
  *
  * In TARGETS, to drain is to run all jobs of a queue. A baseline is a minimal hand-written queue on
- * the same store (baseline.h). A worker consists of a master (supervisor), a dispatcher (store
- * client) and children that run handlers. An aged store holds many old jobs. Tracked and kept jobs
- * stay in the store after they complete.
+ * the same store (baseline.h). An aged store holds many old jobs. Tracked and kept jobs stay in the
+ * store after they complete.
  */
 require __DIR__ . '/benchmark.php';
 require __DIR__ . '/stores.php';

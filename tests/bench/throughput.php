@@ -5,9 +5,8 @@
  * repetitions, so that changing load on the machine affects both.
  *
  * A baseline is a minimal hand-written queue on the same store (baseline.h). To drain a queue is to
- * run all its jobs. The ledger is a file in which the workers record their measurements. A worker
- * consists of a master (supervisor), a dispatcher (store client) and children that run handlers.
- * The subprocess push_many pushes one warm-up job first, so draining it runs $n + 1 jobs.
+ * run all its jobs. The ledger is a file in which the workers record their measurements. The
+ * subprocess push_many pushes one warm-up job first, so draining it runs $n + 1 jobs.
  */
 final class Throughput extends Benchmark
 {

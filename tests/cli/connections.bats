@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # Selecting a store: DSN errors, named connections, missing SQLite files, migrate and ping.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# The doctor command on healthy stores and on deliberately misconfigured ones (rule N5).
-# It grades each finding as ok, note or problem, and exits with 3 if there is a problem.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
+# The doctor command on healthy stores and on deliberately misconfigured ones (rule N5). It grades
+# each finding as ok, note or problem, and exits with 3 if there is a problem.
 
 load helpers
 

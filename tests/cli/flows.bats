@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The commands flow and flows, and flow ids in other commands (rules V1, V2, V5, V6).
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -1,10 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# Capacity, deduplication, guards, results, retention, metrics and the audit, on every store.
-# A guard is a condition that the store checks atomically with a push. The audit checks that every
-# job is in exactly one state.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
+# Capacity, deduplication, guards, results, retention, metrics and the audit, on every store. The
+# audit checks that every job is in exactly one state.
 
 load helpers
 

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The read-only commands show, jobs, stats and workers.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

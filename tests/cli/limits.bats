@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The commands limit and limits, and what show says about a blocked job (rules U1, U4, U7).
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

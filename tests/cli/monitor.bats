@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The monitor command, which checks queues against thresholds.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # Parsing of commands and options: syntax, aliases, validation and suggestions.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

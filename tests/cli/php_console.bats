@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The work command of the PHP console. Needs TEST_PHP_EXECUTABLE and JOBQUEUE_EXTENSION.
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # Checks that the commands behave the same on every store. See use_store in helpers.bash.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

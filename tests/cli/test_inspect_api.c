@@ -2,8 +2,6 @@
  *
  * Tests the inspection API that the console uses: the worker list (rule N4), including allocation
  * failures, and the doctor's findings (rule N5).
- *
- * Ids such as N4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

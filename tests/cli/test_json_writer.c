@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * The console's JSON output escapes terminal control characters in stored strings (rule G4).
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

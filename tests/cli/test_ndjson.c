@@ -2,10 +2,7 @@
  *
  * Tests valid and invalid input lines of `push -`, and their error messages (rules A1, A4).
  *
- * `jobqueue push -` reads one JSON object per line (NDJSON) from standard input. A guard is a
- * condition that the store checks atomically with a push.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * `jobqueue push -` reads one JSON object per line (NDJSON) from standard input.
  */
 #include "harness/harness.h"
 

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# The interactive top command, run inside tmux.
-# Test names that start with a single letter refer to that key.
-# Rule numbers refer to doc/reference/behaviour.md.
+# The interactive top command, run inside tmux. Test names that start with a single letter refer to
+# that key.
 
 load helpers
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The periodic refresh of `stats --watch`.
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

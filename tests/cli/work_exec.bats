@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
 # The work command with --exec, which runs an external program for each job.
-# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
-# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

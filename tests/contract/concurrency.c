@@ -3,10 +3,7 @@
  * Tests that every driver must pass with several processes: wake-ups, forks and races. Child
  * processes never return to the test runner.
  *
- * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
  * `store` is the store under test, and `got` holds the jobs that were reserved last.
- *
- * Ids such as C7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/contract.h"
 

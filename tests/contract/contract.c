@@ -3,14 +3,9 @@
  * Tests that every driver must pass. Each test gets an empty store and simulates time by shifting
  * the clock.
  *
- * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
- * token identifies one delivery of a job, and the fence is a delivery number that is never reset.
- * To rescue a job is to make it ready again after its lease has expired. `store` is the store under
- * test, and `got` holds the jobs that were reserved last. pass_time(wall_ms, boot_ms) advances the
- * clock for delays and the clock for leases.
- *
- * Ids such as B5 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B120 are listed in doc/internals/cases.md.
+ * A token identifies one delivery of a job, and the fence is a delivery number that is never reset.
+ * `store` is the store under test, and `got` holds the jobs that were reserved last.
+ * pass_time(wall_ms, boot_ms) advances the clock for delays and the clock for leases.
  */
 #include "contract/contract.h"
 

@@ -2,9 +2,6 @@
  *
  * The contract suite: tests shared by all drivers. Each driver's test program supplies a
  * contract_driver and may add its own tests.
- *
- * Ids such as C7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B054 are listed in doc/internals/cases.md.
  */
 #ifndef JOBQ_TESTS_CONTRACT_H
 #define JOBQ_TESTS_CONTRACT_H

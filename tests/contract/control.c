@@ -5,11 +5,8 @@
  *
  * The generation counts restart requests. The control version is a counter that changes with every
  * pause, resume, restart or cancel request. A failure hook is a job that is pushed when another job
- * is buried (marked dead); the hooks of queue "q" go to the internal queue "\x01q". To rescue a job
- * is to make it ready again after its lease has expired. `store` is the store under test, and `got`
- * holds the jobs that were reserved last.
- *
- * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
+ * is buried (marked dead); the hooks of queue "q" go to the internal queue "\x01q". `store` is the
+ * store under test, and `got` holds the jobs that were reserved last.
  */
 #include "contract/control.h"
 

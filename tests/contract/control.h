@@ -2,8 +2,6 @@
  *
  * Declares the driver tests in control.c (pausing, restart requests, cancellation, clearing and
  * failure callbacks), so that contract.c can run them.
- *
- * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #ifndef JOBQ_TESTS_CONTRACT_CONTROL_H
 #define JOBQ_TESTS_CONTRACT_CONTROL_H

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests of blocked and journaled jobs, which every driver must pass. doc/internals/coordination.md
- * specifies them and explains the terms. A successor is a job that waits for a reserved job to
- * release its unique key. In expect_journal, the admission flags are numbers: ADMITTED is 1,
- * ORDERED 2, RATE_LIMITED 4 and STARTED 8.
+ * specifies them and explains the terms. In expect_journal, the admission flags are numbers:
+ * ADMITTED is 1, ORDERED 2, RATE_LIMITED 4 and STARTED 8.
  */
 #include "contract/coordination.h"
 

@@ -3,13 +3,8 @@
  * Tests that every driver must pass for capacity, replacement by unique key, retention, results,
  * metrics, application statements and the audit (rules B4 to B6, F4, N1, N7).
  *
- * To settle a job is to record its outcome. To rescue a job is to make it ready again after its
- * lease has expired. A successor is a job that waits for a running job to release its unique key. A
- * guard is a condition for a push, and a fenced statement executes only while the worker owns its
- * job. The audit reports jobs in an inconsistent state as orphans. `store` is the store under test,
- * and `got` holds the jobs that were reserved last.
- *
- * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
+ * The audit reports jobs in an inconsistent state as orphans. `store` is the store under test, and
+ * `got` holds the jobs that were reserved last.
  */
 #include "contract/guarantees.h"
 

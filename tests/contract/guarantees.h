@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Declares the driver tests in guarantees.c (capacity, unique keys, retention, results, metrics and
- * the audit), so that contract.c can run them. A successor is a job that waits for a running job to
- * release its unique key.
- *
- * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
+ * the audit), so that contract.c can run them.
  */
 #ifndef JOBQ_TESTS_GUARANTEES_H
 #define JOBQ_TESTS_GUARANTEES_H

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Shorthands for pushing, reserving and inspecting jobs in the tests that every driver must pass.
- * contract.h documents each function. An exchange is one store call that settles jobs (records
- * their outcomes) and reserves new ones.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * contract.h documents each function.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"

@@ -3,11 +3,8 @@
  * Tests that every driver must pass with large batches, for which drivers use separate code paths.
  * A rejected item must not affect the rest of its batch.
  *
- * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
- * token identifies one delivery of a job. `store` is the store under test, and `got` holds the jobs
- * that were reserved last.
- *
- * Ids such as B3 in test names and comments are rules in doc/reference/behaviour.md.
+ * A token identifies one delivery of a job. `store` is the store under test, and `got` holds the
+ * jobs that were reserved last.
  */
 #include "contract/contract.h"
 

@@ -6,9 +6,7 @@
  * expected state, checks that no job is lost, duplicated or in two states. JOBQUEUE_TEST_SEED and
  * JOBQUEUE_TEST_STEPS override the seed and the number of steps.
  *
- * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
- * token identifies one delivery of a job. To rescue a job is to make it ready again after its lease
- * has expired.
+ * A token identifies one delivery of a job.
  *
  * Each step simulates ten seconds. Each kind of duration ends at a different offset within a step,
  * so no job becomes due between the calls to the two stores, and no two jobs are due at the same

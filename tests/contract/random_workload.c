@@ -6,8 +6,6 @@
  * remain, and all unique keys (rule B6) and all capacity (rule B4) must be free.
  *
  * JOBQUEUE_TEST_SEED and JOBQUEUE_TEST_STEPS override the seed and the number of steps.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "contract/random_workload.h"
 

@@ -2,14 +2,8 @@
  *
  * Redis driver tests that run on both a single server and a Cluster.
  *
- * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
- * To rescue a job is to make it ready again after its lease has expired. A successor is a job that
- * waits for a running job to release its unique key. A guard is a Lua condition for a push, and a
- * fenced statement is Lua code that executes only while the worker owns its job. The audit checks
- * that each job is in exactly one state. `store` is the store under test, and `got` holds the jobs
- * that were reserved last.
- *
- * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
+ * The audit checks that each job is in exactly one state. `store` is the store under test, and
+ * `got` holds the jobs that were reserved last.
  */
 #include "contract/redis_common.h"
 

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Declares the tests in redis_common.c, which run on both a single Redis server and a Cluster. A
- * successor is a job that waits for a running job to release its unique key.
- *
- * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
+ * Declares the tests in redis_common.c, which run on both a single Redis server and a Cluster.
  */
 #ifndef JOBQ_TESTS_REDIS_COMMON_H
 #define JOBQ_TESTS_REDIS_COMMON_H

@@ -4,16 +4,9 @@
  * server-specific tests: the view, pushing from SQL, privileges, terminated backends, connection
  * poolers and concurrent transactions.
  *
- * To settle a job is to record its outcome, and an exchange is one store call that settles jobs and
- * reserves new ones. A guard is an SQL query that must be true for a push to proceed. A fenced
- * statement is application SQL that is executed only while the worker still owns its job.
- *
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
  * clock.
- *
- * Ids such as N6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B039 are listed in doc/internals/cases.md.
  */
 #include "contract/coordination.h"
 #include "contract/pgsql_fixture.h"

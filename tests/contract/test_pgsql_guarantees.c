@@ -3,12 +3,6 @@
  * PostgreSQL tests beyond those that every driver must pass: capacity with concurrent producers,
  * statements in application transactions, races on unique keys, and diagnostics.
  *
- * To settle a job is to record its outcome, and an exchange is one store call that settles jobs and
- * reserves new ones. To rescue a job is to make it ready again after its worker's lease has
- * expired. A successor is a job that waits for a reserved job to release its unique key. A guard is
- * an SQL query that must be true for a push to proceed. A fenced statement is application SQL that
- * is executed only while the worker still owns its job.
- *
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
  * clock. The driver tracks the size of a queue with a capacity as the sum of its rows in the table
@@ -16,8 +10,6 @@
  *
  * In raw SQL, `seq` is the primary key of a job, `rank` is 9 minus its priority, and state 0 means
  * ready, delayed or reserved.
- *
- * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"

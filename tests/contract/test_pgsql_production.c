@@ -2,9 +2,9 @@
  *
  * PostgreSQL under production conditions: shared databases, replication, old data, many workers.
  *
- * To settle a job is to record its outcome. `store` is the handle under test, and `got` holds the
- * jobs reserved last (contract.h). In raw SQL, job states are 0 (ready, delayed or reserved), 3
- * (done) and 4 (dead), and rank is 9 minus the priority. `fence` increases with each delivery.
+ * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). In raw
+ * SQL, job states are 0 (ready, delayed or reserved), 3 (done) and 4 (dead), and rank is 9 minus
+ * the priority. `fence` increases with each delivery.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"

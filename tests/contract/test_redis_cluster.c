@@ -3,11 +3,7 @@
  * Runs the tests that every driver must pass (contract.c) on a Redis Cluster with three master
  * nodes, plus Cluster-specific tests. A slot is a Cluster hash slot.
  *
- * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
  * `store` is the store under test, and `got` holds the jobs that were reserved last.
- *
- * Ids such as C1 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B143 are listed in doc/internals/cases.md.
  */
 #include "contract/redis_common.h"
 #include "contract/redis_coordination.h"

@@ -3,21 +3,12 @@
  * Runs the contract suite (the tests that every driver must pass) on SQLite, plus file-specific
  * tests: permissions, locks, full disks, forks and access by other programs.
  *
- * To settle a job is to record its outcome, and an exchange is one store call that settles jobs and
- * reserves new ones. To rescue a job is to make it ready again after its worker's lease has
- * expired. A successor is a job that waits for a reserved job to release its unique key. A guard is
- * an SQL query that must be true for a push to proceed. A fenced statement is application SQL that
- * is executed only while the worker still owns its job.
- *
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. In raw SQL, job states are 0
  * (ready, delayed or reserved), 3 (done) and 4 (dead), and rank is 9 minus the priority.
  *
  * `seq` is the job's primary key, key_state 2 marks a successor, and relative deadlines count from
  * `deadline_base`.
- *
- * Ids such as N6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B099 are listed in doc/internals/cases.md.
  */
 #include "contract/contract.h"
 #include "contract/coordination.h"

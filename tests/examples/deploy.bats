@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
-# Tests the deployment files in examples/deploy. Each test extracts the commands from a file and runs them, with the
-# system paths redirected to a temporary directory.
-# Rule numbers refer to doc/reference/behaviour.md.
+# Tests the deployment files in examples/deploy. Each test extracts the commands from a file and
+# runs them, with the system paths redirected to a temporary directory.
 # bats file_tags=slow
 load ../helpers
 

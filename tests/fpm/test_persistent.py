@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests that PHP reuses its connection to the store across php-fpm requests (rule K9).
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""Tests that PHP reuses its connection to the store across php-fpm requests (rule K9)."""
 import contextlib
 import os
 import select

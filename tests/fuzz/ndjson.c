@@ -3,8 +3,7 @@
  * Fuzzes the input lines of "push -", including guards. A line must produce either an error or a
  * valid job.
  *
- * Each line is one job as a JSON object. A guard is a condition that the store checks atomically
- * with a push.
+ * Each line is one job as a JSON object.
  */
 #include "console/cmd/ndjson.h"
 #include "console/cmd/push_guard.h"

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Wraps the operations of the memory driver so that they fail on request (see scripted.h). An
- * exchange is one store call that records the outcomes of finished jobs (settles them) and reserves
- * new jobs.
+ * Wraps the operations of the memory driver so that they fail on request (see scripted.h).
  */
 #include "harness/scripted.h"
 

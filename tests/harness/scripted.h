@@ -2,11 +2,6 @@
  *
  * Fault injection for the memory driver. A call can fail before it executes, or afterwards to
  * simulate a lost reply. Rules K2, C5, D6.
- *
- * An exchange is one store call that records the outcomes of finished jobs (its settlements) and
- * reserves new jobs.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #ifndef JOBQ_TESTS_HARNESS_SCRIPTED_H
 #define JOBQ_TESTS_HARNESS_SCRIPTED_H

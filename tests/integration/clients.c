@@ -3,8 +3,7 @@
  * Concurrent client processes for the integration tests, and the consistency checks that they run
  * (see clients.h).
  *
- * The ledger is a text file in which the test handlers of pool.h record what they do. A worker's
- * children run the handlers, and its dispatcher process talks to the store.
+ * A worker's children run the handlers, and its dispatcher process talks to the store.
  */
 #include "integration/clients.h"
 

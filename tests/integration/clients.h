@@ -2,9 +2,6 @@
  *
  * A group of client processes that push, modify and inspect jobs while a worker runs. They record
  * their results in the ledger, the text file to which the test handlers also write (see pool.h).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers.
  */
 #ifndef JOBQ_TESTS_INTEGRATION_CLIENTS_H
 #define JOBQ_TESTS_INTEGRATION_CLIENTS_H

@@ -3,12 +3,8 @@
  * The worker fixture of the integration tests (see pool.h). The handlers at the top run in the
  * children of the worker. The functions at the bottom run in the test process.
  *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the handlers
- * record what they do. pool.h describes each handler.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
- * doc/internals/cases.md.
+ * The ledger is a text file in which the handlers record what they do. pool.h describes each
+ * handler.
  */
 #include "integration/pool.h"
 

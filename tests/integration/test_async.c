@@ -3,14 +3,8 @@
  * Several jobs running concurrently in one child process (async_concurrency), on every store. The
  * child calls jobq_worker_poll() the way an event loop would (rules C5, D1, G1, H1, I1).
  *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the child
- * records what it does. A crash is marked as "shared" if the process was also running other jobs.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as G1 in test names and comments are rules in doc/reference/behaviour.md.
+ * The ledger is a text file in which the child records what it does. A crash is marked as "shared"
+ * if the process was also running other jobs.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -11,14 +11,9 @@
  * JOBQUEUE_CHAOS_SECONDS (default 5) sets the duration, JOBQUEUE_CHAOS_WORKERS (default 4) the
  * number of workers and JOBQUEUE_TEST_SEED the random seed.
  *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. Each worker has a ledger, a text file in which its
- * handlers record the start and end of every job. A guard is a condition that the store checks
- * atomically with a push. A fenced statement is SQL or Lua that the store executes only while the
- * attempt still owns the job. A successor is a job that waits for a running job to release its
- * unique key. A tracked job keeps its result after it ends.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * Each worker has a ledger, a text file in which its handlers record the start and end of every
+ * job. A fenced statement is SQL or Lua that the store executes only while the attempt still owns
+ * the job. A tracked job keeps its result after it ends.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"

@@ -3,11 +3,6 @@
  * When a child (a forked process that runs handlers) of a C worker exits, it flushes stdio and runs
  * the exit handlers that jobs registered, but not those inherited from the master, the process that
  * started the worker (rule K7). All of them write to one text file, the ledger.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
 

@@ -2,16 +2,7 @@
  *
  * Clock skew between hosts: only the store's clock matters (rules B9, C10, C12, E3, N3).
  *
- * The ledger is a text file in which the test handlers of pool.h record what they do. To rescue a
- * job is to recover it from a worker whose lease has expired.
- *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B127 are listed in
- * doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

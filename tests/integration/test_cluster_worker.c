@@ -2,14 +2,7 @@
  *
  * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2; case B143).
  *
- * A slot is a Redis Cluster hash slot. The ledger is a text file in which the test handlers of
- * pool.h record what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B143 are listed in doc/internals/cases.md.
+ * A slot is a Redis Cluster hash slot.
  */
 #include "harness/cluster.h"
 #include "integration/pool.h"

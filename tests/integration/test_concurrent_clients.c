@@ -5,14 +5,9 @@
  *
  * Handlers and clients record what they do in the ledger, a text file that the tests then check.
  * The kills hit the worker's children, which run the handlers, and its dispatcher, which talks to
- * the store. To bury a job is to mark it as dead. To forget a dead job is to delete it.
+ * the store. To forget a dead job is to delete it.
  *
  * client_push() returns 0 (stored), 1 (duplicate), 2 (replaced a waiting job) or an error.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"

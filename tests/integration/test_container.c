@@ -2,16 +2,6 @@
  *
  * A worker in a container: running as PID 1 (case B085), and under the kernel's out-of-memory (OOM)
  * killer (case B056).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do. To bury a job is to mark it as dead.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as H1 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B085 are listed in doc/internals/cases.md.
  */
 #include "integration/pool.h"
 

@@ -2,15 +2,6 @@
  *
  * Controlling running workers through the store: pause, restart and cancel (rules L1 to L3, H2, G3,
  * G5).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do. To bury a job is to mark it as dead.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -5,8 +5,6 @@
  *
  * The "looping" event fires before each job. A listener can veto it to keep the child from starting
  * jobs.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 

@@ -3,16 +3,6 @@
  * Failure hooks (rule F6). A hook runs after the job is stored as dead, on a worker that has a
  * handler for the job's name. It normally runs once, uses the job's timeout and is not counted as a
  * job.
- *
- * A failure hook is the application's callback for a job that has failed permanently (is dead, or
- * buried). A worker consists of a master (the supervisor process), a dispatcher (the process that
- * talks to the store) and children that run the handlers. The ledger is a text file in which the
- * test handlers of pool.h record what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

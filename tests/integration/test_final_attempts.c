@@ -4,15 +4,6 @@
  * because the start is recorded in the store first. If the whole worker dies between that record
  * and the start, the job is buried (marked as dead) without having run. This may happen to at most
  * one job per child (rule C5).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as C5 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"

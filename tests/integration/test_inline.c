@@ -4,11 +4,7 @@
  * (rules D3, D4, E, F3, G3, G8, I1).
  *
  * Each test acts as the handler: it takes a job with next_job() and reports the outcome (settles
- * the job). To bury a job is to mark it as dead. Most tests call jobq__clock_shift(wall_ms,
- * monotonic_ms) instead of sleeping.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B140 are listed in
- * doc/internals/cases.md.
+ * the job). Most tests call jobq__clock_shift(wall_ms, monotonic_ms) instead of sleeping.
  */
 #include "harness/harness.h"
 

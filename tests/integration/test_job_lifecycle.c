@@ -2,14 +2,6 @@
  *
  * End-to-end tests on every store: push a job, run a worker and check the job's stored state (rules
  * A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
- *
- * The ledger is a text file in which the test handlers of pool.h record what they do. To bury a job
- * is to mark it as dead.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as C4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -2,17 +2,6 @@
  *
  * SIGKILL for each kind of worker process, and handlers that crash. Only the running job counts as
  * crashed, and no other job is lost or repeated (rules C5, D4, D5, D7, H3; cases B052, B072, B074).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do. To bury a job is to mark it as dead. To rescue a job is
- * to recover it from a worker whose lease has expired.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
- * doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

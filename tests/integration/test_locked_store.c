@@ -3,15 +3,7 @@
  * A locked or broken SQLite store (rules K1, K2, D6, J1), and the scheduling of prefetched jobs
  * when a child is idle (C5) or the worker is paused (H2).
  *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do. Some handlers wait until the test opens the gate, a flag
- * in that file.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * Some handlers wait until the test opens the gate, a flag in that file.
  */
 #include "integration/pool.h"
 

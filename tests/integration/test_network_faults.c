@@ -5,11 +5,7 @@
  * must succeed (rules B5, K2).
  *
  * The tests call the store layer directly, through a proxy that injects the faults. A cut closes
- * the connection after a given number of bytes. An exchange is one store call that records the
- * outcomes of finished jobs (settles them) and reserves new jobs.
- *
- * Ids such as B5 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B045 are listed in doc/internals/cases.md.
+ * the connection after a given number of bytes.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"

@@ -3,16 +3,7 @@
  * Handler output (rules D7, G4; case B149). Lines stay intact and in order, and survive a kill. An
  * unwritable destination neither fails handlers nor blocks the worker.
  *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The master collects the output of the other
- * processes and writes it. The ledger is a text file in which the test handlers of pool.h record
- * what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as D7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B149 are listed in doc/internals/cases.md.
+ * The master collects the output of the other processes and writes it.
  */
 #include "integration/pool.h"
 

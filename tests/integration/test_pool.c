@@ -2,16 +2,6 @@
  *
  * Basic behaviour of a worker with a pool of child processes: each job runs once, stop limits are
  * exact, and children are recycled (replaced when they reach a limit).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as G7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B083 are listed in doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -3,15 +3,7 @@
  * Readiness probes (rule G5): the file named by the `ready_file` option exists exactly while the
  * worker accepts jobs.
  *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. An inline worker (processes=0) runs handlers in
- * its own process. The ledger is a text file in which the test handlers of pool.h record what they
- * do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * An inline worker (processes=0) runs handlers in its own process.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -8,14 +8,8 @@
  * longer than its lease, so these tests suspend the worker and leave the server alone.
  *
  * A pool worker runs handlers in child processes and talks to the store from its dispatcher
- * process. An inline worker (processes=0) runs handlers in its own process. The ledger is a text
- * file in which the test handlers of pool.h record what they do. Some handlers wait until the test
- * opens the gate, a flag in that file.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * process. An inline worker (processes=0) runs handlers in its own process. Some handlers wait
+ * until the test opens the gate, a flag in that file.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

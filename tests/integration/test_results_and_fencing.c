@@ -4,11 +4,8 @@
  * kills and lost leases (rule O1), and idempotent pushes (rule B5), on every store.
  *
  * A fenced statement is SQL or Lua that the store executes only while the attempt still owns the
- * job. A worker consists of a master (the supervisor process), a dispatcher (the process that talks
- * to the store) and children that run the handlers. The handlers record what they do in the ledger,
- * a text file. Some wait until the test opens the gate, a flag in that file.
- *
- * Ids such as N7 in test names and comments are rules in doc/reference/behaviour.md.
+ * job. The handlers record what they do in the ledger, a text file. Some wait until the test opens
+ * the gate, a flag in that file.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"

@@ -4,7 +4,7 @@
  *
  * The handlers of pool.h record what they do in the ledger, a text file. The handler wait_for_gate
  * runs until the test opens the gate. The last argument of wait_until() and pool_stop() is a
- * timeout in seconds. Rule numbers refer to doc/reference/behaviour.md.
+ * timeout in seconds.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

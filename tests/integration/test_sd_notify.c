@@ -5,12 +5,7 @@
  * "main process").
  *
  * A pool runs handlers in child processes. An inline worker (processes=0) runs handlers in its own
- * process. The ledger is a text file in which the test handlers of pool.h record what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as G5 in test names and comments are rules in doc/reference/behaviour.md.
+ * process.
  */
 #include "integration/pool.h"
 

@@ -3,10 +3,7 @@
  * Servers that are read-only, full, loading, locked, unreachable or speak the wrong protocol. The
  * tests use real servers where possible, and a scripted peer otherwise (rules J1, K2, K3, P2).
  *
- * A scripted peer is a fake server that sends a fixed reply. An exchange is one store call that
- * records the outcomes of finished jobs (settles them) and reserves new jobs.
- *
- * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md.
+ * A scripted peer is a fake server that sends a fixed reply.
  */
 #include "harness/harness.h"
 #include "harness/stores.h"

@@ -4,16 +4,7 @@
  * is lost, and that a job runs twice only if the worker logged a reason (rules C2, C5, D6, H2, J1,
  * K1, K2).
  *
- * The ledger is a text file in which the test handlers of pool.h record what they do. Some handlers
- * wait until the test opens the gate, a flag in that file. An exchange is one store call that
- * records the outcomes of finished jobs (settles them) and reserves new jobs. To rescue a job is to
- * recover it from a worker whose lease has expired.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as D6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B104 are listed in doc/internals/cases.md.
+ * Some handlers wait until the test opens the gate, a flag in that file.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"

@@ -1,16 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * How a worker responds to stop, pause and status signals (rules H1, H2, H3; cases B083, B085).
- *
- * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
- * the store) and children that run the handlers. The ledger is a text file in which the test
- * handlers of pool.h record what they do.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as H2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
- * B083 are listed in doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

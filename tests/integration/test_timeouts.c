@@ -3,14 +3,7 @@
  * Enforcement of job timeouts (rules I1, I2; cases B050, B074, B078).
  *
  * At its timeout, a handler is interrupted with SIGURG. If it is still running after the grace
- * period (timeout_grace), its child process is killed. The ledger is a text file in which the test
- * handlers of pool.h record what they do. To bury a job is to mark it as dead.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B050 are listed in
- * doc/internals/cases.md.
+ * period (timeout_grace), its child process is killed.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

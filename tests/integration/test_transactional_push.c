@@ -3,13 +3,7 @@
  * Guarded pushes (rule B7) and pushes in the application's transaction (rule B8), from concurrent
  * producers that are killed at random.
  *
- * A guard is a condition that the store checks atomically with a push. The producers and the
- * worker's handlers record what they do in the ledger, a text file.
- *
- * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
- * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
- *
- * Ids such as B7 in test names and comments are rules in doc/reference/behaviour.md.
+ * The producers and the worker's handlers record what they do in the ledger, a text file.
  */
 #include "harness/stores.h"
 #include "integration/app_db.h"

@@ -4,8 +4,6 @@
 Runs on SQLite and on each server that JOBQUEUE_TEST_REDIS, _POSTGRES and _MARIADB name. The PHP
 side is peer.php, run by TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION. The vectors are
 the sample payloads in vectors/payload.json.
-
-Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""`ps` never shows a password from the command line of a C, PHP or Python worker (rule P2).
-
-Rule numbers refer to doc/reference/behaviour.md.
-"""
+"""`ps` never shows a password from the command line of a C, PHP or Python worker (rule P2)."""
 import os
 import subprocess
 import sys

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The memory driver's exchange: one call that settles a worker's finished jobs (records their
- * outcomes) and reserves new ones. A rescued job is one that became ready again because its
- * worker's lease expired. A failure hook is a job that runs the application's `failed` callback for
- * a dead job.
+ * outcomes) and reserves new ones.
  */
 #include "driver/memory/memory.h"
 #include "util/error.h"

@@ -2,8 +2,7 @@
  *
  * The memory driver's worker records, leases and maintenance. Maintenance makes due jobs ready,
  * makes the jobs of workers whose lease has expired ready again (rescue), and deletes jobs whose
- * retention has ended. A successor is a job that waits for a reserved job to release its unique
- * key.
+ * retention has ended.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores, looks up and removes jobs in the memory driver, and enforces unique keys and capacities.
- * A successor is a job that waits for a reserved job to release its unique key.
  */
 #include <string.h>
 

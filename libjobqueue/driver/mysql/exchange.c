@@ -3,8 +3,6 @@
  * The exchange: one transaction that settles a worker's finished jobs (records their outcomes) and
  * reserves its next jobs. The fast path uses one compound statement (fast_path.c), and the slow
  * path uses separate statements (settle.c, reserve.c).
- *
- * A rescued job is one that became ready again because its worker's lease expired.
  */
 #include "driver/mysql/exchange.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The fast path for small exchanges on MariaDB. An exchange is one store call that acknowledges a
- * worker's finished jobs and reserves new ones. In one round trip, a compound statement (BEGIN ...
+ * The fast path for small exchanges on MariaDB. In one round trip, a compound statement (BEGIN ...
  * END) reads the store's status, deletes completed jobs, reserves ready jobs and commits. It
  * declines other cases without changing anything. An error leaves its transaction open for the
  * caller to roll back.

@@ -3,7 +3,7 @@
  * kv_commit: stores the outcome of a round of the coordinator in one transaction
  * (doc/internals/coordination.md). The transaction begins by releasing the queue's claim, a lock
  * that expires. That checks the claim's token, and the row lock makes the next round wait for the
- * commit. To admit a blocked job is to make it ready.
+ * commit.
  *
  * All rows are locked by their primary key. A commit therefore never waits for the jobs and journal
  * entries that an open transaction of the application has inserted.

@@ -4,7 +4,6 @@
  * and grows while nothing happens. It persists across calls, so that a series of short waits also
  * backs off. The backoff also applies when ready jobs are locked by another connection.
  *
- * An exchange is one store call that acknowledges a worker's finished jobs and reserves new ones.
  * The control version is a counter of pauses, restarts and cancel requests; a change ends the wait.
  */
 #include <poll.h>

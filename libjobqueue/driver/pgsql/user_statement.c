@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes SQL that the application supplies. A guard is a query that must be true for a push to
- * proceed. A fenced statement is executed only while the worker still owns its job. Each runs in
- * one transaction with its push or lease check. Values are always passed as parameters: integers as
- * bigint, doubles as double precision and bytes as bytea. Strings are untyped, so the server infers
- * their type as it does for a quoted literal.
+ * Executes guards and fenced statements. Each runs in one transaction with its push or lease check.
+ * Values are always passed as parameters: integers as bigint, doubles as double precision and bytes
+ * as bytea. Strings are untyped, so the server infers their type as it does for a quoted literal.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lua code supplied by the application. A guard is a condition that must hold for a job to be
- * pushed. A fenced statement executes only while the worker still owns its job. The source and
- * parameters are passed as script arguments, and includes/user_script.lua executes them.
+ * Guards and fenced statements in Lua. The source and parameters are passed as script arguments,
+ * and includes/user_script.lua executes them.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Truth values and error messages for SQL that the application supplies. A guard is a query that
- * must be true for a push to proceed. A fenced statement is executed only while the worker still
- * owns its job.
+ * Truth values and error messages for guards and fenced statements.
  */
 #include <stdarg.h>
 

@@ -3,9 +3,8 @@
  * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
  * distinguish a duplicate id from a key conflict run only after an insert fails.
  *
- * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed
- * or jobqueue_blocked. A guard is the application's query that must be true for a push to proceed.
- * A failure-hook job runs the application's `failed` callback for a dead job.
+ * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed or
+ * jobqueue_blocked. A failure-hook job runs the application's `failed` callback for a dead job.
  */
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"

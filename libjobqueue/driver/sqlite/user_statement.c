@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes SQL that the application supplies. A guard is a query that must be true for a push to
- * proceed. A fenced statement is executed only while the worker still owns its job. `kind` says
- * which of the two it is: JOBQ__SQL_GUARD or JOBQ__SQL_FENCED. Values are always passed as
- * parameters.
+ * Executes guards and fenced statements. `kind` is JOBQ__SQL_GUARD or JOBQ__SQL_FENCED. Values are
+ * always passed as parameters.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Progress reports, results and fenced statements of jobs that run in a child process. Progress and
- * results go to the dispatcher process through shared memory (the child's slot). A fenced statement
- * is application SQL or Lua that the store executes only while the job is still reserved.
+ * results go to the dispatcher process through shared memory (the child's slot).
  *
  * The connection for statements is opened on first use and closed when the job ends, so that idle
  * children occupy no server connections. Handlers may close any descriptor, so the connection's

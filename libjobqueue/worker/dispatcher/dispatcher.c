@@ -6,7 +6,7 @@
  *
  * The master process forks the dispatcher, and kills it if it misses its watchdog deadline. Each
  * child process has a slot in shared memory, through which it receives jobs and returns results
- * (ipc/shm.h). To settle a job is to record its outcome in the store.
+ * (ipc/shm.h).
  */
 #include "worker/dispatcher/dispatcher.h"
 

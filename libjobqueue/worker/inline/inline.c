@@ -4,7 +4,7 @@
  * process. The lease is extended to cover each job's timeout. With no supervising process to kill
  * the process, timeouts and hard stops can only interrupt the handler with a signal.
  *
- * To settle a job is to record its outcome. A "hook" job runs the `failed` callback of a dead job.
+ * A "hook" job runs the `failed` callback of a dead job.
  */
 #include "worker/inline/inline.h"
 

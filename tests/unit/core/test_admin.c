@@ -3,8 +3,6 @@
  * Tests listing and counting jobs, and retrying and deleting dead jobs (rules F1, F4, N1).
  *
  * To resolve a dead job is to retry it or to delete (forget) it.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -4,12 +4,10 @@
  * pushing in the caller's transaction (B8). Tests run on the memory and SQLite stores where
  * supported.
  *
- * A guard is a condition that the store checks atomically with a push. jobq_queue_push() returns 0
- * if the job was stored, 1 if it was a duplicate, and 2 if it replaced a waiting job.
+ * jobq_queue_push() returns 0 if the job was stored, 1 if it was a duplicate, and 2 if it replaced
+ * a waiting job.
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

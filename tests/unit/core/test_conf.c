@@ -2,8 +2,6 @@
  *
  * Tests option parsing: all types, invalid values, the three naming styles, merging and the option
  * table.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/conf.h>
 #include <math.h>

@@ -4,9 +4,7 @@
  * O1, O2).
  *
  * A manual reservation is a job taken with jobq_queue_reserve() instead of by a worker. An inline
- * worker runs handlers in the calling process. To settle a job is to record its outcome.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * worker runs handlers in the calling process.
  */
 #include <jobqueue/jobqueue.h>
 

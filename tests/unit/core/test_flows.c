@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Chains, batches and graphs on the memory store (rules V1, V2, V3, V4, V5, V6, V7, V8, V9).
- * Rule numbers refer to doc/reference/behaviour.md.
  *
  * The tests run jobs with jobq_queue_reserve, which also runs the coordinator. A job is written as
  * "name" or "name@queue". The trace lists the names of the jobs that ran, in order.

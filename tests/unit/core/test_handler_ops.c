@@ -6,8 +6,6 @@
  * The store executes a fenced statement only while the caller still owns the job. A fingerprint is
  * a hash of a job's name, version and payload. A tracked job keeps its state and result after it
  * ends.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -3,8 +3,6 @@
  * Tests generated ids: format, ordering within a process and uniqueness after a fork.
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "core/job/id.h"
 

@@ -5,9 +5,6 @@
  *
  * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
  * all later ones. n = 0 turns this off.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B118 are listed in
- * doc/internals/cases.md.
  */
 #include "core/job/job_error.h"
 

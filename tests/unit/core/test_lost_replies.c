@@ -5,10 +5,7 @@
  *
  * scripted_fail(call, n, timing, code) makes the n-th store call of that kind from now fail with
  * `code`: either without executing (SCRIPTED_BEFORE) or after executing, as if the reply were lost
- * (SCRIPTED_AFTER). See harness/scripted.h. An exchange is the store call that acknowledges
- * finished jobs and reserves new ones.
- *
- * Ids such as B5 in test names and comments are rules in doc/reference/behaviour.md.
+ * (SCRIPTED_AFTER). See harness/scripted.h.
  */
 #include "store.h"
 

@@ -7,8 +7,6 @@
  * store's configuration, its queues and its workers.
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -5,9 +5,6 @@
  *
  * jobq_queue_push() returns 0 if the job was stored and 1 if it was a duplicate. A message is a job
  * that has not been pushed yet.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B059 are listed in
- * doc/internals/cases.md.
  */
 #include <jobqueue/jobqueue.h>
 

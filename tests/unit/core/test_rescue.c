@@ -3,11 +3,9 @@
  * Tests the grace period before the jobs of an expired worker are rescued (rule C5), using a
  * simulated clock.
  *
- * To rescue a job is to return it to its queue. An expired lease may also mean that the store was
- * down, so a process first waits until it has been in contact with the store for the grace period:
- * 10 s, or the expired lease's length if that is shorter.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
+ * An expired lease may also mean that the store was down, so a process first waits until it has
+ * been in contact with the store for the grace period: 10 s, or the expired lease's length if that
+ * is shorter.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -3,13 +3,11 @@
  * Tests manual reservation (rules O3, G8): outcomes, tokens, leases and jobs that must not be
  * delivered.
  *
- * Manual reservation means taking jobs with jobq_queue_reserve() instead of running a worker. To
- * settle a job is to record its outcome. A failure-hook job is an internal job that runs the
- * `failed` callback of a dead job. Those of queue "q" are kept in the hidden queue "\1q".
+ * Manual reservation means taking jobs with jobq_queue_reserve() instead of running a worker. A
+ * failure-hook job is an internal job that runs the `failed` callback of a dead job. Those of queue
+ * "q" are kept in the hidden queue "\1q".
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -7,9 +7,6 @@
  * requeue or mark dead), with the delay and the new counters. A stall is a delivery whose lease
  * expired before the job was recorded as running. A snooze postpones a job for which the worker has
  * no handler. A tombstone is the id of a completed job, kept for deduplication.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B062 are listed in
- * doc/internals/cases.md.
  */
 #include "core/job/retry.h"
 

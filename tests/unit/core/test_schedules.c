@@ -3,8 +3,6 @@
  * Tests schedules through the C API, on a memory store whose clock the tests advance.
  * jobq_queue_reserve() runs the coordinator, which pushes a job for each tick (due time).
  * python-ext/tests/test_schedules.py tests workers, and test_cron.py the computation of ticks.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

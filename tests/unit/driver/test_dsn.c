@@ -3,8 +3,6 @@
  * Tests DSN parsing and store selection. No message may contain a password (rule P2).
  *
  * "hunter2" is the password that must never appear.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

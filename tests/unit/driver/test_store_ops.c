@@ -3,10 +3,7 @@
  * Tests the store layer with a fake driver: lazy connection, forks, batch splitting and retrying an
  * exchange that was rejected because of one value.
  *
- * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
- * new ones. A settlement is the outcome of one job.
- *
- * Ids such as K4 in test names and comments are rules in doc/reference/behaviour.md.
+ * A settlement is the outcome of one job.
  */
 #include "harness/harness.h"
 

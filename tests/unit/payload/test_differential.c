@@ -9,8 +9,6 @@
  *
  * A body is an encoded payload. Both sides are converted to the token notation of bodies.h and
  * compared as strings.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "unit/payload/bodies.h"
 

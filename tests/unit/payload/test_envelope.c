@@ -5,8 +5,6 @@
  * The header (envelope) holds the options that are stored with a job. It is empty, or consists of
  * the protocol version (one byte), the body's format ('m' for MessagePack, 'j' for JSON) and an
  * optional map with one-letter keys, such as "t" for tries.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "payload/envelope.h"
 

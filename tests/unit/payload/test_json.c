@@ -8,8 +8,6 @@
  *     i5, u5   signed, unsigned integer     s1:a, b1:a   string, bytes (length:content)
  *     d3ff0... double (its bits in hex)     t1.000000000 time (seconds.nanoseconds)
  *     [2], {2} list, map with 2 entries     key          the next token is a map key
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "unit/payload/bodies.h"
 

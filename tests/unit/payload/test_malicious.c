@@ -3,9 +3,6 @@
  * Tests malicious payloads (rule A6, case B026). Decoding must finish in bounded time and use at
  * most 64 x input + 64 KiB of memory. Sanitizers bypass mallinfo2(), so only the time is checked
  * under them.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B026 are listed in
- * doc/internals/cases.md.
  */
 #include "unit/payload/bodies.h"
 

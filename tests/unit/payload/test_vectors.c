@@ -6,8 +6,6 @@
  * The file has one token per line, so entries are extracted by string search. Values are parsed
  * with the library's JSON reader after two rewrites: {"$int": "N"} becomes N, and the other type
  * tags except "$map" become "@...", which this test interprets itself.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "unit/payload/bodies.h"
 

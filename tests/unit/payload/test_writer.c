@@ -4,9 +4,6 @@
  *
  * An error is sticky if every later call repeats it until the writer is reset. Expected output is
  * MessagePack in hex.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B008 are listed in
- * doc/internals/cases.md.
  */
 #include "unit/payload/bodies.h"
 

@@ -3,8 +3,6 @@
  * Counts the store calls that the dashboard's requests make, which must not grow with the number of
  * queues or dead jobs. The sampler and the background tasks have their own connections, so their
  * calls are not counted. `./dev bench dashboard` measures the time.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -4,16 +4,12 @@
  * partially applied batches, outages and lost leases. The tests run in one process with the memory
  * store, injected failures and a simulated clock.
  *
- * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
- * new ones. After a lost reply, the scheduler reconciles: it compares its own jobs with the
- * reservations in the store. To rescue is to take back the jobs of a worker whose lease has
- * expired.
+ * After a lost reply, the scheduler reconciles: it compares its own jobs with the reservations in
+ * the store. To rescue is to take back the jobs of a worker whose lease has expired.
  *
  * scripted_fail(call, n, timing, code) makes the n-th store call of that kind from now fail with
  * `code`: either without executing (SCRIPTED_BEFORE) or after executing, as if the reply were lost
  * (SCRIPTED_AFTER). See harness/scripted.h.
- *
- * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

@@ -4,9 +4,6 @@
  * writing to a full or broken pipe (cases B118, B149).
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B118 are listed in
- * doc/internals/cases.md.
  */
 #include "harness/harness.h"
 

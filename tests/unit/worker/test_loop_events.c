@@ -4,8 +4,6 @@
  *
  * As in Laravel, `looping` precedes each job, and a listener can veto it to keep the worker from
  * starting jobs. `idle` reports that the worker has run out of jobs.
- *
- * Ids such as M1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

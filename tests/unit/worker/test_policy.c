@@ -3,16 +3,12 @@
  * Table-driven tests of the worker loop's policy: rules C9, G3, H1, H2, J1, J2, K1. Each case
  * modifies the state of an idle, connected worker and lists the expected actions.
  *
- * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
- * new ones. `want` is the number to reserve, and `demand` is the number that the child processes
- * could accept. "Hooks" are failure-hook jobs: internal jobs that run the `failed` callback of a
- * dead job. Control changes are pauses, restarts and cancellations. A veto is an event listener's
+ * `want` is the number to reserve, and `demand` is the number that the child processes could
+ * accept. "Hooks" are failure-hook jobs: internal jobs that run the `failed` callback of a dead
+ * job. Control changes are pauses, restarts and cancellations. A veto is an event listener's
  * refusal to start jobs. worker/scheduler/policy.h describes every field.
  *
  * Maintenance makes delayed jobs ready when they are due, and recovers the jobs of dead workers.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B151 are listed in
- * doc/internals/cases.md.
  */
 #include "harness/harness.h"
 

@@ -6,8 +6,6 @@
  * The dispatcher is the worker process that talks to the store, and the children run the handlers.
  * A writer reserves space and then publishes the message. A reader peeks at it and then releases
  * the space.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

@@ -8,11 +8,8 @@
  * therefore be listed before it starts (a write-ahead start), or the job could exceed its tries. It
  * is listed only once a child can run it, so that a waiting job is never counted as crashed.
  *
- * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
- * new ones. A jobq__slot is the shared memory of one child. In test names, a slot is the capacity
- * to run one job.
- *
- * Ids such as C5 in test names and comments are rules in doc/reference/behaviour.md.
+ * A jobq__slot is the shared memory of one child. In test names, a slot is the capacity to run one
+ * job.
  */
 #include "harness/harness.h"
 

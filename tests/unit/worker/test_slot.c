@@ -8,9 +8,6 @@
  * and one child process. A delivery is one job assigned to that child. The dispatcher can revoke it
  * until the child starts it. A delivery is identified by its sequence number. The control block is
  * the memory that all of a worker's processes share.
- *
- * Rule numbers refer to doc/reference/behaviour.md. Cases such as B074 are listed in
- * doc/internals/cases.md.
  */
 #include "harness/harness.h"
 

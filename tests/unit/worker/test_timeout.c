@@ -5,8 +5,6 @@
  * The worker's supervisor process first interrupts an overdue job with a signal. It kills the child
  * process if the job has not ended after the grace period. A delivery is one run of a job,
  * identified by a number.
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

@@ -2,9 +2,6 @@
  *
  * Tests weighted queues (rules W1, W2) with the memory store. The tests call the worker's scheduler
  * directly, and count the jobs that it fetches from the queues "a", "b" and "c".
- *
- * An exchange is one store call that acknowledges finished jobs and reserves new ones. Rule numbers
- * refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

@@ -2,8 +2,6 @@
  *
  * Tests the public API of a worker that has not started: handlers, options, queues and names (rules
  * G2, G6).
- *
- * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

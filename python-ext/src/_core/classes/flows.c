@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native parts of the Queue methods for flows (chains, batches and graphs of jobs). The jobs of
- * a flow are its members. queue.py documents chain(), batch() and flow().
+ * The native parts of the Queue methods for flows (chains, batches and graphs of jobs). queue.py
+ * documents chain(), batch() and flow().
  */
 #include "classes/flows.h"
 

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * jobqueue.Job, a reserved job, and jobqueue.JobInfo, a snapshot of a stored job.
- *
- * To settle a job is to record its outcome in the store (acknowledge, retry or fail it). An inline
- * worker runs handlers in the calling process instead of in a pool of child processes.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H

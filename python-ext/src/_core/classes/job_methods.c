@@ -2,9 +2,8 @@
  *
  * The methods of Job and their docstrings.
  *
- * To settle a job is to record its outcome in the store (acknowledge, retry or fail it). The handle
- * is the library connection of the job's Queue. An interrupt is a timeout or a hard stop. A delay
- * of -1 means that none was given.
+ * The handle is the library connection of the job's Queue. An interrupt is a timeout or a hard
+ * stop. A delay of -1 means that none was given.
  */
 #include "classes/flows.h"
 #include "classes/worker.h"
