@@ -1531,30 +1531,43 @@ static const struct CMUnitTest common_tests[] = {
     {0},
 };
 
+enum { MAX_TESTS = 1000 };
+
+int contract_run(const char *name, const contract_driver *tested_driver,
+                 const struct CMUnitTest *tests, size_t count)
+{
+    static struct CMUnitTest prepared[MAX_TESTS];
+
+    if (count > MAX_TESTS)
+        return 1;
+    driver = tested_driver;
+    cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));
+    for (size_t i = 0; i < count; i++) {
+        prepared[i] = tests[i];
+        prepared[i].setup_func = set_up;
+        prepared[i].teardown_func = tear_down;
+    }
+    return _cmocka_run_group_tests(name, prepared, count, NULL, NULL);
+}
+
 int contract_main(const contract_driver *tested_driver, const struct CMUnitTest *own,
                   size_t own_count)
 {
     static const struct CMUnitTest *const lists[] = {
         common_tests, coordination_tests, coordination_job_tests, coordination_process_tests,
         coordination_replay_tests};
-    static struct CMUnitTest all[1000];
+    static struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
 
-    driver = tested_driver;
-    cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: *capacity* */
     /* A server's own tests restart it, wait for timeouts and load large data sets. */
-    if (!jobq_test_is_selected(/* slow */ driver->shift != NULL))
+    if (!jobq_test_is_selected(/* slow */ tested_driver->shift != NULL))
         own_count = 0;
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && jobq_test_is_selected(false); i++)
         for (const struct CMUnitTest *test = lists[i]; test->name; test++)
             all[count++] = *test;
-    if (count + own_count > sizeof(all) / sizeof(all[0]))
+    if (count + own_count > MAX_TESTS)
         return 1;
     for (size_t i = 0; i < own_count; i++)
         all[count++] = own[i];
-    for (size_t i = 0; i < count; i++) {
-        all[i].setup_func = set_up;
-        all[i].teardown_func = tear_down;
-    }
-    return _cmocka_run_group_tests(tested_driver->name, all, count, NULL, NULL);
+    return contract_run(tested_driver->name, tested_driver, all, count);
 }

@@ -28,6 +28,9 @@ typedef struct {
 
 /* Runs the shared tests, then the driver's own. Returns the exit code. */
 int contract_main(const contract_driver *driver, const struct CMUnitTest *own, size_t own_count);
+/* Runs only `tests`, each with a new store. Returns the exit code. */
+int contract_run(const char *name, const contract_driver *driver, const struct CMUnitTest *tests,
+                 size_t count);
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 

@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tests the MySQL driver's coordination operations with locks, frozen clients and a large backlog.
+ */
+#include "contract/coordination.h"
+#include "contract/mysql_fixture.h"
+
+#include <jobqueue/inspect.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+
+/* A push in the application's transaction locks the job that has its unique key. */
+static void test_coordination_locked_job_holds_up_only_its_group(void **state)
+{
+    const jobq_admission admissions[] = {{.group = TEXT("g"), .count = 3, .flags = ADMITTED},
+                                         {.group = TEXT("h"), .count = 1, .flags = ADMITTED}};
+    jobq_kv_commit commit = {.admissions = admissions, .admission_count = 2};
+    jobq_push item = grouped_item("locked", "g", /* journaled */ false);
+    MYSQL *client = connect_client(NULL);
+
+    (void)state;
+    item.unique = TEXT("key");
+    push_grouped("first", "g");
+    assert_int_equal(push_item(&item), 0);
+    push_grouped("third", "g");
+    push_grouped("fourth", "g");
+    push_grouped("other", "h");
+    discard_journal();
+    run_sql(client, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    run_sql(client, "START TRANSACTION");
+    item.id = TEXT("duplicate");
+    assert_string_equal(push_by_statement(client, &item), "locked conflict");
+    commit.claim = take_claim().claim;
+    assert_int_equal(run_commit(&commit), 0);
+    expect_journal("g:3", "g:-2", "");
+    reserve_one("w", "q", "first");
+    reserve_one("w", "q", "other");
+    assert_int_equal(count_jobs("q").blocked, 3);
+    run_sql(client, "COMMIT");
+    mysql_close(client);
+    admit("g", 1, ADMITTED);
+    reserve_one("w", "q", "locked");
+}
+
+/* Returns a process that is stopped in the middle of a commit that deletes journal entries or
+ * keys. */
+static pid_t freeze_in_commit(jobq_kv_commit commit)
+{
+    MYSQL *client = connect_client(database);
+    pid_t child;
+
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_journal FOR UPDATE");
+    run_sql(client, "SELECT * FROM jobqueue_kv FOR UPDATE");
+    child = fork();
+    if (child == 0) {
+        commit.queue = TEXT("q");
+        _exit(jobq__store_kv_commit(contract_open(dsn), &commit) == 0 && commit.result == 0);
+    }
+    while (query_int("SELECT COUNT(*) FROM information_schema.processlist "
+                     "WHERE info LIKE 'DELETE %' AND command = 'Execute'") == 0)
+        usleep(10000);
+    kill(child, SIGSTOP);
+    run_sql(client, "COMMIT");
+    mysql_close(client);
+    return child;
+}
+
+static void test_coordination_frozen_commit_is_rolled_back(void **state)
+{
+    jobq__store *impatient = open_other("jobqueue", database, "read_timeout=3");
+    const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
+    jobq_kv_read read;
+    pid_t child;
+    int status, rc;
+
+    (void)state;
+    append_message("m");
+    read = take_claim();
+    child = freeze_in_commit(commit_for(&read));
+    do {
+        read = journal_read();
+        read.claim = read.claim_ms = 1000;
+        read.force = true;
+        rc = jobq__store_kv_read(impatient, &read);
+    } while (rc == 0 && read.busy && jobq__clock_mono_ms() < deadline_ms);
+    kill(child, SIGCONT);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    jobq__store_free(impatient);
+    assert_ok(rc);
+    assert_false(read.busy);
+    assert_int_equal(status, 0); /* its commit failed */
+    expect_journal("", "", "m:message");
+}
+
+/* Every round repeats an outbox message that still has its key, and then deletes that key too. */
+static void test_coordination_frozen_key_deletion_is_rolled_back(void **state)
+{
+    const jobq_kv write = {TEXT("outbox"), TEXT("m")}, deletion = {.key = TEXT("outbox")};
+    jobq_kv_commit commit = {.queue = TEXT("q"), .writes = &write, .write_count = 1};
+    const int64_t deadline_ms = jobq__clock_mono_ms() + 20000;
+    pid_t child;
+    int rc;
+
+    (void)state;
+    assert_int_equal(run_commit(&commit), 0);
+    commit.writes = &deletion;
+    child = freeze_in_commit(commit);
+    do
+        rc = jobq__store_kv_commit(store, &commit);
+    while (rc < 0 && jobq__clock_mono_ms() < deadline_ms);
+    kill(child, SIGKILL);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_ok(rc);
+}
+
+/* Jobs that are admitted in the same millisecond need not have ascending primary keys. */
+static void test_coordination_resumed_scan_finds_admitted_jobs(void **state)
+{
+    enum { JOBS = 101 };
+    static jobq_push items[JOBS];
+    static char ids[JOBS][16];
+
+    (void)state;
+    push_grouped("old", "h");
+    for (int i = 0; i < JOBS; i++) {
+        snprintf(ids[i], sizeof(ids[i]), "job-%03d", i);
+        items[i] = grouped_item(ids[i], "g", /* journaled */ false);
+    }
+    assert_ok(jobq__store_push(store, items, JOBS));
+    admit("g", JOBS, ADMITTED);
+    assert_int_equal(reserve_jobs("w", "q", JOBS - 1), JOBS - 1);
+    admit("h", 1, ADMITTED);
+    query_int("UPDATE jobqueue_job a, jobqueue_job b SET a.available_at = b.available_at "
+              "WHERE a.id = 'old' AND b.id = 'job-000'");
+    assert_int_equal(reserve_jobs("w", "q", 10), 2);
+}
+
+static void test_coordination_packet_limit(void **state)
+{
+    static char bytes[1 << 20];
+    const jobq_slice large = {bytes, 700000}; /* each fits, but two together do not */
+    const jobq_slice messages[] = {large, large, large};
+    jobq_kv writes[] = {
+        {TEXT("a"), large}, {TEXT("b"), large}, {TEXT("c"), {bytes, sizeof(bytes)}}};
+    jobq_kv_commit commit = {.queue = TEXT("q"),
+                             .writes = writes,
+                             .write_count = 3,
+                             .messages = messages,
+                             .message_count = 3};
+    jobq_kv_read read;
+
+    (void)state;
+    execute("SET GLOBAL max_allowed_packet=1048576");
+    jobq__store_disconnect(store);
+    commit.claim = take_claim().claim;
+    execute("SET GLOBAL max_allowed_packet=16777216");
+    assert_code(jobq__store_kv_commit(store, &commit), JOBQ_ELIMIT);
+    assert_error_contains("1048576 bytes");
+    writes[2].value = large;
+    assert_int_equal(run_commit(&commit), 0);
+    read = journal_read();
+    read.max_bytes = 4 * sizeof(bytes);
+    assert_ok(jobq__store_kv_read(store, &read));
+    assert_int_equal(read.entry_count, 3);
+    assert_int_equal(read.entries[2].data.n, large.n);
+    assert_int_equal(query_int("SELECT SUM(LENGTH(value)) FROM jobqueue_kv"), 3 * large.n);
+}
+
+/* A push deletes an expired job that has its id, without waiting for maintenance. */
+static void test_coordination_expired_id_is_reused(void **state)
+{
+    jobq_push items[] = {grouped_item("a", NULL, /* journaled */ true),
+                         grouped_item("b", NULL, /* journaled */ true)};
+    MYSQL *client = connect_client(NULL);
+
+    (void)state;
+    assert_ok(jobq__store_push(store, items, 2));
+    assert_int_equal(cancel_job("a", 1000), 0);
+    assert_int_equal(cancel_job("b", 1000), 0);
+    discard_journal();
+    shift(2000);
+    push_job("a", "q");
+    items[1] = job_item("b", "q");
+    assert_string_equal(push_by_statement(client, &items[1]), "b stored");
+    mysql_close(client);
+    expect_journal("", "", "a:deleted b:deleted");
+    assert_false(find_job("b")->journaled);
+}
+
+static void add_backlog(void)
+{
+    query_int("INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, available_at, "
+              "state_or_worker, group_name, block_key) "
+              "WITH RECURSIVE d(n) AS (SELECT 0 UNION ALL SELECT n+1 FROM d WHERE n<79), "
+              "g(name) AS (SELECT 'a' UNION SELECT 'g' UNION SELECT 'z') "
+              "SELECT CONCAT_WS('-', name, a.n, b.n), 'q', 'old', 1, 1, a.n, 6, name, "
+              "CONCAT(name, X'00') FROM g, d a, d b WHERE b.n<20");
+    query_int("INSERT INTO jobqueue_journal(queue, kind, arrival_group, job_count) "
+              "SELECT queue, 0, group_name, 1 FROM jobqueue_job "
+              "UNION ALL SELECT queue, 3, '', 0 FROM jobqueue_job");
+    query_int("INSERT INTO jobqueue_kv SELECT queue, id, id FROM jobqueue_job");
+}
+
+static void run_small_round(void)
+{
+    const jobq_admission admissions[] = {{.group = TEXT("g"), .count = 2, .flags = ADMITTED},
+                                         {.group = TEXT("m"), .count = 1, .flags = ADMITTED}};
+    const jobq_kv writes[] = {{TEXT("new"), TEXT("1")}, {.key = TEXT("g-1-1")}};
+    jobq_kv key = {.key = TEXT("g-2-2")};
+    jobq_kv_range range = {.from = TEXT("g"), .to = TEXT("y"), .limit = 5};
+    jobq_kv_read read = journal_read();
+    jobq_kv_commit commit;
+
+    read.claim = read.claim_ms = 60000;
+    read.keys = &key;
+    read.ranges = &range;
+    read.key_count = read.range_count = 1;
+    read.max_entries = read.max_arrivals = 5;
+    read.arrivals_after = TEXT("g");
+    assert_ok(jobq__store_kv_read(store, &read));
+    commit = commit_for(&read);
+    commit.writes = writes;
+    commit.admissions = admissions;
+    commit.write_count = commit.admission_count = 2;
+    assert_int_equal(run_commit(&commit), 0);
+}
+
+static void list_blocked(jobq_slice group, jobq_slice after)
+{
+    jobq_list_params l = {.queue = TEXT("q"),
+                          .state = JOBQ_BLOCKED,
+                          .group = group,
+                          .after = after,
+                          .limit = 10,
+                          .out = &got};
+
+    jobq__batch_reset(&got);
+    assert_ok(jobq__store_list(store, &l));
+    assert_int_equal(got.count, 10);
+}
+
+/* The operations run with outdated table statistics, and again after ANALYZE TABLE. */
+static void test_coordination_cost_is_independent_of_backlog(void **state)
+{
+    const jobq_slice none = {0}, queue = TEXT("q"), cursor = TEXT("19.70.0:g");
+    jobq_queue_status status;
+    jobq_exchange x = {.worker = TEXT("w"),
+                       .lease_ms = 60000,
+                       .queues = &queue,
+                       .queue_count = 1,
+                       .status = &status,
+                       .out = &got};
+
+    (void)state;
+    count_jobs("q");
+    query_int("ALTER TABLE jobqueue_job STATS_AUTO_RECALC=0");
+    query_int("ALTER TABLE jobqueue_journal STATS_AUTO_RECALC=0");
+    query_int("ALTER TABLE jobqueue_kv STATS_AUTO_RECALC=0");
+    add_backlog();
+    for (int round = 0; round < 2; round++) {
+        assert_reads_few_rows(run_small_round());
+        assert_reads_few_rows(assert_ok(jobq__store_exchange(store, &x)));
+        assert_reads_few_rows(assert_int_equal(reserve_jobs("w", "q", 10), 2));
+        assert_reads_few_rows(assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0));
+        assert_reads_few_rows(assert_int_equal(wait_for_queue(1000), JOBQ_WAIT_JOBS));
+        take_claim();
+        assert_reads_few_rows(wait_for_queue(1));
+        store_status(0, 0);
+        assert_reads_few_rows(list_blocked(none, none));
+        assert_reads_few_rows(list_blocked(none, cursor));
+        assert_reads_few_rows(list_blocked(TEXT("g"), none));
+        assert_reads_few_rows(list_blocked(TEXT("g"), cursor));
+        jobq__batch_reset(&got);
+        assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));
+        query_int("ANALYZE TABLE jobqueue_job, jobqueue_journal, jobqueue_kv");
+    }
+}
+
+int main(void)
+{
+    static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_coordination_locked_job_holds_up_only_its_group),
+        cmocka_unit_test(test_coordination_frozen_commit_is_rolled_back),
+        cmocka_unit_test(test_coordination_frozen_key_deletion_is_rolled_back),
+        cmocka_unit_test(test_coordination_resumed_scan_finds_admitted_jobs),
+        cmocka_unit_test(test_coordination_packet_limit),
+        cmocka_unit_test(test_coordination_expired_id_is_reused),
+        cmocka_unit_test(test_coordination_cost_is_independent_of_backlog),
+    };
+
+    return contract_run("mysql: coordination", &mysql_driver, tests,
+                        sizeof(tests) / sizeof(tests[0]));
+}
