@@ -12,25 +12,13 @@
  *
  * If both headers have the marker, the new one inherits bytes 3 to 15, since the job keeps its old
  * id. The job is tracked if either push was.
- *
- * If the replacing push has a deduplication window, its own id is stored as an alias, so that a
- * repeated push of that id is detected. An alias is a done job that was never delivered. Its body
- * is the id of the replaced job, and it has that job's enqueue time.
  */
 #ifndef JOBQ_DRIVER_RETENTION_FLAGS_H
 #define JOBQ_DRIVER_RETENTION_FLAGS_H
 
 #include "driver/driver.h"
 
-/* Returns the deduplication window in a header, or 0 if there is none. */
-int64_t jobq__retention_dedup_ms(jobq_slice header);
 /* Merges the flags of `old` into the header that replaces it. */
 void jobq__retention_merge(jobq_slice old, void *header, size_t n);
-
-bool jobq__record_is_alias(const jobq_record *record);
-/* Like jobq__store_find, but follows an alias to its job. `out` must be empty. Returns
- * JOBQ_ENOTFOUND if that job no longer exists. */
-int jobq__store_resolve(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out,
-                        const jobq_record **record_out);
 
 #endif

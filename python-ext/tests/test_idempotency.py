@@ -4,8 +4,7 @@ B5, B6, N7). Tested on every store with every push method.
 
 A tracked job keeps its result after it ends. Repeating an idempotent push with the same id has no
 effect during its window (idempotent_for). A push with on_duplicate="replace" overwrites the waiting
-job that has the same unique key. If that push is idempotent, its id is kept as an alias of that
-job.
+job that has the same unique key.
 """
 from __future__ import annotations
 
@@ -20,7 +19,7 @@ import pytest
 
 from clients import open_database
 from conftest import wait_for
-from jobqueue import DuplicateJob, NotFound, Queue, State, WaitTimeout
+from jobqueue import Queue, State
 from stores import STORES, fresh_store
 
 Push = Callable[..., str]
@@ -62,7 +61,10 @@ def push(method: str, dsn: str, queue: Queue) -> Iterator[Push]:
         return str(row[0])
 
     def in_batch(payload: Any, **options: Any) -> str:
-        return str(queue.push_many([("a", 0, {"queue": "unrelated"}), ("a", payload, options)])[1])
+        result = queue.push_many([("a", 0, {"queue": "unrelated"}), ("a", payload, options)])[1]
+        if isinstance(result, Exception):
+            raise result
+        return str(result)
 
     queue.migrate()
     if method == "push":
@@ -106,78 +108,39 @@ def test_replaced_job_keeps_its_idempotency_window(queue: Queue, push: Push) -> 
 
 
 @every_push_method
-def test_successor_stays_tracked_and_idempotent(queue: Queue, push: Push) -> None:
+def test_successor_stays_tracked(queue: Queue, push: Push) -> None:
     """A successor is a job that waits for a running job to give up its unique key."""
     push(0, **DEBOUNCED)
     running = queue.reserve()
     assert running
-    assert push(1, id="one", idempotent=True, track=True, **DEBOUNCED) == "one"
-    assert push(2, id="two", idempotent=True, **DEBOUNCED) == "one"
+    assert push(1, id="one", track=True, **DEBOUNCED) == "one"
+    assert push(2, id="two", **DEBOUNCED) == "one"
     assert push(3, **DEBOUNCED) == "one"
     running.done()
     assert wait_for(lambda: complete_ready_jobs(queue), "the successor") == [3]
-    for id in ("one", "two"):
-        assert push(4, id=id, idempotent=True, **DEBOUNCED) == id
-        assert queue.wait(id, 0) == 3
+    assert queue.wait("one", 0) == 3
     assert queue.stats("default").backlog == 0
 
 
 @every_push_method
-def test_replacing_push_is_idempotent(queue: Queue, push: Push) -> None:
-    """The push with the id "again" replaces another job, so its id becomes an alias of that job.
-    Repeating the push does not overwrite a later payload, run the job again or use capacity. find()
-    and wait() on the alias return the replaced job and its result."""
-    again = dict(id="again", idempotent=True, track=True, **DEBOUNCED)
-    queue.set_capacity("default", 2)
-    owner = push(1, **DEBOUNCED)
-    assert push(2, **again) == owner
-    assert push(3, **DEBOUNCED) == owner
-    assert push(2, **again) == "again"
-    with pytest.raises(DuplicateJob):
-        queue.push("a", id="again")
-    info = queue.find("again")
-    assert info and (info.id, info.state, info.payload) == (owner, State.READY, 3)
-    (alias,) = queue.jobs("default", State.DONE)
-    assert alias.id == "again" and alias.payload is None and owner in str(alias.payload_error)
-    with pytest.raises(WaitTimeout):
-        queue.wait("again", 0)
-    push(4)
-    assert complete_ready_jobs(queue) == [3, 4]
-    assert push(2, **again) == "again"
-    assert complete_ready_jobs(queue) == [] and queue.wait("again", 0) == 3
+def test_replacing_push_cannot_be_idempotent(queue: Queue, push: Push) -> None:
+    with pytest.raises(Exception, match="idempotent.*on_duplicate.*replace"):
+        push(1, id="again", idempotent=True, **DEBOUNCED)
+    assert queue.stats("default").backlog == 0
 
 
 @every_push_method
-def test_alias_does_not_resolve_to_a_later_job_with_the_same_id(queue: Queue, push: Push) -> None:
-    push(1, id="owner", **DEBOUNCED)
-    push(2, id="alias", idempotent=True, **DEBOUNCED)
-    assert queue.cancel("alias")
-    (dead,) = queue.dead()
-    assert dead.id == "owner" and queue.forget("owner") == 1
-
-    def id_is_reused_later() -> bool:
-        queue.clear("default")
-        info = queue.find(push(3, id="owner"))
-        return bool(info and info.enqueued_at > dead.enqueued_at)
-
-    wait_for(id_is_reused_later, "the next millisecond")
-    assert queue.find("alias") is None and not queue.cancel("alias")
-    with pytest.raises(NotFound):
-        queue.wait("alias", 0)
-
-
-@every_push_method
-def test_only_idempotent_ids_are_retained(queue: Queue, push: Push) -> None:
+def test_id_of_a_replacing_push_is_not_stored(queue: Queue, push: Push) -> None:
     push(1, id="owner", unique="k")
-    push(2, id="plain", **DEBOUNCED)
-    push(3, id="alias", idempotent=True, **DEBOUNCED)
-    assert complete_ready_jobs(queue) == [3]
-    assert [info.id for info in queue.jobs("default", State.DONE)] == ["alias"]
+    assert push(2, id="second", **DEBOUNCED) == "owner"
+    assert queue.find("second") is None
+    assert complete_ready_jobs(queue) == [2]
+    assert queue.jobs("default", State.DONE) == []
 
 
 @every_push_method
 @pytest.mark.parametrize(
-    "second_options", [{}, {"queue": "other"}, DEBOUNCED], ids=["same", "other", "keyed"]
+    "second_options", [{}, {"queue": "other"}, {"unique": "k"}], ids=["same", "other", "keyed"]
 )
 def test_id_of_a_done_job_is_free_after_its_window(
     queue: Queue, push: Push, second_options: dict[str, Any]
@@ -203,15 +166,13 @@ def test_id_of_a_done_job_is_free_after_its_window(
 
 
 @every_push_method
-@pytest.mark.parametrize("becomes", ["job", "alias"])
-def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push, becomes: str) -> None:
-    hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05, **DEBOUNCED)
+def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push) -> None:
+    hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05, unique="k")
     push(1, **hourly)
     wait_for(queue.reserve, "the job").fail("no")
-    id = push(0, **DEBOUNCED) if becomes == "alias" else "hourly"
     wait_for(lambda: push(2, **hourly) and not queue.dead(), "the id to be free")
     info = queue.find("hourly")
-    assert info and (info.id, info.reason, info.died_at) == (id, None, None)
+    assert info and (info.id, info.reason, info.died_at) == ("hourly", None, None)
     queue.prune()
     assert complete_ready_jobs(queue) == [2]
 

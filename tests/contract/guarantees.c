@@ -211,9 +211,7 @@ static int push_with_header(const char *id, const char *header, size_t size)
 }
 
 /* When "second" replaces "first", the job keeps the id "first" and its header fields i and k (see
- * above), and takes the tries of "second". The id "second" must also stay in use, so that a repeat
- * of that push is detected as a duplicate. The store therefore records it as a done job whose body
- * is the id of the real job, "first". Rule B6. */
+ * above), and takes the tries of "second". The id "second" is not stored. */
 void test_replace_keeps_retention_flags(void **state)
 {
     static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";
@@ -229,19 +227,9 @@ void test_replace_keeps_retention_flags(void **state)
     assert_true(found->deadline_base_ms >= enqueued_at_ms + 1000);
     assert_int_equal(found->header.n, sizeof(both) - 1);
     assert_memory_equal(found->header.p, both, sizeof(both) - 1);
-    assert_body("second", "first");
-    found = find_job("second");
-    assert_int_equal(found->state, JOB_DONE);
-    /* The fence counts deliveries, and this record was never delivered. */
-    assert_int_equal(found->fence, 0);
-    assert_int_equal(found->enqueued_at_ms, enqueued_at_ms);
-    assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
-    assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), JOBQ_EEXISTS);
+    assert_null(find_job("second"));
     assert_int_equal(count_jobs("q").ready, 1);
     assert_string_equal(audit_orphans("q"), "");
-    pass_time(21000, 21000);
-    maintain_all();
-    assert_null(find_job("second"));
 }
 
 /* An id can be reused in any queue as soon as its retention ends, even before maintenance runs.

@@ -802,6 +802,7 @@ static void test_sql_push_accepts_options(void **state)
         "'{\"idempotent\": true}'",
         "'{\"id\": \"x\", \"idempotent_for\": 5}'",
         "'{\"track\": 1}'",
+        "'{\"id\": \"x\", \"idempotent\": true, \"unique\": \"k\", \"on_duplicate\": \"replace\"}'",
     };
     jobq__arena arena = {0};
     jobq__header h;
@@ -830,7 +831,7 @@ static void test_sql_push_accepts_options(void **state)
     assert_string_equal(
         PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"replace\", \"delay\": 90, "
                     "\"max_wait\": 5, \"track\": true, \"unique_scope\": "
-                    "\"until_started\", \"id\": \"b\", \"idempotent\": true}"),
+                    "\"until_started\", \"id\": \"b\"}"),
         "a replaced");
 #undef PUSH_RESULT
     run_sql(client, "COMMIT");

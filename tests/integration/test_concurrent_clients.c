@@ -347,15 +347,15 @@ static void test_debounce_runs_last_payload(void **state)
 
 enum { IDEMPOTENT_JOBS = 200 };
 
-/* All clients make the same pushes concurrently. Every second push is debounced. */
+/* All clients make the same pushes concurrently. */
 static void push_idempotent(pool *p, int client_index)
 {
     char options[160], line[64];
 
     (void)client_index;
     for (int i = 0; i < IDEMPOTENT_JOBS; i++) {
-        snprintf(options, sizeof(options), "id=r%d idempotent=1 track=%d %s", i, i % 4 == 1,
-                 i % 2 ? DEBOUNCED : "backoff=0 tries=0");
+        snprintf(options, sizeof(options), "id=r%d idempotent=1 track=%d backoff=0 tries=0", i,
+                 i % 4 == 1);
         snprintf(line, sizeof(line), "accepted %d r%d -", i, i);
         if (abort_on_error(client_push(p, "debounced", i, options, NULL)) != 1)
             pool_ledger_write(p, line);
@@ -364,7 +364,7 @@ static void push_idempotent(pool *p, int client_index)
 }
 
 /* A repeated push takes effect once, even after its job has finished. A push with track=1 gets a
- * result even if its payload was replaced (rule N7). Rule B5. */
+ * result (rule N7). Rule B5. */
 static void test_repeated_push_applies_once_under_kills(void **state)
 {
     pool *p = *state;
@@ -384,9 +384,7 @@ static void test_repeated_push_applies_once_under_kills(void **state)
     assert_int_equal(count_ledger_job_ids(p, "accepted"), IDEMPOTENT_JOBS);
     for (int i = 0; i < IDEMPOTENT_JOBS; i++) {
         snprintf(text, sizeof(text), "done %d ", i);
-        /* No push ran twice. A debounced push (odd i) may not have run at all, because a later push
-         * replaced it. The last one must have run. */
-        assert_in_range(count_ledger_job_ids(p, text), i % 2 == 0 || i == IDEMPOTENT_JOBS - 1, 1);
+        assert_int_equal(count_ledger_job_ids(p, text), 1);
     }
     for (int i = 1; i < IDEMPOTENT_JOBS; i += 4) {
         snprintf(text, sizeof(text), "r%d", i);

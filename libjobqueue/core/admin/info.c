@@ -10,7 +10,6 @@
 #include "core/job/result.h"
 #include "core/job/retry.h"
 #include "core/txn/round.h"
-#include "driver/retention_flags.h"
 #include "util/error.h"
 
 enum { OPTIONS_MAX = 12, OPTION_VALUE_SIZE = 512 };
@@ -117,10 +116,6 @@ int jobq_info_check(const jobq_info *info)
     if (info->deleted)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload is unavailable because the job was deleted");
-    if (jobq__record_is_alias(r))
-        return jobq__error_set(JOBQ_EPAYLOAD,
-                               "this push replaced job \"%.*s\", and only its id was kept",
-                               (int)r->body.n, (const char *)r->body.p);
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and only its id was kept");
     /* Decode again to set the error message. */

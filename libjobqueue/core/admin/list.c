@@ -10,7 +10,6 @@
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "driver/common.h"
-#include "driver/retention_flags.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -118,9 +117,10 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     p = new_page();
     if (!p)
         return JOBQ_ENOMEM;
-    rc = jobq__store_resolve(queue->store, queue_name, jobq__slice(id, n), &p->batch, &record);
+    rc = jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &p->batch);
+    record = p->batch.first;
     rc = jobq__count_if_failed(queue, rc);
-    if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_internal(record->queue)))
+    if (rc == JOBQ_ENOTFOUND || (rc == 0 && (!record || jobq__queue_is_internal(record->queue))))
         rc = jobq__error_job_not_found(jobq__slice(id, n));
     if (rc == 0 && !(info = new_info(p, record)))
         rc = JOBQ_ENOMEM;

@@ -3,8 +3,6 @@
  * Waits for a job to finish, by alternately reading its state and blocking until the store signals
  * a possible change.
  */
-#include <string.h>
-
 #include "core/admin/list.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -21,8 +19,6 @@ typedef struct {
     size_t n;
     int64_t until_mono_ms;
     char queue_name[JOBQ__QUEUE_SIZE]; /* the job's queue once known, to narrow later lookups */
-    /* The job's real id. The caller's id may be an alias left by on_duplicate=replace. */
-    char resolved_id[JOBQ__ID_SIZE];
     jobq_info **info_out;
 } wait_context;
 
@@ -39,10 +35,6 @@ static int poll_job(wait_context *w)
     state = jobq_info_number(info, JOBQ_INFO_STATE);
     jobq__format(w->queue_name, sizeof(w->queue_name), "%s",
                  jobq_info_text(info, JOBQ_INFO_QUEUE, NULL));
-    jobq__format(w->resolved_id, sizeof(w->resolved_id), "%s",
-                 jobq_info_text(info, JOBQ_INFO_ID, NULL));
-    w->id = w->resolved_id;
-    w->n = strlen(w->resolved_id);
     if (state != JOBQ_DONE && state != JOBQ_DEAD) {
         jobq_info_free(info);
         return JOBQ_EPENDING;

@@ -316,6 +316,15 @@ static int check_dependent_options(const jobq_conf *o)
             name, "option \"%s\" needs option \"%s\"%s", name, needs,
             strcmp(rules[i].needs, "on_duplicate") == 0 ? " to be \"replace\"" : "");
     }
+    if (o->s.idempotent && o->s.on_duplicate == JOBQ__ON_DUPLICATE_REPLACE) {
+        jobq__conf_format_merged_name(o, "idempotent", name, sizeof(name));
+        jobq__conf_format_merged_name(o, "on_duplicate", needs, sizeof(needs));
+        return jobq__error_invalid(
+            name,
+            "option \"%s\" cannot be used when option \"%s\" is \"replace\", "
+            "because a push that replaces a job does not store its own id",
+            name, needs);
+    }
     return 0;
 }
 

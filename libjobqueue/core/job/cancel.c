@@ -10,7 +10,6 @@
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
-#include "driver/retention_flags.h"
 #include "util/clock.h"
 #include "util/error.h"
 
@@ -46,18 +45,17 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_ret
     jobq__dead_job dead_job = {.reason = c->reason};
     int rc;
 
-    rc = jobq__store_resolve(store, queue, c->id, batch, &record);
+    rc = jobq__store_find(store, queue, c->id, batch);
     if (rc < 0)
         return rc;
-    if (jobq__queue_is_internal(record->queue))
+    record = batch->first;
+    if (!record || jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
     if (is_sweep && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
         return JOBQ_ENOTFOUND;
     c->skip_locked = is_sweep;
     c->deletes = is_sweep && !jobq__job_was_attempted(&record->counters);
-    /* Use the stored job's id. The caller's id may be an alias: the id of a push with
-     * on_duplicate=replace, which refers to the existing job that the push replaced. */
-    dead_job.id = c->id = record->id;
+    dead_job.id = record->id;
     dead_job.queue = record->queue;
     dead_job.name = record->name;
     dead_job.header = record->header;

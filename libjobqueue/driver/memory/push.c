@@ -225,29 +225,6 @@ static bool replace_header(mem_job *job, jobq_slice header)
     return true;
 }
 
-/* A replaced job keeps its old id. So that a repeat of the replacing push is detected, that push's
- * id is stored as an alias: a done job whose body is the replaced job's id. */
-static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
-{
-    const int64_t dedup_ms = jobq__retention_dedup_ms(item->header);
-    jobq_push alias_item = *item;
-    mem_job *alias;
-
-    if (dedup_ms <= 0)
-        return 0;
-    alias_item.header = alias_item.unique = alias_item.group = (jobq_slice){0};
-    alias_item.body = job->id;
-    alias = make_job(&alias_item, job->enqueued_at_ms);
-    if (!alias)
-        return jobq__error_nomem();
-    alias->home = job->home;
-    alias->state = MEM_DONE;
-    alias->available_at_ms = job->available_at_ms;
-    alias->keep_until_ms = job->available_at_ms + dedup_ms;
-    link_job(store, alias);
-    return 0;
-}
-
 /* An allocation failure can leave the job partly replaced, which is acceptable for a test store. */
 static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t now_ms)
 {
@@ -275,7 +252,7 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
         jobq__memory_make_available(store, job, 0);
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
     item->result = PUSH_REPLACED;
-    return add_alias(store, job, item);
+    return 0;
 }
 
 static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *item, int64_t now_ms)

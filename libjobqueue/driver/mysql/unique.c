@@ -11,14 +11,13 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/journal.sql.inc"
 #include "driver/mysql/sql/queries/push.sql.inc"
-#include "driver/retention_flags.h"
 #include "util/rng.h"
 
 enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
 
 typedef struct {
     int64_t seq; /* 0 = no such job */
-    int64_t state, enqueued_at_ms, ready_for_ms;
+    int64_t state, ready_for_ms;
     bool has_group;
     char id[129];
 } keyed_job;
@@ -28,7 +27,7 @@ typedef struct {
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
-    enum { SEQ, KEY_STATE, STATE, ID, ENQUEUED_AT, HAS_GROUP, READY_FOR };
+    enum { SEQ, KEY_STATE, STATE, ID, HAS_GROUP, READY_FOR };
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_KEY_JOBS_GET,
                                       ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &rows);
@@ -38,7 +37,6 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
 
         job->seq = rows->integer(rows, SEQ);
         job->state = rows->integer(rows, STATE);
-        job->enqueued_at_ms = rows->integer(rows, ENQUEUED_AT);
         job->has_group = rows->integer(rows, HAS_GROUP);
         job->ready_for_ms = rows->integer(rows, READY_FOR);
         jobq__mysql_read_string(rows, ID, job->id, sizeof(job->id));
@@ -102,34 +100,20 @@ static int update_without_journal(mysql_store *store, const char *sql, const mys
 /* Returns 1 if the job was replaced, 0 if its state has changed since the lookup, or an error. */
 static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
 {
-    const int64_t dedup_ms = jobq__retention_dedup_ms(item->header);
-    const mysql_arg name = bytes_arg(item->name), version = int_arg(item->version),
-                    ranking = int_arg(JOBQ__TOP_PRIORITY - item->priority),
-                    at = int_arg(item->at_ms), max_wait = int_arg(item->max_wait_ms),
-                    delay = int_arg(item->delay_ms > 0 ? item->delay_ms : 0);
     const bool uses_journal = job->has_group || item->group.p;
-    const mysql_arg *args = ARGS(int_arg(job->seq), name, version, ranking, bytes_arg(item->header),
-                                 bytes_arg(item->body), at, delay, max_wait, bytes_arg(item->group),
-                                 int_arg(uses_journal));
+    const mysql_arg *args =
+        ARGS(int_arg(job->seq), bytes_arg(item->name), int_arg(item->version),
+             int_arg(JOBQ__TOP_PRIORITY - item->priority), bytes_arg(item->header),
+             bytes_arg(item->body), int_arg(item->at_ms),
+             int_arg(item->delay_ms > 0 ? item->delay_ms : 0), int_arg(item->max_wait_ms),
+             bytes_arg(item->group), int_arg(uses_journal));
     int rc;
 
     yield_to_workers(store, job);
-    if (dedup_ms > 0 && (rc = jobq__mysql_begin(store)) < 0)
-        return rc;
     rc = uses_journal ? update_with_journal(store, job->seq, sql, args)
                       : update_without_journal(store, sql, args);
     if (rc <= 0)
         return rc;
-    /* An alias row keeps this push's id, so that a repeated push is detected. */
-    if (dedup_ms > 0)
-        rc = jobq__mysql_run(store, SQL_ALIAS_ADD,
-                             ARGS(bytes_arg(item->id), bytes_arg(item->queue), name, version,
-                                  ranking, bytes_arg(jobq__slice_text(job->id)),
-                                  int_arg(job->enqueued_at_ms), at, delay, max_wait,
-                                  int_arg(dedup_ms)));
-    /* If a concurrent push has stored the same id, the retry finds that duplicate. */
-    if (rc < 0)
-        return rc == JOBQ_EEXISTS ? request_retry(store) : rc;
     memcpy(item->key_owner, job->id, sizeof(item->key_owner));
     item->result = JOBQ__SQL_PUSH_REPLACED;
     return 1;

@@ -5,7 +5,6 @@
  * the order of their parameters.
  */
 #include "driver/output.h"
-#include "driver/retention_flags.h"
 #include "driver/sqlite/sql/queries/application.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
@@ -16,8 +15,8 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
              INTEGER(item->priority), INTEGER(item->delay_ms > 0 ? item->delay_ms : 0),
              INTEGER(item->at_ms), STRING(item->unique), BLOB(item->header), BLOB(item->body),
              INTEGER(item->on_duplicate == JOBQ_DUPLICATE_REPLACE), INTEGER(item->max_wait_ms),
-             INTEGER(jobq__retention_dedup_ms(item->header)), STRING(item->group),
-             INTEGER(item->journaled), INTEGER(item->idempotent), jobq__tx_conflict_id(item));
+             STRING(item->group), INTEGER(item->journaled), INTEGER(item->idempotent),
+             jobq__tx_conflict_id(item));
 
     if (item->guard)
         return jobq__sql_tx_guard_error("sqlite");

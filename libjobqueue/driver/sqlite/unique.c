@@ -6,7 +6,6 @@
  */
 #include <stdio.h>
 
-#include "driver/retention_flags.h"
 #include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/unique.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -39,7 +38,6 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
                            int64_t due_ms, int64_t now_ms)
 {
     const int64_t latest_ms = job->enqueued_at_ms + item->max_wait_ms;
-    const int64_t deduplicate_ms = jobq__retention_dedup_ms(item->header);
     int rc = job->is_successor ? 0 : jobq__sqlite_unschedule(store, job->seq);
 
     if (item->max_wait_ms > 0 && due_ms > latest_ms)
@@ -52,12 +50,6 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
                  INTEGER(due_ms), INTEGER(now_ms), STRING(item->group)));
     rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
-    /* The job keeps its old id. An alias (a done job with the new id) lets a repeated push find
-     * it. */
-    if (rc == 0 && deduplicate_ms > 0)
-        rc = jobq__sqlite_execute(
-            store, SQL_INSERT_ALIAS,
-            ARGS(INTEGER(job->seq), STRING(item->id), INTEGER(deduplicate_ms)));
     if (rc == 0 && !job->is_successor)
         rc = jobq__sqlite_schedule(store, job->seq, due_ms > now_ms ? ENTRY_DELAYED : ENTRY_READY);
     snprintf(item->key_owner, sizeof(item->key_owner), "%s", job->id);

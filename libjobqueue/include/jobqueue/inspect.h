@@ -111,8 +111,7 @@ JOBQ_API int jobq_info_check(const jobq_info *info);
 JOBQ_API void jobq_info_free(jobq_info *info);
 
 /* Finds a job by id in any queue. Free *info_out with jobq_info_free. A job that is replaced
- * (on_duplicate=replace) keeps its old id. If the replacing push was idempotent, that push's id
- * also identifies the job in find, wait and cancel. Returns 0, JOBQ_ENOTFOUND or a store error.
+ * (on_duplicate=replace) keeps its old id. Returns 0, JOBQ_ENOTFOUND or a store error.
  * @since 0.1 */
 JOBQ_API int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out);
 

@@ -268,6 +268,12 @@ static void rejects_options_missing_a_prerequisite(void **state)
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
     assert_error_contains("option \"max_wait\" needs option \"on_duplicate\" to be \"replace\"");
     jobq_message_free(m);
+    m = make_message(1, "id", "a", "idempotent", "true", "unique", "k", "on_duplicate", "replace",
+                     NULL);
+    assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
+    assert_error_contains(
+        "\"idempotent\" cannot be used when option \"on_duplicate\" is \"replace\"");
+    jobq_message_free(m);
     m = make_message(1, NULL); /* errors use the caller's option naming style */
     kebab = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
     assert_ok(jobq_conf_set(kebab, "max-wait", "5", 1));

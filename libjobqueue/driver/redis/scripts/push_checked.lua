@@ -73,24 +73,6 @@ local function inherit_retention_flags(old_job, job)
         string.char(tracked) .. job:sub(start + TRACKED_OFFSET + 1)
 end
 
--- If a replacing push has a deduplication window, its own id must stay in use for that long. The id
--- is stored as a "tombstone": a done job whose body is the id of the replaced job.
-local function store_tombstone(item, replaced_id, enqueued_at, due_at)
-    local start = find_retention_flags(item.job)
-    local window_ms = start and struct.unpack('>i8', item.job, start + WINDOW_OFFSET) or 0
-    if window_ms <= 0 then
-        return
-    end
-    local format, _, id_size, name_size, _, version = struct.unpack(JOB_PREFIX, item.job)
-    local job = struct.pack(JOB_PREFIX, format, FLAG_CUSTOM_ID + FLAG_BODY, id_size, name_size, 0,
-        version, 0, 0) .. item.job:sub(JOB_PREFIX_SIZE + 1, JOB_PREFIX_SIZE + id_size + name_size)
-    local encoded_meta, expires_at = encode_meta(new_meta(enqueued_at, due_at)), due_at + window_ms
-    store_record(item.queue, item.id, encoded_meta, item.priority, STATE_DONE, 0, expires_at,
-        job .. replaced_id)
-    schedule_expiry(item.queue, item.id, expires_at)
-    add_route(item.queue, item.id)
-end
-
 -- Repeated replacement may postpone a job by at most max_wait after its first push.
 local function capped_due_time(item, now, enqueued_at)
     local latest = item.max_wait > 0 and enqueued_at + item.max_wait or math.huge
@@ -146,7 +128,6 @@ local function replace(item, owner)
     journal_change(queue, old_job, admission, 0)
     reset_attempts(meta, now, due_at)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
-    store_tombstone(item, id, meta.enqueued_at, due_at)
     if successor_record then
         store_successor(queue, id, item.priority, encode_meta(meta), job)
         return REPLACED, id

@@ -90,7 +90,7 @@ FROM jobqueue_queue q;
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
-    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, 0 AS deduplicate_ms, group_name, journaled
+    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, group_name, journaled
 FROM jobqueue_job WHERE 0;
 
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
@@ -196,16 +196,6 @@ BEGIN
         deadline_base = (SELECT now FROM jobqueue_clock),
         available_at = (SELECT due FROM jobqueue_push_result)
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
-
-    -- An idempotent push that replaced a job leaves an alias: a done job with the id of the push,
-    -- whose body is the replaced job's id.
-    INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, deadline_base,
-        keep_until, id, name, body)
-    SELECT queue, {DONE}, rank, version, available_at, enqueued_at, enqueued_at,
-        available_at + new.deduplicate_ms, new.id, name, CAST(id AS BLOB)
-    FROM jobqueue_job
-    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
-        AND new.deduplicate_ms > 0;
 
     -- Store a new job.
     INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base,

@@ -98,7 +98,7 @@ WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER} FOR UPDAT
 -- name: key_jobs_get
 -- The owner and the successor of a key. The last column is how long the job has been ready.
 -- params: queue, key
-SELECT seq, key_state, state_or_worker, id, enqueued_at, group_name IS NOT NULL,
+SELECT seq, key_state, state_or_worker, id, group_name IS NOT NULL,
     IF(state_or_worker < {STATE_SUCCESSOR}, {now} - {available_time(available_at)}, 0)
 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
 WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
@@ -148,16 +148,6 @@ WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER
 -- params: seq, name, version, ranking, header, body, at, delay, max_wait, group, uses_journal
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
 WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND {group_is_expected};
-
--- name: alias_add
--- A replaced job keeps its old id. An alias is a done row that stores the id of the replacing push
--- for :window ms, so that a repeated push is detected.
--- params: id, queue, name, version, ranking, replaced_id, enqueued_at, at, delay, max_wait, window
-INSERT INTO jobqueue_job
-SET id = :id, queue = :queue, name = :name, version = :version, ranking = :ranking,
-    body = :replaced_id, deadline_base = {now}, enqueued_at = :enqueued_at,
-    available_at = {replaced_due_time}, state_or_worker = {STATE_DONE},
-    due = available_at + :window + {DUE_DONE};
 
 -- name: successor_get
 -- params: queue, key

@@ -9,8 +9,7 @@
 -- where possible: a lock on a secondary index also covers the adjacent gap, which would block
 -- unrelated pushes until the caller commits.
 --
--- A successor is a job that waits for a reserved job to release its unique key. The deduplication
--- window is the time for which a repeated push of the same id is detected.
+-- A successor is a job that waits for a reserved job to release its unique key.
 CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
@@ -76,8 +75,6 @@ BEGIN
     DECLARE v_now BIGINT DEFAULT
         TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
     DECLARE v_has_retention BOOLEAN DEFAULT SUBSTRING(p_header, 4, 3) <=> RETENTION_TAG;
-    DECLARE v_window_ms BIGINT DEFAULT
-        IF(v_has_retention, CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED), 0);
     -- The output. The defaults apply if the id already exists.
     DECLARE v_id VARBINARY(128) DEFAULT p_id;
     DECLARE v_result VARBINARY(16) DEFAULT IF(p_idempotent, 'conflict', 'duplicate');
@@ -92,8 +89,7 @@ BEGIN
     -- The job that the push creates or overwrites.
     DECLARE v_job_state BIGINT;
     DECLARE v_job_group, v_block_key VARBINARY(129);
-    -- The row to write.
-    DECLARE v_state, v_key_state, v_enqueued_at, v_available_at, v_due BIGINT;
+    DECLARE v_key_state, v_available_at, v_due BIGINT;
     DECLARE v_snapshot_seq, v_capacity, v_remaining BIGINT;
     -- v_stale: the snapshot may be out of date, so a locking read is needed. v_overwrite: the push
     -- replaces a waiting job. v_conflict: the write raised a duplicate-key error.
@@ -103,6 +99,11 @@ BEGIN
     DECLARE duplicate_key CONDITION FOR 1062;
     DECLARE CONTINUE HANDLER FOR duplicate_key SET v_conflict = TRUE;
     DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
+
+    IF p_idempotent AND p_replace THEN
+        SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT =
+            'jobqueue: idempotent must be used without on_duplicate=replace';
+    END IF;
 
     -- The id of a job whose retention has ended may be used again. That job's row is locked here
     -- and overwritten in step 4, because deleting and inserting the same id would take gap locks. A
@@ -188,9 +189,8 @@ BEGIN
             END IF;
         END IF;
 
-        -- Step 2: decide what to store under p_id. If the push overwrites a waiting job, that job
-        -- keeps its id. p_id is then stored as an alias, a done row that points to that job for the
-        -- duration of the deduplication window.
+        -- Step 2: decide what to store. If the push overwrites a waiting job, that job keeps its
+        -- id, and p_id is not stored.
         SET v_overwrite = (v_other_state < FIRST_WORKER) IS TRUE,
             v_available_at = GREATEST(v_now, IF(p_at > 0, p_at, v_now + p_delay_ms));
         IF v_overwrite AND p_max_wait_ms > 0 THEN
@@ -215,15 +215,10 @@ BEGIN
             WHERE state_or_worker = STATE_BLOCKED AND queue = p_queue AND block_key = v_block_key
                 AND ranking = p_ranking AND available_at > v_now;
         END IF;
-        IF v_overwrite THEN
-            SET v_state = STATE_DONE, v_key_state = NULL, v_enqueued_at = v_other_enqueued_at,
-                v_due = v_available_at + v_window_ms + DUE_DONE;
-        ELSE
-            SET v_state = v_job_state,
-                v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN KEY_SUCCESSOR
-                                   WHEN p_key IS NOT NULL THEN KEY_OWNER END,
-                v_enqueued_at = v_now,
-                v_due = IF(v_state = STATE_DELAYED, v_available_at, NULL);
+        SET v_due = IF(v_job_state = STATE_DELAYED, v_available_at, NULL),
+            v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN KEY_SUCCESSOR
+                               WHEN p_key IS NOT NULL THEN KEY_OWNER END;
+        IF NOT v_overwrite THEN
             SELECT capacity, remaining INTO v_capacity, v_remaining
             FROM jobqueue_capacity WHERE queue = p_queue;
         END IF;
@@ -246,31 +241,25 @@ BEGIN
             END IF;
         END IF;
 
-        -- Step 4: write the job or the alias.
-        IF NOT v_overwrite OR v_window_ms > 0 THEN
+        -- Step 4: write the new job.
+        IF NOT v_overwrite THEN
             IF v_old_seq IS NULL THEN
                 INSERT INTO jobqueue_job
                 SET id = p_id, queue = p_queue, name = p_name, version = p_version,
                     ranking = p_ranking,
-                    state_or_worker = v_state, key_state = v_key_state, due = v_due,
-                    enqueued_at = v_enqueued_at, available_at = v_available_at,
+                    state_or_worker = v_job_state, key_state = v_key_state, due = v_due,
+                    enqueued_at = v_now, available_at = v_available_at,
                     deadline_base = v_now, journaled = p_journaled,
-                    group_name = IF(v_overwrite, NULL, p_group),
-                    block_key = IF(v_overwrite, X'', v_block_key),
-                    unique_key = IF(v_overwrite, NULL, p_key),
-                    header = IF(v_overwrite, NULL, p_header),
-                    body = IF(v_overwrite, v_other_id, p_body);
+                    group_name = p_group, block_key = v_block_key, unique_key = p_key,
+                    header = p_header, body = p_body;
             ELSE
                 UPDATE jobqueue_job
                 SET queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
-                    state_or_worker = v_state, key_state = v_key_state, due = v_due,
-                    enqueued_at = v_enqueued_at, available_at = v_available_at,
+                    state_or_worker = v_job_state, key_state = v_key_state, due = v_due,
+                    enqueued_at = v_now, available_at = v_available_at,
                     deadline_base = v_now, journaled = p_journaled,
-                    group_name = IF(v_overwrite, NULL, p_group),
-                    block_key = IF(v_overwrite, X'', v_block_key),
-                    unique_key = IF(v_overwrite, NULL, p_key),
-                    header = IF(v_overwrite, NULL, p_header),
-                    body = IF(v_overwrite, v_other_id, p_body),
+                    group_name = p_group, block_key = v_block_key, unique_key = p_key,
+                    header = p_header, body = p_body,
                     deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
                     exceptions = 0,
                     snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL,
@@ -280,10 +269,10 @@ BEGIN
             END IF;
         END IF;
         -- The write hit a unique index. If p_id is what exists already, stop with the default
-        -- result. An alias has no unique key, so only its id can have caused the error.
+        -- result.
         IF v_conflict THEN
-            IF v_overwrite OR (v_old_seq IS NULL AND
-                EXISTS (SELECT 1 FROM jobqueue_job WHERE id = p_id LOCK IN SHARE MODE))
+            IF v_old_seq IS NULL AND
+                EXISTS (SELECT 1 FROM jobqueue_job WHERE id = p_id LOCK IN SHARE MODE)
             THEN
                 LEAVE attempts;
             END IF;
@@ -300,8 +289,7 @@ BEGIN
                         GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(p_header, 17, 1)))),
                     p_header),
                 state_or_worker = v_job_state, group_name = v_job_group, block_key = v_block_key,
-                admission = 0, due = IF(v_job_state = STATE_DELAYED, v_available_at, NULL),
-                available_at = v_available_at, deadline_base = v_now,
+                admission = 0, due = v_due, available_at = v_available_at, deadline_base = v_now,
                 deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
                 snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL
             WHERE seq = v_other_seq;
@@ -314,7 +302,7 @@ BEGIN
         END IF;
 
         -- Step 6: tell the coordinator. These inserts lock no row that another transaction needs.
-        IF v_old_needs_entry AND (NOT v_overwrite OR v_window_ms > 0) THEN
+        IF v_old_needs_entry AND NOT v_overwrite THEN
             INSERT INTO jobqueue_journal
             SET queue = v_old_queue, kind = JOURNAL_CHANGE, group_name = v_old_group,
                 event = EVENT_DEAD_DELETED, job_id = p_id, header = v_old_header;

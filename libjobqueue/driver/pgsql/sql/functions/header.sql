@@ -113,6 +113,8 @@ BEGIN
         PERFORM @.reject('idempotent_for', 'used together with idempotent');
     ELSIF options->>'on_duplicate' IS DISTINCT FROM 'replace' THEN
         RETURN NULL;
+    ELSIF @.parse_boolean('idempotent', options) THEN
+        PERFORM @.reject('idempotent', 'used without on_duplicate=replace');
     END IF;
     RETURN CASE WHEN options ? 'max_wait' THEN
         @.parse_duration('max_wait', options->'max_wait', {MAX_SECONDS}) ELSE 0 END;

@@ -21,12 +21,11 @@ $$;
 -- Overwrites a waiting job whose row in ready, rescued, delayed or blocked was removed, and returns
 -- its id. The job keeps its id, enqueue time, history, retention flags and group, if it has one.
 CREATE OR REPLACE FUNCTION @.overwrite(
-    job_seq bigint, push_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
+    job_seq bigint, job_name text, job_version int, job_rank smallint, due_at bigint,
     job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint
 ) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     job record;
-    deduplicate_ms bigint := ('x' || encode(substr(job_header, 7, 8), 'hex'))::bit(64)::bigint;
 BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_NONE});
     UPDATE @.job j SET
@@ -42,20 +41,10 @@ BEGIN
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         exceptions = NULL, snoozes = NULL, snoozed_since = NULL
     WHERE j.seq = job_seq
-    RETURNING j.id, j.queue, j.available_at, j.enqueued_at, j.predecessor, j.group_name INTO job;
+    RETURNING j.id, j.queue, j.available_at, j.predecessor, j.group_name INTO job;
     UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
     PERFORM @.add_entry(job_seq, job.queue, job_rank, @.due_of(job.available_at, job.predecessor),
         length(job_body), now_ms, job.group_name IS NOT NULL);
-
-    -- An alias (a done job with the id of the push, whose body is the replaced job's id) lets an
-    -- idempotent retry find the replaced job.
-    IF @.has_retention_flags(job_header) AND deduplicate_ms > 0 THEN
-        INSERT INTO @.job
-            (queue, state, rank, version, available_at, enqueued_at, keep_until, id, name, body)
-        VALUES (job.queue, {DONE}, job_rank, job_version, job.available_at, job.enqueued_at,
-            job.available_at + deduplicate_ms, push_id, job_name, convert_to(job.id, 'UTF8'))
-        ON CONFLICT DO NOTHING;
-    END IF;
     RETURN job.id;
 END $$;
 
@@ -89,7 +78,7 @@ BEGIN
     target := coalesce(target, key_owner.seq);
     IF @.remove_entry(target) THEN
         result := {PUSH_REPLACED};
-        owner_id := @.overwrite(target, job_id, job_name, job_version, job_rank, due_at,
+        owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, max_wait, now_ms);
     ELSIF NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
         result := {PUSH_RETRY};

@@ -22,15 +22,15 @@ WHERE r.seq = :seq AND r.nonce = :nonce AND w.id = :worker_id;
 -- - With on_duplicate=error, a key that another job owns becomes 'duplicate'. :own_id is the pushed
 --   job's id in that mode, and NULL otherwise.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
--- params: max_wait_ms, deduplicate_ms, group_name, journaled, idempotent, own_id
+-- params: max_wait_ms, group_name, journaled, idempotent, own_id
 INSERT INTO jobqueue_push (
     id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, on_duplicate,
-    max_wait_ms, deduplicate_ms, group_name, journaled
+    max_wait_ms, group_name, journaled
 ) VALUES (
     CAST(:id AS TEXT), CAST(:queue AS TEXT), CAST(:name AS TEXT), CAST(:version AS INTEGER),
     CAST(:priority AS INTEGER), CAST(:delay_ms AS INTEGER), CAST(:at_ms AS INTEGER),
     CAST(:unique_key AS TEXT), CAST(:header AS BLOB), CAST(:body AS BLOB),
-    CAST(:replaces AS INTEGER), CAST(:max_wait_ms AS INTEGER), CAST(:deduplicate_ms AS INTEGER),
+    CAST(:replaces AS INTEGER), CAST(:max_wait_ms AS INTEGER),
     CAST(:group_name AS TEXT), CAST(:journaled AS INTEGER)
 )
 RETURNING (SELECT job_id FROM jobqueue_push_result) AS id, (

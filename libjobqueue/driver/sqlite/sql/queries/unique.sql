@@ -33,16 +33,3 @@ UPDATE jobqueue_job SET
         ELSE :header
     END
 WHERE seq = :seq;
-
--- name: insert_alias
--- An alias is a done job with the id of an idempotent push, whose body is the id of the job that
--- the push replaced. It lets a retry of the push find that job.
--- params: replaced_seq, push_id, deduplicate_ms
-INSERT INTO jobqueue_job (
-    queue, state, rank, version, available_at, enqueued_at, deadline_base, keep_until, id, name,
-    body
-)
-SELECT queue, {DONE}, rank, version, available_at, enqueued_at, enqueued_at,
-    available_at + :deduplicate_ms, :push_id, name, CAST(id AS BLOB)
-FROM jobqueue_job
-WHERE seq = :replaced_seq;
