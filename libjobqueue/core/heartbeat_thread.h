@@ -11,7 +11,8 @@
 #define JOBQ_CORE_HEARTBEAT_THREAD_H
 
 #include <jobqueue/queue.h>
-#include <jobqueue/sys/driver.h>
+
+#include "driver/interface.h"
 
 /* The leases that are being renewed for one queue handle. */
 typedef struct jobq__heartbeat_list jobq__heartbeat_list;

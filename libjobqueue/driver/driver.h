@@ -8,9 +8,8 @@
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
 
-#include <jobqueue/sys/driver.h>
-
 #include "core/config/settings.h"
+#include "driver/interface.h"
 #include "util/buf.h"
 
 /* The records that a driver returns, and their memory. A zero-initialized batch is empty. */
@@ -46,7 +45,7 @@ const char *jobq__store_connection(const jobq__store *store); /* its name, such 
 /* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
 
-/* These wrap the operations in sys/driver.h. All may be called in a forked child. */
+/* These wrap the operations in driver/interface.h. All may be called in a forked child. */
 int jobq__store_schema(jobq__store *store);
 /* Pushes the items in chunks of the driver's max_batch. If a chunk fails, earlier chunks stay
  * stored, and the items of this and all later chunks have the error code as their result. */

@@ -144,13 +144,6 @@ int jobq__driver_check(const jobq_driver *driver)
 {
     const char *name = driver->name ? driver->name : "?";
 
-    if (driver->abi != JOBQ_DRIVER_ABI)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver has ABI version %u, expected %d",
-                               name, (unsigned)driver->abi, JOBQ_DRIVER_ABI);
-    if (driver->size < sizeof(jobq_driver))
-        return jobq__error_set(JOBQ_EUNSUPPORTED,
-                               "the %s driver's operation table has %zu bytes, expected %zu", name,
-                               driver->size, sizeof(jobq_driver));
     if (!driver->name || !driver->name[0] || !driver->schemes || !driver->schemes[0])
         return jobq__error_set(JOBQ_EUNSUPPORTED, "a driver must have a name and a scheme");
     if (!driver->options)

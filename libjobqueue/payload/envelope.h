@@ -14,7 +14,7 @@
 #define JOBQ_PAYLOAD_ENVELOPE_H
 
 #include <jobqueue/payload.h>
-#include <jobqueue/sys/driver.h>
+#include <jobqueue/statement.h>
 
 #include "util/buf.h"
 

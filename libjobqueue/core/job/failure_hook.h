@@ -12,9 +12,8 @@
 #ifndef JOBQ_CORE_JOB_FAILURE_HOOK_H
 #define JOBQ_CORE_JOB_FAILURE_HOOK_H
 
-#include <jobqueue/sys/driver.h>
-
 #include "core/job/job_error.h"
+#include "driver/interface.h"
 #include "util/buf.h"
 
 enum { JOBQ__FAILURE_HOOK_MESSAGE_MAX = 1024 };

@@ -13,8 +13,7 @@
 #ifndef JOBQ_CORE_JOB_JOB_ERROR_H
 #define JOBQ_CORE_JOB_JOB_ERROR_H
 
-#include <jobqueue/sys/driver.h>
-
+#include "driver/interface.h"
 #include "util/buf.h"
 
 enum {

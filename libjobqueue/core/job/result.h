@@ -11,8 +11,7 @@
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H
 
-#include <jobqueue/sys/driver.h>
-
+#include "driver/interface.h"
 #include "util/buf.h"
 
 enum { JOBQ__PROGRESS_NOTE_MAX = 1024, JOBQ__RESULT_ERROR_MAX = 1024 };

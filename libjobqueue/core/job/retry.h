@@ -7,9 +7,9 @@
 #define JOBQ_CORE_JOB_RETRY_H
 
 #include <jobqueue/job.h>
-#include <jobqueue/sys/driver.h>
 
 #include "core/config/settings.h"
+#include "driver/interface.h"
 #include "payload/envelope.h"
 
 /* The reasons why a job is dead. The numbers are stored and the names are public, so neither may

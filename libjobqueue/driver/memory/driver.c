@@ -72,8 +72,6 @@ static int advance_time(void *handle, int64_t ms)
 }
 
 const jobq_driver jobq__memory_driver = {
-    .abi = JOBQ_DRIVER_ABI,
-    .size = sizeof(jobq_driver),
     .name = "memory",
     .schemes = "memory",
     .features = JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH |

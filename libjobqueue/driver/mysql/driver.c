@@ -43,8 +43,6 @@ static void close_after_fork(void *handle)
 }
 
 const jobq_driver jobq__mysql_driver = {
-    .abi = JOBQ_DRIVER_ABI,
-    .size = sizeof(jobq_driver),
     .name = "mysql",
     .schemes = "mysql mariadb",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE |

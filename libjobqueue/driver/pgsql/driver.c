@@ -67,8 +67,6 @@ static void close_after_fork(void *handle)
 }
 
 const jobq_driver jobq__pgsql_driver = {
-    .abi = JOBQ_DRIVER_ABI,
-    .size = sizeof(jobq_driver),
     .name = "postgresql",
     .schemes = "postgresql postgres",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |

@@ -29,8 +29,7 @@ static int reject_tx_statement(void *handle, jobq_tx_params *params)
 /* The tables differ in one feature: on a Cluster, a batch that spans queues is not atomic. */
 #define TABLE(driver_name, driver_schemes, extra_features)                                        \
     {                                                                                             \
-        .abi = JOBQ_DRIVER_ABI, .size = sizeof(jobq_driver), .name = (driver_name),               \
-        .schemes = (driver_schemes),                                                              \
+        .name = (driver_name), .schemes = (driver_schemes),                                       \
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |             \
                     JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_USER_STATEMENT | (extra_features),         \
         .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                     \

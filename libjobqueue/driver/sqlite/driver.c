@@ -103,8 +103,6 @@ static void close_store(void *handle)
 }
 
 const jobq_driver jobq__sqlite_driver = {
-    .abi = JOBQ_DRIVER_ABI,
-    .size = sizeof(jobq_driver),
     .name = "sqlite",
     .schemes = "sqlite",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |

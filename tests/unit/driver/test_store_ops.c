@@ -177,8 +177,6 @@ static int fake_now(void *store, int64_t *now_ms_out)
 }
 
 static const jobq_driver fake = {
-    .abi = JOBQ_DRIVER_ABI,
-    .size = sizeof(jobq_driver),
     .name = "fake",
     .schemes = "fake",
     .max_batch = BATCH,
@@ -404,12 +402,6 @@ static void test_rejects_invalid_driver_tables(void **state)
 
     (void)state;
     assert_ok(jobq__driver_check(&fake));
-    bad.abi = 99;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    bad = fake;
-    bad.size = 8;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    bad = fake;
     bad.update_dead = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
     assert_error_contains("lacks a required operation");

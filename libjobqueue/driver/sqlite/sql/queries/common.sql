@@ -32,7 +32,7 @@
 -- the job sorts before the other ready jobs of its priority.
 -- constant: ADMITTED_OFFSET = 1125899906842624
 
--- Values from <jobqueue/sys/driver.h>.
+-- Values from driver/interface.h.
 -- constant: ADMITTED = 1
 -- constant: HAS_RUNNABLE = 1
 -- constant: JOURNAL_ARRIVAL = 0

@@ -15,15 +15,11 @@
  * a worker whose lease has expired. A failure-hook job is an internal job that runs a dead job's
  * `failed` callback.
  */
-#ifndef JOBQUEUE_SYS_DRIVER_H
-#define JOBQUEUE_SYS_DRIVER_H
+#ifndef JOBQ_DRIVER_INTERFACE_H
+#define JOBQ_DRIVER_INTERFACE_H
 
 #include <jobqueue/error.h>
 #include <jobqueue/statement.h>
-
-JOBQ_BEGIN_DECLS
-
-#define JOBQ_DRIVER_ABI 1
 
 /* Identifies one delivery of a job. Only the driver interprets it. All zeros means none. */
 typedef struct {
@@ -83,10 +79,10 @@ typedef struct jobq_record {
 
 /* Receives a driver's output. The caller owns it; the driver fills it with the functions below. */
 typedef struct jobq_batch jobq_batch;
-JOBQ_API jobq_record *jobq_batch_add(jobq_batch *batch); /* zeroed; NULL: no memory */
+jobq_record *jobq_batch_add(jobq_batch *batch); /* zeroed; NULL: no memory */
 /* Copies bytes into the batch. Returns an absent slice if out of memory. */
-JOBQ_API jobq_slice jobq_batch_copy(jobq_batch *batch, const void *p, size_t n);
-JOBQ_API void *jobq_batch_alloc(jobq_batch *batch, size_t n); /* aligned, zeroed */
+jobq_slice jobq_batch_copy(jobq_batch *batch, const void *p, size_t n);
+void *jobq_batch_alloc(jobq_batch *batch, size_t n); /* aligned, zeroed */
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
@@ -292,7 +288,7 @@ typedef struct jobq_worker_record {
     jobq_slice id, host, queues, handlers;
     int64_t pid, processes, started_at_ms, lease_expires_at_ms, lease_ms, running, reserved;
 } jobq_worker_record;
-JOBQ_API jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
+jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 
 /* ---- waiting, maintenance and inspection ----------------------------------------------------- */
 
@@ -665,8 +661,6 @@ enum {
  * return its negative code. Each call must finish by its deadline and must leave no statement,
  * transaction or lock open. */
 typedef struct jobq_driver {
-    uint32_t abi; /* JOBQ_DRIVER_ABI */
-    size_t size;  /* sizeof(jobq_driver) */
     const char *name;
     const char *schemes; /* "postgresql postgres" */
     uint64_t features;
@@ -727,5 +721,4 @@ typedef struct jobq_driver {
     int (*is_key_locked)(void *store, jobq_slice queue, jobq_slice key);
 } jobq_driver;
 
-JOBQ_END_DECLS
 #endif
