@@ -6,7 +6,8 @@
 #include "exec.h"
 
 #include <errno.h>
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
+#include <jobqueue/sys/worker.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>

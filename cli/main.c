@@ -3,7 +3,7 @@
  * The jobqueue program: the library's command line, with a `work` command that runs an external
  * program for each job (--exec).
  */
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
 #include <stdio.h>
 #include <string.h>
 

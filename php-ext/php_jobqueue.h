@@ -15,6 +15,9 @@
 #include <zend_interfaces.h>
 
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/fields.h>
+#include <jobqueue/sys/persistent.h>
+#include <jobqueue/sys/worker.h>
 
 extern zend_module_entry jobqueue_module_entry;
 #define phpext_jobqueue_ptr &jobqueue_module_entry
@@ -424,7 +427,7 @@ zend_result php_jobq_placeholders(zend_string *style, int *out);
 
 /* ---- codec/fields.c -------------------------------------------------------------------------- */
 
-/* Collects the fields of a library record (see jobqueue/fields.h) in `array`. */
+/* Collects the fields of a library record (see jobqueue/sys/fields.h) in `array`. */
 typedef struct {
     zval array;
     HashTable *arrays[JOBQ_FIELD_MAX_DEPTH + 1]; /* `array` and the open arrays nested in it */

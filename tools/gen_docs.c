@@ -4,6 +4,7 @@
  * the library's own tables. tools/gen-docs builds and runs this program.
  */
 #include <jobqueue/conf.h>
+#include <jobqueue/sys/binding.h>
 #include <stdio.h>
 #include <string.h>
 

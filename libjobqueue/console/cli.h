@@ -9,8 +9,8 @@
 #ifndef JOBQ_CONSOLE_CLI_H
 #define JOBQ_CONSOLE_CLI_H
 
-#include <jobqueue/console.h>
-#include <jobqueue/fields.h>
+#include <jobqueue/sys/console.h>
+#include <jobqueue/sys/fields.h>
 #include <stdio.h>
 
 #include "console/format/terminal.h"

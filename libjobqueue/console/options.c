@@ -6,6 +6,7 @@
  */
 #include "console/options.h"
 
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "console/format/print.h"

@@ -6,6 +6,7 @@
 #include "core/queue.h"
 
 #include <jobqueue/inspect.h>
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "util/alloc.h"

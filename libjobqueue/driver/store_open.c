@@ -3,6 +3,8 @@
  * Creates a store handle without connecting: resolves the DSN (argument, environment or default),
  * selects the driver and applies the options.
  */
+#include <jobqueue/sys/binding.h>
+
 #include "driver/store.h"
 
 #include <limits.h>

@@ -6,7 +6,7 @@
 #ifndef JOBQ_SERVER_JSON_H
 #define JOBQ_SERVER_JSON_H
 
-#include <jobqueue/fields.h>
+#include <jobqueue/sys/fields.h>
 #include <stdio.h>
 
 typedef struct {

@@ -5,7 +5,7 @@
 #include "php_jobqueue.h"
 
 #include <SAPI.h>
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
 #include <zend_attributes.h>
 
 #include <unistd.h>

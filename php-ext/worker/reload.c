@@ -4,7 +4,7 @@
  */
 #include "php_jobqueue.h"
 
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
 
 /* PHP only appends to its list of files, so a count identifies those added since the last call. */
 void php_jobq_reload_report(void)

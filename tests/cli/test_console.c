@@ -4,7 +4,7 @@
  */
 #include "harness/harness.h"
 
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
 
 #include "util/alloc.h"
 

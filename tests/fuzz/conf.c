@@ -4,6 +4,7 @@
  * Every rejected value must set an error.
  */
 #include <jobqueue/conf.h>
+#include <jobqueue/sys/binding.h>
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <jobqueue/sys/worker.h>
 #include <sched.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>

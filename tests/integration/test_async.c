@@ -6,6 +6,8 @@
  * The ledger is a text file in which the child records what it does. A crash is marked as "shared"
  * if the process was also running other jobs.
  */
+#include <jobqueue/sys/worker.h>
+
 #include "harness/stores.h"
 #include "integration/pool.h"
 

@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <jobqueue/control.h>
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/worker.h>
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>

@@ -4,6 +4,8 @@
  * handler for the job's name. It normally runs once, uses the job's timeout and is not counted as a
  * job.
  */
+#include <jobqueue/sys/worker.h>
+
 #include "harness/stores.h"
 #include "integration/pool.h"
 

@@ -9,6 +9,7 @@
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/worker.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

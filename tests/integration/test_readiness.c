@@ -5,6 +5,8 @@
  *
  * An inline worker (processes=0) runs handlers in its own process.
  */
+#include <jobqueue/sys/worker.h>
+
 #include "harness/stores.h"
 #include "integration/pool.h"
 

@@ -7,6 +7,8 @@
  * job. The handlers record what they do in the ledger, a text file. Some wait until the test opens
  * the gate, a flag in that file.
  */
+#include <jobqueue/sys/worker.h>
+
 #include "harness/proxy.h"
 #include "harness/stores.h"
 #include "integration/app_db.h"

@@ -3,6 +3,7 @@
  * The config, version and help commands, generated from the command and option tables.
  * `cli->binding` describes the host program (jobqueue, PHP or Python).
  */
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "console/format/print.h"

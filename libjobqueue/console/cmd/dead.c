@@ -4,6 +4,7 @@
  * and unknown jobs are reported and result in exit code 1.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "console/format/print.h"

@@ -6,6 +6,7 @@
  */
 #include "console/cmd/ndjson.h"
 
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "console/cmd/push_guard.h"

@@ -4,6 +4,7 @@
  */
 #include "console/cmd/push.h"
 
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "console/cmd/push_guard.h"

@@ -5,7 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>

@@ -4,6 +4,7 @@
  * and a restart of selected workers. Those can safely be repeated after an interruption.
  */
 #include <jobqueue/control.h>
+#include <jobqueue/sys/binding.h>
 
 #include "core/admin/flows.h"
 #include "core/admin/list.h"

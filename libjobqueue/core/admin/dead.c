@@ -3,6 +3,8 @@
  * Lists, retries and deletes dead jobs. Each job is changed atomically, so an interrupted bulk
  * operation can safely be repeated.
  */
+#include <jobqueue/sys/binding.h>
+
 #include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/job/retry.h"

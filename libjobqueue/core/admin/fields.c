@@ -3,9 +3,9 @@
  * Defines the public field names, types and order of jobs, statistics, limits, workers and findings
  * (the results of health checks).
  */
-#include <jobqueue/fields.h>
 #include <jobqueue/limits.h>
 #include <jobqueue/schedule.h>
+#include <jobqueue/sys/fields.h>
 #include <string.h>
 
 #include "util/str.h"

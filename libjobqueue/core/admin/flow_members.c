@@ -4,6 +4,7 @@
  * three sources: the member's result, its node (which holds its job until that is enqueued), and
  * the job itself. Keys, names and dependencies come from the outline (flows/format.h).
  */
+#include <jobqueue/sys/fields.h>
 #include <string.h>
 
 #include "core/admin/flows.h"

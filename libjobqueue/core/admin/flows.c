@@ -3,6 +3,7 @@
  * Reads the status and results of flows. A flow's summary (its state and counters) is a key of its
  * home queue, which is the queue of its first member.
  */
+#include <jobqueue/sys/fields.h>
 #include <string.h>
 
 #include "core/admin/flows.h"

@@ -8,6 +8,7 @@
  */
 #include "core/client/flow.h"
 
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "core/admin/flows.h"

@@ -3,7 +3,7 @@
  * The cache of persistent connections. It keeps stores, not queue handles, so that counters and
  * reservations do not pass from one request to the next.
  */
-#include <jobqueue/persistent.h>
+#include <jobqueue/sys/persistent.h>
 
 #include <string.h>
 #include <unistd.h>

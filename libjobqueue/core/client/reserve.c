@@ -8,6 +8,7 @@
  * one to mark it as running (so that an expired lease counts as a crash) and one to settle
  * (acknowledge) it.
  */
+#include <jobqueue/sys/worker.h>
 #include <stdlib.h>
 #include <string.h>
 

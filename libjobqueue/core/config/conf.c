@@ -6,6 +6,7 @@
  * An option's scope is where it may be given (connection, worker, handler or push). A set's style
  * is the spelling of its option names: max_time, maxTime or --max-time.
  */
+#include <jobqueue/sys/binding.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>

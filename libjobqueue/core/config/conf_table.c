@@ -4,6 +4,7 @@
  */
 #include "core/config/conf_table.h"
 
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "core/config/validate.h"

@@ -5,6 +5,7 @@
  * application's own transaction, and the fingerprint (a hash of the job's content). The worker or
  * reservation that owns the job provides store access through jobq__job_ops.
  */
+#include <jobqueue/sys/worker.h>
 #include <stdio.h>
 #include <string.h>
 

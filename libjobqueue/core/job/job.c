@@ -6,6 +6,7 @@
  */
 #include "core/job/job.h"
 
+#include <jobqueue/sys/worker.h>
 #include <string.h>
 
 #include "core/job/failure_hook.h"

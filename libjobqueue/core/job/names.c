@@ -4,6 +4,7 @@
  * the name under which a job is displayed.
  */
 #include <jobqueue/inspect.h>
+#include <jobqueue/sys/worker.h>
 
 #include <string.h>
 

@@ -6,6 +6,8 @@
  */
 #include "core/job/settlement.h"
 
+#include <jobqueue/sys/worker.h>
+
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
 #include "core/txn/round.h"

@@ -50,29 +50,5 @@ JOBQ_API int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value);
  * jobq_conf_set. */
 JOBQ_API int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n);
 
-/* Returns 0 if `name` is an option of this scope, or JOBQ_ECONF. @since 0.1 */
-JOBQ_API int jobq_conf_check(jobq_conf *conf, const char *name);
-
-/* Checks a value's type for a language binding. `kind` is a JOBQ_VALUE_*. `text` is the value if it
- * is a string, and may otherwise be NULL. A numeric option accepts a string only if it is a keyword
- * such as "auto".
- *
- * Returns NULL if the type is accepted, or a static description of the expected type ("a number").
- * Also returns NULL for an invalid name, which the setters report. @since 0.1 */
-enum { JOBQ_VALUE_BOOL, JOBQ_VALUE_NUMBER, JOBQ_VALUE_TEXT, JOBQ_VALUE_LIST, JOBQ_VALUE_TIME };
-JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind,
-                                       const char *text);
-
-/* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if
- * the scopes differ, or JOBQ_ENOMEM. */
-JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
-
-/* Describes the i-th option, for help and documentation. Any output pointer may be NULL. The
- * strings are static, *default_out is NULL if there is no default, and *scopes_out is a bit mask of
- * JOBQ_SCOPE_*. Returns false if `i` is out of range. */
-JOBQ_API bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
-                                 const char **range_out, const char **default_out, int *scopes_out,
-                                 const char **description_out);
-
 JOBQ_END_DECLS
 #endif

@@ -40,14 +40,6 @@ JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_na
  * @since 0.1 */
 JOBQ_API int64_t jobq_queue_generation(jobq_queue *queue);
 
-/* A position in the store's sequence of restart requests. A worker has the mark of its creation and
- * obeys the requests after it. Both numbers are -1 if the mark is unknown. */
-typedef struct {
-    int64_t generation, control_version;
-} jobq_restart_mark;
-/* Returns the current mark, or the unknown mark if the store is unavailable. @since 0.1 */
-JOBQ_API jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue);
-
 enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
 /* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a
  * timeout.

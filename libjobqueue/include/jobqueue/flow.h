@@ -9,7 +9,7 @@
 #ifndef JOBQUEUE_FLOW_H
 #define JOBQUEUE_FLOW_H
 
-#include <jobqueue/fields.h>
+#include <jobqueue/inspect.h>
 #include <jobqueue/queue.h>
 
 JOBQ_BEGIN_DECLS
@@ -79,19 +79,6 @@ JOBQ_API int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key,
 JOBQ_API int jobq_flow_commit(jobq_flow *flow);
 /* Returns the flow's id (borrowed), or NULL before the first member or the commit. */
 JOBQ_API const char *jobq_flow_id(const jobq_flow *flow);
-/* Makes the flow validate its members and callbacks without changing the store. A dry run and
- * jobq_flow_set_id let a caller report errors and the id at once, but store the flow after its own
- * database transaction. Has no effect after the first member. @since 0.1 */
-JOBQ_API void jobq_flow_set_dry_run(jobq_flow *flow);
-/* Gives the flow the id of a dry run with the same members. Use each id only once. Returns 0, or
- * JOBQ_EINVAL if `id` is not a flow id or a member was already added. @since 0.1 */
-JOBQ_API int jobq_flow_set_id(jobq_flow *flow, const char *id);
-/* Keeps a copy of each member that is added from now on, for jobq_flow_next_stored. @since 0.1 */
-JOBQ_API void jobq_flow_track_members(jobq_flow *flow);
-/* Returns the next tracked member that has been stored, or NULL. Call it until it returns NULL
- * after each jobq_flow_add and after the commit. The result describes the member as it was added;
- * its state is JOBQ_BLOCKED if it has dependencies. Free it with jobq_info_free. @since 0.1 */
-JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
 /* Frees the flow. If only a part of it was stored, the flow becomes abandoned and its members are
  * cancelled. The last error is preserved. */
 JOBQ_API void jobq_flow_free(jobq_flow *flow);
@@ -131,9 +118,6 @@ typedef struct {
 /* These return a static string, such as "batch" or "running". */
 JOBQ_API const char *jobq_flow_kind_name(jobq_flow_kind kind);
 JOBQ_API const char *jobq_flow_state_name(jobq_flow_state state);
-/* Visits the fields of a status (see fields.h), and `progress`: the percentage of members that are
- * not pending. */
-JOBQ_API void jobq_flow_fields(const jobq_flow_status *status, const jobq_field_visitor *visitor);
 
 /* Reads the status of a flow. Returns 0, JOBQ_ENOTFOUND or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_find_flow(jobq_queue *queue, const char *id, size_t n,
@@ -177,10 +161,6 @@ typedef struct {
     const char *const *after; /* the keys of the members that it depends on; at most 100 */
     size_t after_count;
 } jobq_flow_member;
-
-/* Visits the fields of a member (see fields.h). @since 0.1 */
-JOBQ_API void jobq_flow_member_fields(const jobq_flow_member *member,
-                                      const jobq_field_visitor *visitor);
 
 /* Lists up to `limit` (1 to 1000) members of a flow by position. `state` is NULL, or selects the
  * members in that state. `after` is -1, or the position of the last member of the previous page. A

@@ -167,9 +167,6 @@ JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_
 /* The `action` to apply to dead jobs. Each job is changed atomically, and jobs in other states are
  * never affected. */
 enum { JOBQ_DEAD_RETRY, JOBQ_DEAD_FORGET };
-/* Validates a user's selection of dead jobs: either at least one id, or a filter (which may be
- * "all"). Returns 0 or JOBQ_EINVAL. An empty list of ids never means all jobs. @since 0.1 */
-JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter);
 /* Retries or deletes the `n` dead jobs in `ids`. A dry run only reports what would happen.
  * `results` (may be NULL) receives one code for each id:
  *

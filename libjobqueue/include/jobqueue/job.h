@@ -39,10 +39,6 @@ typedef struct jobq_job jobq_job;
 typedef enum { JOBQ_OUTCOME_LIST(JOBQ__OUTCOME_ENUM) JOBQ_OUTCOMES } jobq_outcome;
 /* Returns the outcome's name as a static string, such as "timed_out", or "unknown". */
 JOBQ_API const char *jobq_outcome_name(jobq_outcome outcome);
-/* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
- * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
- * distinguishes them. @since 0.1 */
-JOBQ_API const char *jobq_outcome_display_name(jobq_outcome outcome);
 
 typedef enum {
     JOBQ_JOB_DELIVERIES, /* times the job was reserved, including this one */
@@ -90,12 +86,6 @@ JOBQ_API void jobq_job_set_error(jobq_job *job, const char *class_name, size_t c
  * lease was lost, or a store error, after which the call may be repeated. */
 JOBQ_API int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 
-/* Records the outcome to use if this process dies before it calls jobq_job_settle. Without such a
- * record, the attempt would count as a crash. The arguments are those of jobq_job_settle, and a
- * later call replaces an earlier one. The record is kept in the worker's memory, so it has no
- * effect outside a pool's child or when the whole worker is killed. Returns 0, or the error that
- * jobq_job_settle gives for invalid arguments or a settled job. */
-JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 /* Shorthands for jobq_job_settle with DONE, FAILED, RELEASED and FAILED_BY_HANDLER. */
 JOBQ_API int jobq_job_done(jobq_job *job);
 JOBQ_API int jobq_job_retry(jobq_job *job, int64_t delay_ms);
@@ -138,9 +128,6 @@ JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
  * Returns 0, JOBQ_ELIMIT if `n` exceeds max_payload, JOBQ_EPAYLOAD if the body is malformed,
  * JOBQ_EINVAL or JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n);
-/* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
- * receive it as a payload error. @since 0.1 */
-JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
 
 /* Executes the statement in the store, atomically with a check that the job is still reserved under
  * this lease. An expired lease passes the check until the job has been requeued for another worker.
@@ -175,19 +162,9 @@ JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
  * binding turns it into an exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the
- * worker therefore kills the job's subprocesses and jobq_worker_next delivers no further job in
- * this process. */
+ * worker therefore kills the job's subprocesses and runs no further job in this process. */
 enum { JOBQ_INTERRUPT_NONE = 0, JOBQ_INTERRUPT_TIMEOUT = 1, JOBQ_INTERRUPT_STOP = 2 };
 JOBQ_API int jobq_job_interrupted(jobq_job *job);
-/* Returns the outcome to settle with when a handler has ended with `outcome` without settling the
- * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
- * because a handler that swallows the interruption has not completed its work. jobq_worker_run
- * calls this itself. */
-JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
-/* Declares that the handler can only have been interrupted at a point where it expects cancellation
- * (such as an `await`) and has left no thread running. The process is then reused, unless one of
- * the job's subprocesses is still running. Call it before jobq_job_settle. */
-JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
 
 /* Frees a job from jobq_queue_reserve. An unsettled job stays reserved until its lease expires.
  * Does nothing for NULL or for a job that a worker owns. */

@@ -9,14 +9,11 @@
 #include <jobqueue/conf.h>
 #include <jobqueue/control.h>
 #include <jobqueue/error.h>
-#include <jobqueue/events.h>
-#include <jobqueue/fields.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 #include <jobqueue/limits.h>
 #include <jobqueue/payload.h>
-#include <jobqueue/persistent.h>
 #include <jobqueue/queue.h>
 #include <jobqueue/schedule.h>
 #include <jobqueue/server.h>

@@ -15,7 +15,7 @@
 #ifndef JOBQUEUE_LIMITS_H
 #define JOBQUEUE_LIMITS_H
 
-#include <jobqueue/fields.h>
+#include <jobqueue/inspect.h>
 
 JOBQ_BEGIN_DECLS
 
@@ -62,9 +62,6 @@ JOBQ_API size_t jobq_limits_count(const jobq_limits *limits);
 /* Returns the i-th limit, or NULL if `i` is out of range. */
 JOBQ_API const jobq_limit *jobq_limits_get(const jobq_limits *limits, size_t i);
 JOBQ_API void jobq_limits_free(jobq_limits *limits);
-
-/* Visits a limit's fields (see fields.h). Those that are not set are null. @since 0.1 */
-JOBQ_API void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *visitor);
 
 JOBQ_END_DECLS
 #endif

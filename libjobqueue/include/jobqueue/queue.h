@@ -31,11 +31,6 @@ JOBQ_API int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue *
  * for another thread. Free *clone_out with jobq_queue_free. Returns 0 or an error code, which is
  * JOBQ_EUNSUPPORTED for the memory store because its jobs live in one handle. @since 0.1 */
 JOBQ_API int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out);
-/* Points a handle that was created without a DSN at another connection (a name or a DSN), keeping
- * its options. The handle must not be in use by a thread, a running worker or a reserved job.
- * Returns JOBQ_EINVAL if it was created with a DSN, or an error of jobq_queue_new; the handle is
- * then unchanged. @since 0.1 */
-JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
 /* Writes pending metrics, closes the connection and frees the handle. Free its workers and reserved
  * jobs first. */
 JOBQ_API void jobq_queue_free(jobq_queue *queue);

@@ -10,7 +10,7 @@
 #ifndef JOBQUEUE_SCHEDULE_H
 #define JOBQUEUE_SCHEDULE_H
 
-#include <jobqueue/fields.h>
+#include <jobqueue/inspect.h>
 #include <jobqueue/worker.h>
 
 JOBQ_BEGIN_DECLS
@@ -92,9 +92,6 @@ JOBQ_API int jobq_queue_schedules(jobq_queue *queue, const char *name, size_t n,
 /* Returns the i-th schedule, which the list owns, or NULL if `i` is out of range. @since 0.1 */
 JOBQ_API const jobq_schedule_info *jobq_schedules_at(const jobq_schedules *schedules, size_t i);
 JOBQ_API void jobq_schedules_free(jobq_schedules *schedules);
-/* Visits a schedule's fields (see fields.h). @since 0.1 */
-JOBQ_API void jobq_schedule_fields(const jobq_schedule_info *schedule,
-                                   const jobq_field_visitor *visitor);
 
 #define JOBQ_SCHEDULE_MAX_RUNS 1000
 

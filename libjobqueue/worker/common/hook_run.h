@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_COMMON_HOOK_RUN_H
 #define JOBQ_WORKER_COMMON_HOOK_RUN_H
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 
 /* Loads the current hook's dead job and returns JOBQ_STEP_HOOK. If that fails, postpones or fails
  * the hook job and returns 0. `packed_n` is the length of the dead job that the dispatcher has put

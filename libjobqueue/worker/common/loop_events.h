@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 #define JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 
 typedef struct {
     bool wants_looping, wants_idle; /* the event has a listener */

@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_COMMON_READINESS_H
 #define JOBQ_WORKER_COMMON_READINESS_H
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 
 /* Call before a run. Returns JOBQ_EINVAL if ready_file cannot be created. */
 int jobq__ready_begin(jobq_worker *worker);

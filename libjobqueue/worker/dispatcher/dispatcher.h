@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_DISPATCHER_DISPATCHER_H
 #define JOBQ_WORKER_DISPATCHER_DISPATCHER_H
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 
 #include "worker/log/logger.h"
 

@@ -5,7 +5,7 @@
  */
 #include "worker/ipc/control_block.h"
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

@@ -8,6 +8,7 @@
 #define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 
 #include <jobqueue/control.h>
+#include <jobqueue/sys/binding.h>
 
 #include "core/queue.h"
 #include "worker/ipc/ring.h"

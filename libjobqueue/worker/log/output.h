@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_LOG_OUTPUT_H
 #define JOBQ_WORKER_LOG_OUTPUT_H
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 
 #include "util/buf.h"
 #include "util/fd.h"

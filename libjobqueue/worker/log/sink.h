@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_LOG_SINK_H
 #define JOBQ_WORKER_LOG_SINK_H
 
-#include <jobqueue/worker.h>
+#include <jobqueue/sys/worker.h>
 
 void jobq__sink_clear(jobq_worker *worker);
 /* Whether a sink is set and this run was not given an `output` option, which takes precedence. */

@@ -19,6 +19,8 @@
 #include <string.h>
 
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/fields.h>
+#include <jobqueue/sys/worker.h>
 
 /* Python objects that the C code uses. The table in module.c lists their modules. */
 typedef enum {

@@ -10,6 +10,7 @@
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
  */
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/binding.h>
 
 #include "core/job/statement.h"
 #include "store.h"

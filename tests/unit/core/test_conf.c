@@ -4,6 +4,7 @@
  * table.
  */
 #include <jobqueue/conf.h>
+#include <jobqueue/sys/binding.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,6 +7,7 @@
  * worker runs handlers in the calling process.
  */
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/worker.h>
 
 #include "core/queue.h"
 #include "driver/store.h"

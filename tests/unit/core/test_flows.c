@@ -8,6 +8,7 @@
 #include "harness/harness.h"
 
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/worker.h>
 #include <stdio.h>
 #include <string.h>
 

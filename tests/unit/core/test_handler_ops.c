@@ -8,6 +8,7 @@
  * ends.
  */
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/worker.h>
 
 #include <math.h>
 #include <signal.h>

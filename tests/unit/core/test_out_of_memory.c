@@ -8,6 +8,7 @@
  * all later ones. n = 0 turns this off.
  */
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/binding.h>
 
 #include "store.h"
 #include "util/alloc.h"

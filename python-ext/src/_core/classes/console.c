@@ -5,7 +5,7 @@
  */
 #include "classes/worker.h"
 
-#include <jobqueue/console.h>
+#include <jobqueue/sys/console.h>
 
 typedef struct {
     core_state *state;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Builds dicts from the library's records (job info, statistics, workers and the findings of
- * doctor()), whose field names are defined in <jobqueue/fields.h>.
+ * doctor()), whose field names are defined in <jobqueue/sys/fields.h>.
  */
 #include "codec/codec.h"
 

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enumerates the fields of the records in inspect.h by name. Language bindings and the command
+ * Enumerates the fields of jobs, workers and other records. Language bindings and the command
  * line's JSON output use it, so that they all expose the same names and units.
  *
  * These functions cannot fail and hold no resources while they call the visitor, so a visitor may
  * leave them with longjmp.
  */
-#ifndef JOBQUEUE_FIELDS_H
-#define JOBQUEUE_FIELDS_H
+#ifndef JOBQUEUE_SYS_FIELDS_H
+#define JOBQUEUE_SYS_FIELDS_H
 
+#include <jobqueue/flow.h>
 #include <jobqueue/inspect.h>
+#include <jobqueue/limits.h>
+#include <jobqueue/schedule.h>
 
 JOBQ_BEGIN_DECLS
 
@@ -66,6 +69,21 @@ JOBQ_API void jobq_workers_fields(const jobq_workers *workers, size_t i,
 
 /* Visits the fields of a finding. `severity` is the severity's name. @since 0.1 */
 JOBQ_API void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *visitor);
+
+/* Visits the fields of a flow's status, and `progress`: the percentage of members that are
+ * not pending. */
+JOBQ_API void jobq_flow_fields(const jobq_flow_status *status, const jobq_field_visitor *visitor);
+
+/* Visits the fields of a flow's member. @since 0.1 */
+JOBQ_API void jobq_flow_member_fields(const jobq_flow_member *member,
+                                      const jobq_field_visitor *visitor);
+
+/* Visits a limit's fields. Those that are not set are null. @since 0.1 */
+JOBQ_API void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *visitor);
+
+/* Visits a schedule's fields. @since 0.1 */
+JOBQ_API void jobq_schedule_fields(const jobq_schedule_info *schedule,
+                                   const jobq_field_visitor *visitor);
 
 /* Returns "ok", "note" or "problem". @since 0.1 */
 JOBQ_API const char *jobq_finding_severity_name(jobq_finding_severity severity);

@@ -7,8 +7,8 @@
  * it first entered the cache 5 minutes ago or more, or in a forked child. A cache is not
  * thread-safe: use one per thread.
  */
-#ifndef JOBQUEUE_PERSISTENT_H
-#define JOBQUEUE_PERSISTENT_H
+#ifndef JOBQUEUE_SYS_PERSISTENT_H
+#define JOBQUEUE_SYS_PERSISTENT_H
 
 #include <jobqueue/queue.h>
 

@@ -23,8 +23,8 @@
  * delay, duration, retry and downtime are in seconds; attempt and failures are counts. Fields with
  * unknown values are omitted.
  */
-#ifndef JOBQUEUE_EVENTS_H
-#define JOBQUEUE_EVENTS_H
+#ifndef JOBQUEUE_SYS_EVENTS_H
+#define JOBQUEUE_SYS_EVENTS_H
 
 #include <jobqueue/job.h>
 

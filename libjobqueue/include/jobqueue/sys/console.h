@@ -3,8 +3,8 @@
  * The command-line interface, shared by the `jobqueue` program and the language bindings. The
  * caller only has to implement the `work` command.
  */
-#ifndef JOBQUEUE_CONSOLE_H
-#define JOBQUEUE_CONSOLE_H
+#ifndef JOBQUEUE_SYS_CONSOLE_H
+#define JOBQUEUE_SYS_CONSOLE_H
 
 #include <jobqueue/worker.h>
 

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Helpers for language bindings.
+ *
+ * The headers in jobqueue/sys/ are for bindings and the command line, not for applications. They
+ * may change incompatibly between minor versions, so build a binding with the library it runs on.
+ */
+#ifndef JOBQUEUE_SYS_BINDING_H
+#define JOBQUEUE_SYS_BINDING_H
+
+#include <jobqueue/conf.h>
+#include <jobqueue/control.h>
+#include <jobqueue/flow.h>
+
+JOBQ_BEGIN_DECLS
+
+/* ---- options --------------------------------------------------------------------------------- */
+
+/* Returns 0 if `name` is an option of this scope, or JOBQ_ECONF. @since 0.1 */
+JOBQ_API int jobq_conf_check(jobq_conf *conf, const char *name);
+/* Checks a value's type for a language binding. `kind` is a JOBQ_VALUE_*. `text` is the value if it
+ * is a string, and may otherwise be NULL. A numeric option accepts a string only if it is a keyword
+ * such as "auto".
+ *
+ * Returns NULL if the type is accepted, or a static description of the expected type ("a number").
+ * Also returns NULL for an invalid name, which the setters report. @since 0.1 */
+enum { JOBQ_VALUE_BOOL, JOBQ_VALUE_NUMBER, JOBQ_VALUE_TEXT, JOBQ_VALUE_LIST, JOBQ_VALUE_TIME };
+JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind,
+                                       const char *text);
+/* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if
+ * the scopes differ, or JOBQ_ENOMEM. */
+JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
+/* Describes the i-th option, for help and documentation. Any output pointer may be NULL. The
+ * strings are static, *default_out is NULL if there is no default, and *scopes_out is a bit mask of
+ * JOBQ_SCOPE_*. Returns false if `i` is out of range. */
+JOBQ_API bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
+                                 const char **range_out, const char **default_out, int *scopes_out,
+                                 const char **description_out);
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+/* Points a handle that was created without a DSN at another connection (a name or a DSN), keeping
+ * its options. The handle must not be in use by a thread, a running worker or a reserved job.
+ * Returns JOBQ_EINVAL if it was created with a DSN, or an error of jobq_queue_new; the handle is
+ * then unchanged. @since 0.1 */
+JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
+
+/* A position in the store's sequence of restart requests. A worker has the mark of its creation and
+ * obeys the requests after it. Both numbers are -1 if the mark is unknown. */
+typedef struct {
+    int64_t generation, control_version;
+} jobq_restart_mark;
+/* Returns the current mark, or the unknown mark if the store is unavailable. @since 0.1 */
+JOBQ_API jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue);
+
+/* Validates a user's selection of dead jobs: either at least one id, or a filter (which may be
+ * "all"). Returns 0 or JOBQ_EINVAL. An empty list of ids never means all jobs. @since 0.1 */
+JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter);
+
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+/* Makes the flow validate its members and callbacks without changing the store. A dry run and
+ * jobq_flow_set_id let a caller report errors and the id at once, but store the flow after its own
+ * database transaction. Has no effect after the first member. @since 0.1 */
+JOBQ_API void jobq_flow_set_dry_run(jobq_flow *flow);
+/* Gives the flow the id of a dry run with the same members. Use each id only once. Returns 0, or
+ * JOBQ_EINVAL if `id` is not a flow id or a member was already added. @since 0.1 */
+JOBQ_API int jobq_flow_set_id(jobq_flow *flow, const char *id);
+/* Keeps a copy of each member that is added from now on, for jobq_flow_next_stored. @since 0.1 */
+JOBQ_API void jobq_flow_track_members(jobq_flow *flow);
+/* Returns the next tracked member that has been stored, or NULL. Call it until it returns NULL
+ * after each jobq_flow_add and after the commit. The result describes the member as it was added;
+ * its state is JOBQ_BLOCKED if it has dependencies. Free it with jobq_info_free. @since 0.1 */
+JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
+
+JOBQ_END_DECLS
+#endif

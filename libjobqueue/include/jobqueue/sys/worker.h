@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The worker, one step at a time.
+ * A language binding runs its handlers in this loop:
+ *
+ *     role = jobq_worker_start(worker, queues, n, NULL, &code);
+ *     if (role == JOBQ_ROLE_MASTER) return code;             // the pool has exited
+ *     while ((step = jobq_worker_next(worker, &job, &event)) > 0) {
+ *         if (step == JOBQ_STEP_JOB) { run the handler; jobq_job_settle(job, ...); }
+ *         else if (step == JOBQ_STEP_HOOK) { run the failure hook; jobq_job_settle(job, ...); }
+ *         else { call the event's listeners }
+ *     }
+ *     return jobq_worker_finish(worker);                     // does not return in a child
+ */
+#ifndef JOBQUEUE_SYS_WORKER_H
+#define JOBQUEUE_SYS_WORKER_H
+
+#include <jobqueue/sys/binding.h>
+#include <jobqueue/sys/events.h>
+#include <jobqueue/worker.h>
+
+JOBQ_BEGIN_DECLS
+
+/* ---- handlers, listeners and callbacks ------------------------------------------------------- */
+
+/* Sets a restart mark that was read before the application was loaded, so that a restart requested
+ * during loading is not missed. An unknown mark is read when the worker starts. @since 0.1 */
+JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark);
+/* Declares that handlers from the resolver have options of their own. The caller must then call
+ * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
+ * worker starts. @since 0.1 */
+JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
+/* Reports the options of the handler that the resolver found for the current job or failure hook.
+ * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name;
+ * async_concurrency has no effect.
+ *
+ * Returns 0 if the handler may run. Returns 1 if the worker did not know these options yet and has
+ * therefore delivered the job with its own defaults, for example for the timeout. Do not run the
+ * handler then, but settle the job as JOBQ_OUTCOME_UNSTARTED. The job keeps its position and is
+ * delivered again with the right options. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
+JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
+                                              const jobq_conf *conf);
+/* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
+ * hook, a handler with the same name and another version also matches. */
+JOBQ_API int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job);
+/* jobq_worker_dont_retry returns the i-th class name of the job's effective `dont_retry` option, or
+ * NULL if `i` is out of range. The library compares names exactly, so the binding must check for
+ * subclasses. jobq_worker_maps_as_objects reports the handler's `maps` option. */
+JOBQ_API const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *job,
+                                            size_t i);
+JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job);
+/* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
+ * the hooks. Call this before the worker starts. @since 0.1 */
+JOBQ_API void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks);
+/* Subscribes to an event of events.h. Only subscribed events are delivered to the children. Returns
+ * 0, or JOBQ_EINVAL for an unknown event. */
+JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
+/* Call this while handling the `looping` event to keep this process from starting jobs until the
+ * next such event. Its unstarted jobs are requeued within a second. If all processes veto, the
+ * queues count as empty, and a worker with the option `stop_when_empty` exits. Has no effect at
+ * other times. @since 0.1 */
+JOBQ_API void jobq_worker_veto(jobq_worker *worker);
+
+/* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. */
+typedef struct {
+    size_t size; /* sizeof(jobq_worker_hooks) */
+    void *user_data;
+    void (*before_fork)(void *user_data); /* in the master: flush buffers */
+    void (*after_fork_parent)(void *user_data);
+    void (*after_fork_child)(void *user_data); /* in a child, not in the dispatcher */
+    /* Called from a signal handler. It must be async-signal-safe and should only set a flag. */
+    void (*interrupt)(void *user_data);
+    /* Called around waits that do not use the queue handle, so that the binding can let other
+     * threads run and use the handle. On the memory store, another thread can push only through
+     * that same handle, so an idle inline worker calls these around every wait. */
+    void (*idle_enter)(void *user_data);
+    void (*idle_leave)(void *user_data);
+    /* Called once in the master before the first fork. If the application has a database connection
+     * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
+     * buffer of `size` bytes. The start then fails if preload and check_connections are on. */
+    void (*prepare_pool)(void *user_data, char *client, size_t size);
+} jobq_worker_hooks;
+/* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
+JOBQ_API int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks);
+
+/* ---- the step loop --------------------------------------------------------------------------- */
+
+enum { JOBQ_ROLE_MASTER = 0, JOBQ_ROLE_CHILD = 1, JOBQ_ROLE_INLINE = 2 };
+enum {
+    JOBQ_STEP_STOP = 0,
+    JOBQ_STEP_JOB = 1,
+    JOBQ_STEP_EVENT = 2,
+    JOBQ_STEP_HOOK = 3,
+    JOBQ_STEP_WAIT = 4 /* jobq_worker_poll only: nothing to do now */
+};
+
+/* Starts the worker on `queues`, or on the default queue if `count` is 0. `overrides` (worker
+ * scope, may be NULL) takes precedence over the options given to jobq_worker_new. Returns:
+ *
+ *     JOBQ_ROLE_MASTER  in the calling process, after the pool has exited with *code_out
+ *     JOBQ_ROLE_CHILD   in each new child process
+ *     JOBQ_ROLE_INLINE  in the calling process, if the option `processes` is 0
+ *
+ * An `output` in `overrides` also replaces that of jobq_worker_set_output_fd or _line.
+ *
+ * After an error, nothing was started. JOBQ_EUNSUPPORTED means that the process has a database
+ * connection open that children cannot share (see doc/guides/forking.md). */
+JOBQ_API int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
+                               const jobq_conf *overrides, int *code_out);
+/* Waits for the next step and returns its JOBQ_STEP_*. Sets *job_out for JOB and HOOK, and
+ * *event_out for EVENT; the worker owns both. After STOP, call jobq_worker_finish. */
+JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
+/* The non-blocking variant of jobq_worker_next.
+ *
+ * In a child, you can call it again before the previous job is settled, to run several jobs at
+ * once up to the handler option async_concurrency. Settle them from this thread, in any order.
+ * Failure hooks and jobs of handlers without that option are delivered only when all earlier jobs
+ * are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call jobq_worker_finish.
+ *
+ * An inline worker blocks as in jobq_worker_next and returns one job at a time. @since 0.1 */
+JOBQ_API int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
+/* Returns a borrowed descriptor to wait on after JOBQ_STEP_WAIT. Call jobq_worker_poll, which
+ * drains it, when it becomes readable and at least once a second. Returns -1 outside a child, if no
+ * handler uses async_concurrency, or if a handler has closed it. @since 0.1 */
+JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
+/* After JOBQ_STEP_HOOK, returns the dead job that the hook is for, borrowed until the next step.
+ * Otherwise returns NULL. A job that has since been retried or deleted is still shown as dead. A
+ * deleted job has no payload, which jobq_info_check reports.
+ *
+ * The step's jobq_job represents the hook itself and is settled like any job. It has the dead job's
+ * name, queue and timeout, gets three tries, and is excluded from statistics. @since 0.1 */
+JOBQ_API const jobq_info *jobq_worker_dead_job(const jobq_worker *worker);
+/* Whether a job was interrupted in this process, which must then run no more application code than
+ * necessary. Starting such a worker again fails with JOBQ_ERESTART. */
+JOBQ_API bool jobq_worker_is_interrupted(const jobq_worker *worker);
+/* Inline: settles the remaining jobs, prints the last lines and returns the exit code. After
+ * jobq_worker_start_one it returns JOBQ_ERESTART if the job was interrupted, and the store's error
+ * if the worker gave up on the store. In a child it exits the process. */
+JOBQ_API int jobq_worker_finish(jobq_worker *worker);
+/* Call this in a child after its last job, before running exit handlers and jobq_worker_finish. The
+ * master kills the child if it is still running timeout_grace later (at least one second).
+ *
+ * Returns true if a job was interrupted or a transaction was abandoned in this child. The child's
+ * network connections have then been closed, so that an exit handler cannot commit that job's
+ * transaction; the caller must roll back SQLite transactions. Outside a child it does nothing and
+ * returns false. @since 0.1 */
+JOBQ_API bool jobq_worker_begin_exit(jobq_worker *worker);
+/* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
+ * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork hooks. @since 0.1 */
+JOBQ_API bool jobq_worker_is_spawned(void);
+/* Starts an inline worker that runs at most one job and logs nothing. Continue with
+ * jobq_worker_next and jobq_worker_finish. */
+JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count);
+
+/* Asks the master to replace this child after its current job is settled, for example after exit()
+ * or a failed cleanup. `text` (may be NULL) gives the reason and is copied without allocating
+ * memory. */
+JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n);
+/* Call this if application code has left a database transaction open that cannot be rolled back. No
+ * later job runs in this process: a child is replaced, and an inline worker stops as it does after
+ * an interrupted job. @since 0.1 */
+JOBQ_API void jobq_worker_abandon_transaction(jobq_worker *worker);
+/* Restores the signal state that this process had at its first step: cancels alarms and interval
+ * timers that were started since, and restores the signal mask and the handlers.
+ *
+ * Each step does this by itself when no job is running, but a child restores the handlers at most
+ * every 5 ms. So if a job has changed a handler, call this function, then restore the language's
+ * own table of handlers, and call it again to undo that table's effect on the worker's handlers.
+ * Do not call it before the first step, or while other jobs are running. @since 0.1 */
+JOBQ_API void jobq_worker_reset_signals(jobq_worker *worker);
+/* Reports a fatal error that is about to end this process. `text` becomes the crash message of the
+ * running job. An inline worker settles the job as crashed immediately. */
+JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n);
+
+/* Wakes an idle inline worker so that it polls the store again. Call this from a thread that has
+ * used the memory store's handle between idle_enter and idle_leave. @since 0.1 */
+JOBQ_API void jobq_worker_wake(jobq_worker *worker);
+/* These accessors provide the data of the worker.stopping event. Call them after jobq_worker_start
+ * has returned JOBQ_ROLE_MASTER, or after jobq_worker_finish. */
+JOBQ_API const char *jobq_worker_stop_reason(const jobq_worker *worker);
+JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
+
+/* ---- the running job ------------------------------------------------------------------------- */
+
+/* Records the outcome to use if this process dies before it calls jobq_job_settle. Without such a
+ * record, the attempt would count as a crash. The arguments are those of jobq_job_settle, and a
+ * later call replaces an earlier one. The record is kept in the worker's memory, so it has no
+ * effect outside a pool's child or when the whole worker is killed. Returns 0, or the error that
+ * jobq_job_settle gives for invalid arguments or a settled job. */
+JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
+/* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
+ * receive it as a payload error. @since 0.1 */
+JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
+/* Returns the outcome to settle with when a handler has ended with `outcome` without settling the
+ * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
+ * because a handler that swallows the interruption has not completed its work. jobq_worker_run
+ * calls this itself. */
+JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
+/* Declares that the handler can only have been interrupted at a point where it expects cancellation
+ * (such as an `await`) and has left no thread running. The process is then reused, unless one of
+ * the job's subprocesses is still running. Call it before jobq_job_settle. */
+JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
+/* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
+ * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
+ * distinguishes them. @since 0.1 */
+JOBQ_API const char *jobq_outcome_display_name(jobq_outcome outcome);
+
+JOBQ_END_DECLS
+#endif
