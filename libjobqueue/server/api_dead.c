@@ -134,7 +134,7 @@ static int list_groups(jobq__request *request)
 /* ---- bulk actions ---------------------------------------------------------------------------- */
 
 typedef struct {
-    int action;
+    bool retries;
     char ids[IDS_PER_CALL][ID_SIZE]; /* selected, but not yet passed to the store */
     size_t id_count;
     int64_t affected, skipped;
@@ -152,8 +152,10 @@ static int apply_to_selected(jobq__request *request, bulk_action *bulk)
     for (size_t i = 0; i < n; i++)
         ids[i] = bulk->ids[i];
     bulk->id_count = 0;
-    affected = jobq_queue_resolve_dead_ids(request->queue, bulk->action, ids, n,
-                                           /* dry_run */ false, results);
+    affected = bulk->retries ? jobq_queue_retry_dead_ids(request->queue, ids, n,
+                                                         /* dry_run */ false, results)
+                             : jobq_queue_delete_dead_ids(request->queue, ids, n,
+                                                          /* dry_run */ false, results);
     if (affected < 0)
         return jobq__request_fail_library(request, (int)affected);
     bulk->affected += affected;
@@ -163,10 +165,10 @@ static int apply_to_selected(jobq__request *request, bulk_action *bulk)
     return 0;
 }
 
-static int resolve_group(jobq__request *request, int action)
+static int update_group(jobq__request *request, bool retries)
 {
     jobq__scan scan = {.state = JOBQ_DEAD};
-    bulk_action bulk = {.action = action};
+    bulk_action bulk = {.retries = retries};
     const char *key = "", *until_text;
     const jobq_info *job;
     int64_t until_ms = 0;
@@ -199,12 +201,12 @@ static int resolve_group(jobq__request *request, int action)
 
 static int retry_group(jobq__request *request)
 {
-    return resolve_group(request, JOBQ_DEAD_RETRY);
+    return update_group(request, /* retries */ true);
 }
 
 static int delete_group(jobq__request *request)
 {
-    return resolve_group(request, JOBQ_DEAD_FORGET);
+    return update_group(request, /* retries */ false);
 }
 
 const jobq__route jobq__api_dead_routes[] = {

@@ -168,8 +168,8 @@ static int retry_flow(jobq__request *request)
                                   "cannot retry more than %d dead jobs of a flow at once; retry "
                                   "them as a group of dead jobs, or run \"jobqueue retry %s\"",
                                   MAX_RETRIED_JOBS, status.id);
-    rc = jobq_queue_resolve_dead_ids(request->queue, JOBQ_DEAD_RETRY, &request->segment, 1,
-                                     /* dry_run */ false, /* results */ NULL);
+    rc = jobq_queue_retry_dead_ids(request->queue, &request->segment, 1,
+                                   /* dry_run */ false, /* results */ NULL);
     if (rc < 0)
         return (int)rc;
     jobq__json_int(request->json, "affected", rc);

@@ -298,16 +298,17 @@ static int find_state(jobq__request *request)
     return rc;
 }
 
-static int resolve_dead_job(jobq__request *request, int action)
+static int update_dead_job(jobq__request *request, bool retries)
 {
-    const char *id = request->segment, *verb = action == JOBQ_DEAD_RETRY ? "retry" : "delete";
+    const char *id = request->segment, *verb = retries ? "retry" : "delete";
     const int state = find_state(request);
     int result = 0;
     int64_t rc;
 
     if (state < 0)
         return state;
-    rc = jobq_queue_resolve_dead_ids(request->queue, action, &id, 1, /* dry_run */ false, &result);
+    rc = retries ? jobq_queue_retry_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result)
+                 : jobq_queue_delete_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);
     /* jobq_queue_partial_error is not used, because it scans the queue for the key's owner. */
@@ -319,12 +320,12 @@ static int resolve_dead_job(jobq__request *request, int action)
 
 static int retry_job(jobq__request *request)
 {
-    return resolve_dead_job(request, JOBQ_DEAD_RETRY);
+    return update_dead_job(request, /* retries */ true);
 }
 
 static int delete_job(jobq__request *request)
 {
-    return resolve_dead_job(request, JOBQ_DEAD_FORGET);
+    return update_dead_job(request, /* retries */ false);
 }
 
 static int cancel_job(jobq__request *request)

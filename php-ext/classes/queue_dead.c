@@ -130,15 +130,16 @@ static void throw_partial_error(php_jobq_queue *queue, const char *const *ids, s
     zval_ptr_dtor(&list);
 }
 
-static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, bool dry_run,
+static void apply_to_ids(php_jobq_queue *queue, bool retries, HashTable *list, bool dry_run,
                          zval *return_value)
 {
     size_t n = zend_hash_num_elements(list);
     const char **ids = safe_emalloc(n, sizeof(*ids), 0);
     int *results = safe_emalloc(n, sizeof(*results), 0);
     if (read_ids(list, ids) == SUCCESS) {
-        int64_t affected =
-            jobq_queue_resolve_dead_ids(queue->queue, action, ids, n, dry_run, results);
+        int64_t affected = retries
+                               ? jobq_queue_retry_dead_ids(queue->queue, ids, n, dry_run, results)
+                               : jobq_queue_delete_dead_ids(queue->queue, ids, n, dry_run, results);
         if (affected < 0) {
             php_jobq_throw_last();
         } else {
@@ -150,7 +151,7 @@ static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, boo
     efree(results);
 }
 
-static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all_by_default)
+static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries, bool all_by_default)
 {
     filter_arguments a = {.older_than_is_null = true};
     size_t queue_n, name_n, reason_n;
@@ -185,10 +186,12 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
     if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
         php_jobq_throw_last();
     } else if (by_id) {
-        apply_to_ids(queue, action, list, dry_run, return_value);
+        apply_to_ids(queue, retries, list, dry_run, return_value);
     } else if (make_filter(&a, &filter) == SUCCESS) {
-        RETVAL_LONG((zend_long)jobq_queue_resolve_dead(queue->queue, action, &filter, dry_run, NULL,
-                                                       NULL, NULL));
+        int64_t affected =
+            retries ? jobq_queue_retry_dead(queue->queue, &filter, dry_run, NULL, NULL, NULL)
+                    : jobq_queue_delete_dead(queue->queue, &filter, dry_run, NULL, NULL);
+        RETVAL_LONG((zend_long)affected);
         php_jobq_check(Z_LVAL_P(return_value));
     }
     zval_ptr_dtor(&single);
@@ -196,19 +199,19 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
 
 ZEND_METHOD(JobQueue_Queue, retry)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_RETRY,
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ true,
                       /* all_by_default */ false);
 }
 
 ZEND_METHOD(JobQueue_Queue, forget)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET,
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ false,
                       /* all_by_default */ false);
 }
 
 /* Unlike forget(), selects all dead jobs by default. */
 ZEND_METHOD(JobQueue_Queue, flush)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET,
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ false,
                       /* all_by_default */ true);
 }

@@ -228,12 +228,11 @@ static void run_admin_operations(pool *p, int client_index)
             assert_ok(jobq_queue_clear(p->queue, "default", 7, NULL, NULL));
             break;
         case 3:
-            assert_ok(jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_FORGET, NULL, /* dry_run */ false,
-                                              NULL, NULL, NULL));
+            assert_ok(jobq_queue_delete_dead(p->queue, NULL, /* dry_run */ false, NULL, NULL));
             break;
         default:
-            assert_ok(jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_RETRY, NULL, /* dry_run */ false,
-                                              &skipped, NULL, NULL));
+            assert_ok(
+                jobq_queue_retry_dead(p->queue, NULL, /* dry_run */ false, &skipped, NULL, NULL));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }
@@ -687,8 +686,8 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
     runs = pool_ledger_count(p, line);
     while ((requested_ms = jobq__clock_wall_ms()) < deadline_ms + after_ms)
         usleep(500);
-    if (abort_on_error(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1,
-                                                   /* dry_run */ false, NULL)) == 0) {
+    if (abort_on_error(jobq_queue_retry_dead_ids(p->queue, &id, 1,
+                                                 /* dry_run */ false, NULL)) == 0) {
         assert_true(jobq__clock_wall_ms() >= deadline_ms);
         return false;
     }

@@ -13,7 +13,6 @@
 #include "util/str.h"
 
 typedef struct {
-    int operation;          /* JOBQ_DEAD_* */
     const char *done_label; /* summary label and JSON key, such as "retried" */
     const char *progress_label;
 } dead_action;
@@ -24,10 +23,10 @@ typedef struct {
     int64_t empty_flows; /* those of the unknown ids that name a flow */
 } dead_totals;
 
-static const dead_action retry_action = {JOBQ_DEAD_RETRY, "retried", "retrying"};
-static const dead_action forget_action = {JOBQ_DEAD_FORGET, "forgotten", "forgetting"};
-static const dead_action flush_action = {JOBQ_DEAD_FORGET, "forgotten", "flushing"};
-static const dead_action prune_action = {JOBQ_DEAD_FORGET, "pruned", "pruning"};
+static const dead_action retry_action = {"retried", "retrying"};
+static const dead_action forget_action = {"forgotten", "forgetting"};
+static const dead_action flush_action = {"forgotten", "flushing"};
+static const dead_action prune_action = {"pruned", "pruning"};
 
 /* Estimates the total for the progress bar. Returns 0 if that would require a scan. */
 static int64_t count_dead(jobq__cli *cli)
@@ -61,9 +60,12 @@ static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_total
     if (action == &prune_action)
         done =
             jobq_queue_prune(cli->queue, &filter, parsed->dry_run, jobq__progress_show, &progress);
+    else if (action == &retry_action)
+        done = jobq_queue_retry_dead(cli->queue, &filter, parsed->dry_run, &totals->skipped,
+                                     jobq__progress_show, &progress);
     else
-        done = jobq_queue_resolve_dead(cli->queue, action->operation, &filter, parsed->dry_run,
-                                       &totals->skipped, jobq__progress_show, &progress);
+        done = jobq_queue_delete_dead(cli->queue, &filter, parsed->dry_run, jobq__progress_show,
+                                      &progress);
     jobq__progress_end(&progress);
     if (done < 0)
         return jobq__cli_fail(cli);
@@ -78,8 +80,11 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
 
     if (!results)
         return jobq__cli_out_of_memory(cli);
-    totals->done = jobq_queue_resolve_dead_ids(cli->queue, action->operation, args->items,
-                                               args->count, cli->parsed.dry_run, results);
+    totals->done = action == &retry_action
+                       ? jobq_queue_retry_dead_ids(cli->queue, args->items, args->count,
+                                                   cli->parsed.dry_run, results)
+                       : jobq_queue_delete_dead_ids(cli->queue, args->items, args->count,
+                                                    cli->parsed.dry_run, results);
     if (totals->done < 0)
         return jobq__cli_fail(cli);
     for (size_t i = 0; i < args->count; i++) {

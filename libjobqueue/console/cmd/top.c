@@ -228,8 +228,8 @@ static void retry_dead(top_view *t, const char *queue)
 {
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
     int64_t skipped = 0;
-    int64_t done = jobq_queue_resolve_dead(t->cli->queue, JOBQ_DEAD_RETRY, &filter,
-                                           /* dry_run */ false, &skipped, NULL, NULL);
+    int64_t done = jobq_queue_retry_dead(t->cli->queue, &filter,
+                                         /* dry_run */ false, &skipped, NULL, NULL);
 
     if (done < 0)
         set_error_status(t);

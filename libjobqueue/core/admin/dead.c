@@ -72,7 +72,7 @@ int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, 
 
 typedef struct {
     jobq_queue *queue;
-    int action;
+    int action; /* JOBQ_UPDATE_DEAD_* */
     bool dry_run;
     int (*progress)(void *user_data, int64_t done);
     void *user_data;
@@ -95,20 +95,10 @@ int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
     return 0;
 }
 
-static int check_action(int action)
-{
-    if (action == JOBQ_DEAD_RETRY || action == JOBQ_DEAD_FORGET)
-        return 0;
-    return jobq__error_set(JOBQ_EINVAL,
-                           "action must be JOBQ_DEAD_RETRY or JOBQ_DEAD_FORGET, got %d", action);
-}
-
 /* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
 static int apply_to_ids(const bulk_action *bulk, const jobq_slice *ids, size_t n, int *results)
 {
-    jobq_update_dead_params params = {.action = bulk->action == JOBQ_DEAD_RETRY
-                                                    ? JOBQ_UPDATE_DEAD_RETRY
-                                                    : JOBQ_UPDATE_DEAD_DELETE,
+    jobq_update_dead_params params = {.action = bulk->action,
                                       .dry_run = bulk->dry_run,
                                       .ids = ids,
                                       .count = n,
@@ -167,8 +157,8 @@ static int apply_to_flows(bulk_action *bulk, const id_entry *list, size_t n, int
 
         if (list[i].duplicate || !is_flow(&list[i]))
             continue;
-        affected = jobq__flow_resolve_dead(bulk->queue, jobq__slice_text(list[i].id), bulk->action,
-                                           bulk->dry_run);
+        affected = jobq__flow_update_dead(bulk->queue, jobq__slice_text(list[i].id), bulk->action,
+                                          bulk->dry_run);
         if (affected < 0)
             return (int)affected;
         bulk->done += affected;
@@ -204,16 +194,14 @@ static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, 
     return rc;
 }
 
-int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
-                                    bool dry_run, int *results)
+static int64_t update_by_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
+                             bool dry_run, int *results)
 {
     bulk_action bulk = {.queue = queue, .action = action, .dry_run = dry_run};
     id_entry *list;
-    int rc;
+    int rc = 0;
 
     jobq__error_clear();
-    if ((rc = check_action(action)) < 0)
-        return rc;
     list = mark_duplicates(ids, n);
     if (!list)
         return jobq__error_nomem();
@@ -222,6 +210,18 @@ int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *c
     rc = rc < 0 ? rc : apply_to_flows(&bulk, list, n, results);
     jobq__free(list);
     return rc < 0 ? rc : bulk.done;
+}
+
+int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n, bool dry_run,
+                                  int *results)
+{
+    return update_by_ids(queue, JOBQ_UPDATE_DEAD_RETRY, ids, n, dry_run, results);
+}
+
+int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                   bool dry_run, int *results)
+{
+    return update_by_ids(queue, JOBQ_UPDATE_DEAD_DELETE, ids, n, dry_run, results);
 }
 
 /* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
@@ -248,7 +248,7 @@ static int apply_to_page(void *context, const jobq_batch *batch)
     return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
 }
 
-int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
+static int64_t update_by_filter(jobq_queue *queue, int action, const jobq_filter *filter,
                                 bool dry_run, int64_t *skipped_out,
                                 int (*progress)(void *user_data, int64_t done), void *user_data)
 {
@@ -261,8 +261,7 @@ int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter
     int rc;
 
     jobq__error_clear();
-    rc = check_action(action);
-    rc = rc < 0 ? rc : build_listing(filter, PAGE_LIMIT, &listing);
+    rc = build_listing(filter, PAGE_LIMIT, &listing);
     listing.keys_only = true;
     rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
     if (rc < 0)
@@ -274,4 +273,19 @@ int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter
                                         &(int){JOBQ_EEXISTS});
     jobq__error_clear();
     return bulk.done;
+}
+
+int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                              int64_t *skipped_out, int (*progress)(void *user_data, int64_t done),
+                              void *user_data)
+{
+    return update_by_filter(queue, JOBQ_UPDATE_DEAD_RETRY, filter, dry_run, skipped_out, progress,
+                            user_data);
+}
+
+int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                               int (*progress)(void *user_data, int64_t done), void *user_data)
+{
+    return update_by_filter(queue, JOBQ_UPDATE_DEAD_DELETE, filter, dry_run, NULL, progress,
+                            user_data);
 }

@@ -154,7 +154,7 @@ static void catch_up_queues(const dead_walk *walk)
     jobq__error_clear();
 }
 
-int64_t jobq__flow_resolve_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run)
+int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run)
 {
     jobq_flow_status status = {0};
     dead_walk walk = {.store = queue->store, .id = id, .update = {.dry_run = dry_run}};
@@ -165,10 +165,9 @@ int64_t jobq__flow_resolve_dead(jobq_queue *queue, jobq_slice id, int action, bo
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     walk.home = jobq__slice_text(status.queue);
-    walk.skips_members = action == JOBQ_DEAD_RETRY && (status.state == JOBQ_FLOW_CANCELLED ||
-                                                       status.state == JOBQ_FLOW_ABANDONED);
-    walk.update.action =
-        action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    walk.skips_members = action == JOBQ_UPDATE_DEAD_RETRY && (status.state == JOBQ_FLOW_CANCELLED ||
+                                                              status.state == JOBQ_FLOW_ABANDONED);
+    walk.update.action = action;
     do {
         jobq__txn txn;
 

@@ -116,8 +116,7 @@ int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_
     jobq__error_clear();
     pruned = dry_run ? 0 : purge_expired(queue);
     if (pruned == 0 && filter)
-        pruned = jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, filter, dry_run, NULL, progress,
-                                         user_data);
+        pruned = jobq_queue_delete_dead(queue, filter, dry_run, progress, user_data);
     if (pruned < 0 || dry_run)
         return pruned;
     rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));

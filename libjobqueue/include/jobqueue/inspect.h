@@ -164,10 +164,8 @@ typedef struct {
 JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit,
                              const char *after, jobq_list **list_out);
 
-/* The `action` to apply to dead jobs. Each job is changed atomically, and jobs in other states are
- * never affected. */
-enum { JOBQ_DEAD_RETRY, JOBQ_DEAD_FORGET };
-/* Retries or deletes the `n` dead jobs in `ids`. A dry run only reports what would happen.
+/* These retry or delete the `n` dead jobs in `ids`. Each job is changed atomically, and jobs in
+ * other states are never affected. A dry run only reports what would happen.
  * `results` (may be NULL) receives one code for each id:
  *
  *     0               success, or the id occurs earlier in the list
@@ -177,9 +175,11 @@ enum { JOBQ_DEAD_RETRY, JOBQ_DEAD_FORGET };
  *
  * The id of a flow stands for all of its dead jobs. Returns the number of affected jobs or an error
  * code. */
-JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids,
-                                             size_t n, bool dry_run, int *results);
-/* Summarises the `results` of jobq_queue_resolve_dead_ids as one error, whose message gives the
+JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                           bool dry_run, int *results);
+JOBQ_API int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                            bool dry_run, int *results);
+/* Summarises the `results` of the two functions above as one error, whose message gives the
  * first id and the count for each kind of failure. May query the store.
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
@@ -187,8 +187,8 @@ JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, cons
  * JOBQ_ENOTFOUND. @since 0.1 */
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
-/* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
- * number.
+/* These retry or delete the dead jobs that match `filter` (NULL: all), page by page, and return
+ * their number.
  *
  * A retry skips a job if another job has its unique key or if its retention has expired.
  * `skipped_out` receives the number of skipped jobs. If `skipped_out` is NULL and a unique key was
@@ -196,10 +196,13 @@ JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids,
  *
  * `progress` (may be NULL) is called after each page. If it returns non-zero, the call stops and
  * fails with JOBQ_ECALLBACK. */
-JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
-                                         bool dry_run, int64_t *skipped_out,
-                                         int (*progress)(void *user_data, int64_t done),
-                                         void *user_data);
+JOBQ_API int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                                       int64_t *skipped_out,
+                                       int (*progress)(void *user_data, int64_t done),
+                                       void *user_data);
+JOBQ_API int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                                        int (*progress)(void *user_data, int64_t done),
+                                        void *user_data);
 
 /* Finds the job that currently owns the unique key of the dead job `id`, and writes its id to
  * `owner_out` (129 bytes). Writes "" if no owner is among the first 100,000 jobs of the queue. Use
@@ -209,7 +212,7 @@ JOBQ_API int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, c
 
 /* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
  * (NULL: none), and pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes
- * nothing. `progress` is as in jobq_queue_resolve_dead. Returns the number of dead jobs.
+ * nothing. `progress` is as in jobq_queue_retry_dead. Returns the number of dead jobs.
  * @since 0.1 */
 JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                   int (*progress)(void *user_data, int64_t done), void *user_data);
@@ -360,7 +363,7 @@ JOBQ_API int jobq_queue_doctor(jobq_queue *queue,
 
 /* Checks the consistency of all jobs, page by page. It is safe to run on a live store. Calls
  * `found` with each queue's counts, and for each job that is in several states, in no state, or
- * reserved by an unknown worker. `progress` is as in jobq_queue_resolve_dead. Returns the number of
+ * reserved by an unknown worker. `progress` is as in jobq_queue_retry_dead. Returns the number of
  * problems or an error code. @since 0.1 */
 JOBQ_API int64_t jobq_queue_audit(jobq_queue *queue,
                                   void (*found)(void *user_data, const jobq_finding *finding),

@@ -107,34 +107,32 @@ static void resolves_dead_jobs_by_id(void **state)
     {
         const char *const ids[] = {id, "unknown", ""};
 
-        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3,
-                                                               /* dry_run */ true, results)),
+        assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3,
+                                                             /* dry_run */ true, results)),
                          1);
         assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* a dry run changes nothing */
-        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3,
-                                                               /* dry_run */ false, results)),
+        assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3,
+                                                             /* dry_run */ false, results)),
                          1);
         assert_int_equal(results[0], 0);
         assert_int_equal(results[1], JOBQ_ENOTFOUND);
         assert_int_equal(results[2], JOBQ_ENOTFOUND);
-        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1,
-                                                               /* dry_run */ false, results)),
+        assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 1,
+                                                             /* dry_run */ false, results)),
                          0); /* the job is no longer dead */
         job = reserve(queue);
         assert_string_equal(jobq_job_id(job), id);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters were reset */
-        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1,
-                                                               /* dry_run */ false, NULL)),
+        assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, 1,
+                                                              /* dry_run */ false, NULL)),
                          0); /* a running job is not deleted */
         assert_ok(jobq_job_fail(job));
         jobq_job_free(job);
-        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1,
-                                                               /* dry_run */ false, NULL)),
+        assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, 1,
+                                                              /* dry_run */ false, NULL)),
                          1);
     }
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
-    assert_code(jobq_queue_resolve_dead_ids(queue, 7, NULL, 0, /* dry_run */ false, NULL),
-                JOBQ_EINVAL);
 }
 
 /* Rule F4: a repeated id is processed once, even if it appears in different batches. */
@@ -153,11 +151,11 @@ static void resolves_repeated_id_once(void **state)
         ids[i] = i % 401 == 0 ? id : unknown[i]; /* indexes 0, 401, 802 */
         results[i] = 7;
     }
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, JOBS,
-                                                           /* dry_run */ true, results)),
+    assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, JOBS,
+                                                          /* dry_run */ true, results)),
                      1);
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, JOBS,
-                                                           /* dry_run */ false, results)),
+    assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, JOBS,
+                                                          /* dry_run */ false, results)),
                      1);
     for (int i = 0; i < JOBS; i++) {
         /* Only the first occurrence of an unknown id reports an error. The dead job takes indexes 0
@@ -166,8 +164,8 @@ static void resolves_repeated_id_once(void **state)
 
         assert_int_equal(results[i], i != 0 && first ? JOBQ_ENOTFOUND : 0);
     }
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, JOBS,
-                                                           /* dry_run */ false, NULL)),
+    assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, JOBS,
+                                                         /* dry_run */ false, NULL)),
                      0);
 }
 
@@ -194,22 +192,22 @@ static void resolves_dead_jobs_by_filter(void **state)
         jobq_job_free(job);
     }
     push(queue, "n", "unique", "k", NULL);
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter,
-                                                       /* dry_run */ true, &skipped, NULL, NULL)),
+    assert_int_equal(assert_ok(jobq_queue_retry_dead(queue, &filter,
+                                                     /* dry_run */ true, &skipped, NULL, NULL)),
                      JOBS);
     assert_int_equal(skipped, 1);
-    assert_code(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, /* dry_run */ false, NULL,
-                                        abort_after_first_page, NULL),
+    assert_code(jobq_queue_retry_dead(queue, &filter, /* dry_run */ false, NULL,
+                                      abort_after_first_page, NULL),
                 JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
                      JOBS + 1 - 499); /* one page of 500, minus the job with the key conflict */
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter,
-                                                       /* dry_run */ false, &skipped, NULL, NULL)),
+    assert_int_equal(assert_ok(jobq_queue_retry_dead(queue, &filter,
+                                                     /* dry_run */ false, &skipped, NULL, NULL)),
                      JOBS - 499);
     assert_int_equal(skipped, 1);
     assert_int_equal(stat(queue, JOBQ_STAT_READY), JOBS + 1);
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, NULL,
-                                                       /* dry_run */ false, NULL, NULL, NULL)),
+    assert_int_equal(assert_ok(jobq_queue_delete_dead(queue, NULL,
+                                                      /* dry_run */ false, NULL, NULL)),
                      1);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
 }

@@ -197,9 +197,14 @@ static size_t count_keys(const char *name, jobq__key_kind kind)
     return range.count;
 }
 
-static int64_t resolve_dead(int action)
+static int64_t retry_dead(void)
 {
-    return jobq_queue_resolve_dead_ids(queue, action, &(const char *){id}, 1, false, NULL);
+    return jobq_queue_retry_dead_ids(queue, &(const char *){id}, 1, false, NULL);
+}
+
+static int64_t delete_dead(void)
+{
+    return jobq_queue_delete_dead_ids(queue, &(const char *){id}, 1, false, NULL);
 }
 
 /* ---- order and results ----------------------------------------------------------------------- */
@@ -374,11 +379,11 @@ static void test_retry_resumes_a_failed_flow(void **state)
     assert_runs("other bad catch unrelated finally");
     assert_error(jobq_queue_wait_flow(queue, id, strlen(id), 0, &status), JOBQ_EDEAD,
                  "failed: 2 done, 1 failed, 1 skipped");
-    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 1);
+    assert_int_equal(retry_dead(), 1);
     assert_status("running 2 2 0 0");
     assert_runs("bad");
     failing = "";
-    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 1);
+    assert_int_equal(retry_dead(), 1);
     assert_runs("bad child then");
     assert_ok(jobq_queue_wait_flow(queue, id, strlen(id), 0, &status));
 }
@@ -414,7 +419,7 @@ static void test_cancellation_is_final(void **state)
     finish(running, NULL);
     assert_runs("finally");
     assert_error(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_ENOTFOUND, "finished");
-    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 0);
+    assert_int_equal(retry_dead(), 0);
     assert_runs("");
     assert_status("cancelled 0 1 0 3");
 }
@@ -435,11 +440,9 @@ static void test_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
     jobq_job_free(job);
     failing = "catch";
     assert_runs("catch finally");
-    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 1);
+    assert_int_equal(retry_dead(), 1);
     assert_runs("catch");
-    assert_int_equal(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, &(const char *){member}, 1,
-                                                 false, NULL),
-                     1);
+    assert_int_equal(jobq_queue_retry_dead_ids(queue, &(const char *){member}, 1, false, NULL), 1);
     assert_runs("");
     assert_status("cancelled 0 0 0 1");
 }
@@ -578,7 +581,7 @@ static void test_flow_is_kept_while_a_job_needs_it(void **state)
     assert_runs("bad catch finally");
     advance(2 * DAY_MS);
     assert_runs("");
-    assert_int_equal(resolve_dead(JOBQ_DEAD_FORGET), 1);
+    assert_int_equal(delete_dead(), 1);
     advance(DAY_MS - HOUR_MS);
     assert_runs("");
     assert_status("failed 0 0 1 600");
@@ -1047,7 +1050,7 @@ static void test_members_of_a_graph_keep_their_dependencies(void **state)
     run();
     assert_members(0, 9,
                    "r=root@a:done j=join@default:skipped<x<y x=good@default:done<r y=bad@b:dead<r");
-    assert_int_equal(resolve_dead(JOBQ_DEAD_FORGET), 1);
+    assert_int_equal(delete_dead(), 1);
     assert_members(3, 9, "y=bad@b:deleted<r");
 }
 

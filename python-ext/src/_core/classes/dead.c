@@ -102,7 +102,7 @@ static void raise_partial_error(core_queue *self, const core_names *ids, const i
     core_raise_not_found(self->state, failed, message);
 }
 
-static PyObject *apply_to_ids(core_queue *self, int action, const core_names *ids, bool dry_run)
+static PyObject *apply_to_ids(core_queue *self, bool retries, const core_names *ids, bool dry_run)
 {
     int64_t count = 0;
     int *results = PyMem_Calloc(ids->count, sizeof(*results));
@@ -111,7 +111,9 @@ static PyObject *apply_to_ids(core_queue *self, int action, const core_names *id
     }
     CORE_CALL(
         self, count,
-        jobq_queue_resolve_dead_ids(self->queue, action, ids->names, ids->count, dry_run, results));
+        retries
+            ? jobq_queue_retry_dead_ids(self->queue, ids->names, ids->count, dry_run, results)
+            : jobq_queue_delete_dead_ids(self->queue, ids->names, ids->count, dry_run, results));
     if (core_check(self->state, count)) {
         raise_partial_error(self, ids, results);
     }
@@ -119,7 +121,7 @@ static PyObject *apply_to_ids(core_queue *self, int action, const core_names *id
     return PyErr_Occurred() ? NULL : PyLong_FromLongLong(count);
 }
 
-static PyObject *apply_to_filter(core_queue *self, int action, const filter_args *fields,
+static PyObject *apply_to_filter(core_queue *self, bool retries, const filter_args *fields,
                                  bool dry_run)
 {
     int64_t count = 0;
@@ -128,7 +130,8 @@ static PyObject *apply_to_filter(core_queue *self, int action, const filter_args
         return NULL;
     }
     CORE_CALL(self, count,
-              jobq_queue_resolve_dead(self->queue, action, &filter, dry_run, NULL, NULL, NULL));
+              (retries ? jobq_queue_retry_dead(self->queue, &filter, dry_run, NULL, NULL, NULL)
+                       : jobq_queue_delete_dead(self->queue, &filter, dry_run, NULL, NULL)));
     return core_check(self->state, count) ? PyLong_FromLongLong(count) : NULL;
 }
 
@@ -141,7 +144,7 @@ static bool read_ids(core_names *ids, PyObject *value)
     return ok;
 }
 
-static PyObject *apply_action(core_queue *self, int action, bool all_by_default, PyObject *args,
+static PyObject *apply_action(core_queue *self, bool retries, bool all_by_default, PyObject *args,
                               PyObject *kwargs)
 {
     static char *keys[] = {"ids", "queue", "name", "reason", "older_than", "all", "dry_run", NULL};
@@ -160,8 +163,8 @@ static PyObject *apply_action(core_queue *self, int action, bool all_by_default,
     const bool by_filter = all.value || fields.queue.p || fields.name.p || fields.reason.p ||
                            fields.older_than != Py_None || (all_by_default && !by_ids);
     if (core_check(self->state, jobq_selection_check(by_ids, ids.count, by_filter))) {
-        count = by_ids ? apply_to_ids(self, action, &ids, dry_run.value)
-                       : apply_to_filter(self, action, &fields, dry_run.value);
+        count = by_ids ? apply_to_ids(self, retries, &ids, dry_run.value)
+                       : apply_to_filter(self, retries, &fields, dry_run.value);
     }
     core_names_free(&ids);
     return count;
@@ -169,15 +172,15 @@ static PyObject *apply_action(core_queue *self, int action, bool all_by_default,
 
 PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, JOBQ_DEAD_RETRY, /* all_by_default */ false, args, kwargs);
+    return apply_action(self, /* retries */ true, /* all_by_default */ false, args, kwargs);
 }
 
 PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, JOBQ_DEAD_FORGET, /* all_by_default */ false, args, kwargs);
+    return apply_action(self, /* retries */ false, /* all_by_default */ false, args, kwargs);
 }
 
 PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, JOBQ_DEAD_FORGET, /* all_by_default */ true, args, kwargs);
+    return apply_action(self, /* retries */ false, /* all_by_default */ true, args, kwargs);
 }
