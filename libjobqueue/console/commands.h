@@ -57,9 +57,6 @@ const jobq__command *jobq__command_find(const char *name);
 /* Suggests a command for a misspelled name. Returns NULL if none is similar. */
 const char *jobq__command_nearest(const char *name);
 
-/* Results of a successful jobq_queue_push. */
-enum { JOBQ__PUSH_STORED, JOBQ__PUSH_DUPLICATE, JOBQ__PUSH_REPLACED };
-
 int jobq__cmd_work(jobq__cli *cli);
 int jobq__cmd_push(jobq__cli *cli);
 int jobq__cmd_push_stdin(jobq__cli *cli);

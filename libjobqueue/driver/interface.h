@@ -18,7 +18,7 @@
 #ifndef JOBQ_DRIVER_INTERFACE_H
 #define JOBQ_DRIVER_INTERFACE_H
 
-#include <jobqueue/error.h>
+#include <jobqueue/queue.h>
 #include <jobqueue/statement.h>
 
 /* Identifies one delivery of a job. Only the driver interprets it. All zeros means none. */
@@ -124,12 +124,12 @@ typedef struct jobq_push {
     int64_t at_ms;        /* absolute, 0 = use delay_ms; a past time = now */
     /* Output: */
     /* The driver checks the id, the guard, the unique key and the capacity, in that order.
-     *   0             stored
-     *   1             key conflict; `key_owner` is the id of the key's owner
-     *   2             replaced; `key_owner` is the id of the replaced job or the new successor
-     *   JOBQ_EEXISTS  the id exists
-     *   JOBQ_EGUARD   the guard is false
-     *   JOBQ_EFULL    the queue is at its capacity */
+     *   JOBQ_PUSH_STORED    the job was stored
+     *   JOBQ_PUSH_CONFLICT  `key_owner` is the id of the key's owner
+     *   JOBQ_PUSH_REPLACED  `key_owner` is the id of the replaced job or the new successor
+     *   JOBQ_EEXISTS        the id exists
+     *   JOBQ_EGUARD         the guard is false
+     *   JOBQ_EFULL          the queue is at its capacity */
     int result;
     char key_owner[129];
 } jobq_push;

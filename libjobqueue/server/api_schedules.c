@@ -155,7 +155,7 @@ static int run_schedule(jobq__request *request)
     if (rc < 0)
         return rc;
     jobq__json_string(request->json, "id", id);
-    jobq__json_bool(request->json, "pushed", rc == 0);
+    jobq__json_bool(request->json, "pushed", rc == JOBQ_PUSH_STORED);
     return 0;
 }
 

@@ -283,7 +283,7 @@ ZEND_METHOD(JobQueue_Queue, push)
     }
     const char *id = jobq_message_id(queue->message);
     RETVAL_STRINGL(id, strlen(id));
-    if (rc == 0) { /* positive if the job already existed */
+    if (rc == JOBQ_PUSH_STORED) {
         php_jobq_fire_pushed(queue, queue->message, ZEND_CALL_ARG(execute_data, 1));
     }
 }

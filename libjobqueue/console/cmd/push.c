@@ -77,7 +77,7 @@ static int build_message(jobq__cli *cli, jobq_message *m)
 
 static const char *explain_result(const jobq__cli *cli, int result)
 {
-    if (result == JOBQ__PUSH_REPLACED)
+    if (result == JOBQ_PUSH_REPLACED)
         return "replaced the waiting job that has the same unique key";
     return jobq__conf_is_set(cli->conf, idempotent)
                ? "not stored: a job with this id or unique key already exists"
@@ -92,8 +92,8 @@ static void print_result(jobq__cli *cli, const jobq_message *m, int result)
         jobq__json j = jobq__json_begin(stdout);
 
         jobq__json_string(&j, "id", jobq_message_id(m));
-        jobq__json_bool(&j, "stored", result != JOBQ__PUSH_DUPLICATE);
-        jobq__json_bool(&j, "replaced", result == JOBQ__PUSH_REPLACED);
+        jobq__json_bool(&j, "stored", result != JOBQ_PUSH_CONFLICT);
+        jobq__json_bool(&j, "replaced", result == JOBQ_PUSH_REPLACED);
         jobq__json_close(&j, '}');
         return;
     }

@@ -42,15 +42,15 @@ static void report_stored(bulk_push *bulk, const pending_job *job, int result)
 {
     const char *id = jobq_message_id(job->message);
 
-    bulk->pushed += result == JOBQ__PUSH_STORED;
-    bulk->duplicates += result == JOBQ__PUSH_DUPLICATE;
-    bulk->replaced += result == JOBQ__PUSH_REPLACED;
+    bulk->pushed += result == JOBQ_PUSH_STORED;
+    bulk->duplicates += result == JOBQ_PUSH_CONFLICT;
+    bulk->replaced += result == JOBQ_PUSH_REPLACED;
     if (jobq__cli_prints_json(bulk->cli)) {
         jobq__json_open(&bulk->json, NULL, '{');
         jobq__json_int(&bulk->json, "line", job->line_number);
         jobq__json_string(&bulk->json, "id", id);
-        jobq__json_bool(&bulk->json, "stored", result != JOBQ__PUSH_DUPLICATE);
-        jobq__json_bool(&bulk->json, "replaced", result == JOBQ__PUSH_REPLACED);
+        jobq__json_bool(&bulk->json, "stored", result != JOBQ_PUSH_CONFLICT);
+        jobq__json_bool(&bulk->json, "replaced", result == JOBQ_PUSH_REPLACED);
         jobq__json_close(&bulk->json, '}');
     } else if (!bulk->cli->parsed.quiet) {
         puts(id ? id : "");

@@ -62,12 +62,12 @@ static int run_now(jobq__cli *cli, const char *name)
         jobq__json j = jobq__json_begin(stdout);
 
         jobq__json_string(&j, "id", id);
-        jobq__json_bool(&j, "stored", rc == JOBQ__PUSH_STORED);
+        jobq__json_bool(&j, "stored", rc == JOBQ_PUSH_STORED);
         jobq__json_close(&j, '}');
     }
     if (jobq__cli_prints_text(cli))
         puts(jobq__cli_sanitize(cli, id));
-    if (jobq__cli_prints_text(cli) && rc != JOBQ__PUSH_STORED)
+    if (jobq__cli_prints_text(cli) && rc != JOBQ_PUSH_STORED)
         jobq__cli_notice(cli, "not stored: the previous job is still waiting or running");
     return JOBQ__EXIT_OK;
 }

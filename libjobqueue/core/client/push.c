@@ -18,7 +18,7 @@ enum { STORED = 0, DUPLICATE = 1 }; /* results of a push; 2 means that it replac
 static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 {
     m->result = rc;
-    if (rc == 0)
+    if (rc == JOBQ_PUSH_STORED)
         queue->counters[JOBQ__COUNT_PUSHED]++;
     if (rc < 0) {
         queue->counters[JOBQ__COUNT_PUSH_REJECTED]++;

@@ -10,7 +10,6 @@
 #include "util/error.h"
 
 /* The values of jobq_push.result that are not errors. */
-enum { PUSH_STORED, PUSH_CONFLICT, PUSH_REPLACED };
 
 /* An FNV-1a hash of the id. */
 static size_t bucket_of(jobq_slice id)
@@ -210,7 +209,7 @@ static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool is
     if (is_successor)
         job->state = MEM_DELAYED;
     link_job(store, job);
-    item->result = is_successor ? PUSH_REPLACED : PUSH_STORED;
+    item->result = is_successor ? JOBQ_PUSH_REPLACED : JOBQ_PUSH_STORED;
     return 0;
 }
 
@@ -251,7 +250,7 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     else
         jobq__memory_make_available(store, job, 0);
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
-    item->result = PUSH_REPLACED;
+    item->result = JOBQ_PUSH_REPLACED;
     return 0;
 }
 
@@ -262,13 +261,13 @@ static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *ite
 
     if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE) {
         memcpy(item->key_owner, owner->id.p, owner->id.n + 1);
-        item->result = PUSH_CONFLICT;
+        item->result = JOBQ_PUSH_CONFLICT;
         return 0;
     }
     if (successor || owner->state != MEM_RESERVED)
         return replace_job(store, successor ? successor : owner, item, now_ms);
     rc = insert_job(store, item, now_ms, /* is_successor */ true);
-    if (rc == 0 && item->result == PUSH_REPLACED) {
+    if (rc == 0 && item->result == JOBQ_PUSH_REPLACED) {
         memcpy(item->key_owner, item->id.p, item->id.n);
         item->key_owner[item->id.n] = '\0';
     }

@@ -169,7 +169,7 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
     if (validate)
         store->capacity_cache.validated_us = now_us;
     for (size_t i = 0; i < count; i++)
-        items[i].result = JOBQ__SQL_PUSH_STORED;
+        items[i].result = JOBQ_PUSH_STORED;
     return journal_arrivals(store, items, count);
 }
 
@@ -215,7 +215,7 @@ static int find_conflict(mysql_store *store, jobq_push *item)
                                 ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &row);
     if (rc > 0) {
         jobq__mysql_read_string(row, 0, item->key_owner, sizeof(item->key_owner));
-        item->result = JOBQ__SQL_PUSH_CONFLICT;
+        item->result = JOBQ_PUSH_CONFLICT;
     }
     return rc;
 }
@@ -304,8 +304,8 @@ static void count_against_quota(const mysql_push_batch *batch, const jobq_push *
 {
     mysql_quota *quota = find_quota(batch, item->queue);
 
-    if (quota && (item->result == JOBQ__SQL_PUSH_STORED ||
-                  (item->result == JOBQ__SQL_PUSH_REPLACED &&
+    if (quota && (item->result == JOBQ_PUSH_STORED ||
+                  (item->result == JOBQ_PUSH_REPLACED &&
                    jobq__slice_equal(item->id, jobq__slice_text(item->key_owner))))) {
         quota->remaining -= quota->remaining < INT64_MAX; /* INT64_MAX means unlimited */
         quota->added++;
@@ -376,7 +376,7 @@ int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
     for (size_t i = 0; i < batch->count && rc == 0; i++) {
         jobq_push *item = &batch->items[i];
 
-        item->result = JOBQ__SQL_PUSH_STORED;
+        item->result = JOBQ_PUSH_STORED;
         has_guard |= item->guard != NULL;
         has_group |= item->group.p != NULL;
         if (item->guard && !item->fresh_id)

@@ -115,7 +115,7 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
     if (rc <= 0)
         return rc;
     memcpy(item->key_owner, job->id, sizeof(item->key_owner));
-    item->result = JOBQ__SQL_PUSH_REPLACED;
+    item->result = JOBQ_PUSH_REPLACED;
     return 1;
 }
 
@@ -146,7 +146,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
         return rc;
     memcpy(item->key_owner, item->id.p, item->id.n);
     item->key_owner[item->id.n] = '\0';
-    item->result = JOBQ__SQL_PUSH_REPLACED;
+    item->result = JOBQ_PUSH_REPLACED;
     return 1;
 }
 

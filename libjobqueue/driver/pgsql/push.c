@@ -209,7 +209,7 @@ void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size
 void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        items[i].result = JOBQ__SQL_PUSH_STORED;
+        items[i].result = JOBQ_PUSH_STORED;
     for (int row = 0; row < PQntuples(res); row++) {
         const int64_t index = jobq__pgsql_integer(res, row, COLUMN_ITEM) - 1; /* was 1-based */
 

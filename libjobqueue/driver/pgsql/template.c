@@ -57,9 +57,9 @@ static const struct {
     {"{CONTROL_RESUME}", JOBQ_CONTROL_RESUME},
     {"{CONTROL_RESTART}", JOBQ_CONTROL_RESTART},
     /* The values of jobq_push.result. PUSH_RETRY never leaves the server. */
-    {"{PUSH_STORED}", JOBQ__SQL_PUSH_STORED},
-    {"{PUSH_CONFLICT}", JOBQ__SQL_PUSH_CONFLICT},
-    {"{PUSH_REPLACED}", JOBQ__SQL_PUSH_REPLACED},
+    {"{PUSH_STORED}", JOBQ_PUSH_STORED},
+    {"{PUSH_CONFLICT}", JOBQ_PUSH_CONFLICT},
+    {"{PUSH_REPLACED}", JOBQ_PUSH_REPLACED},
     {"{PUSH_RETRY}", 3},
     {"{PUSH_ID_EXISTS}", JOBQ_EEXISTS},
     {"{PUSH_FULL}", JOBQ_EFULL},

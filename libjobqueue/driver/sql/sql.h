@@ -17,9 +17,6 @@
 /* The values of jobq_record.state. */
 enum { JOBQ__SQL_READY, JOBQ__SQL_DELAYED, JOBQ__SQL_RESERVED, JOBQ__SQL_DONE, JOBQ__SQL_DEAD };
 
-/* The values of jobq_push.result that are not errors. */
-enum { JOBQ__SQL_PUSH_STORED, JOBQ__SQL_PUSH_CONFLICT, JOBQ__SQL_PUSH_REPLACED };
-
 /* An admission stores its time minus this offset in available_at. The result is negative, so the
  * job sorts before the other ready jobs of its priority without a further index column. */
 #define JOBQ__SQL_ADMITTED_OFFSET (INT64_C(1) << 50)

@@ -38,7 +38,7 @@ static int report_key_owner(sqlite_store *store, jobq_push *item, int64_t queue)
 
     if (rc <= 0)
         return jobq__sqlite_end_query(&rows, rc ? rc : jobq__sqlite_constraint_error());
-    item->result = JOBQ__SQL_PUSH_CONFLICT;
+    item->result = JOBQ_PUSH_CONFLICT;
     sqlite3_snprintf(sizeof(item->key_owner), item->key_owner, "%s",
                      sqlite3_column_text(rows.stmt, 0));
     return jobq__sqlite_end_query(&rows, 0);
@@ -180,7 +180,7 @@ static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64
 
     if (rc < 0)
         return rc;
-    item->result = JOBQ__SQL_PUSH_STORED;
+    item->result = JOBQ_PUSH_STORED;
     if (rc)
         return schedule_inserted(store, item, queue, due_ms, now_ms, pending);
     rc = flush_entries(store, pending);

@@ -53,7 +53,7 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
     if (rc == 0 && !job->is_successor)
         rc = jobq__sqlite_schedule(store, job->seq, due_ms > now_ms ? ENTRY_DELAYED : ENTRY_READY);
     snprintf(item->key_owner, sizeof(item->key_owner), "%s", job->id);
-    item->result = JOBQ__SQL_PUSH_REPLACED;
+    item->result = JOBQ_PUSH_REPLACED;
     return rc;
 }
 
@@ -72,7 +72,7 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
         return rc ? rc : jobq__sqlite_constraint_error();
     snprintf(item->key_owner, sizeof(item->key_owner), "%.*s", (int)item->id.n,
              (const char *)item->id.p);
-    item->result = JOBQ__SQL_PUSH_REPLACED;
+    item->result = JOBQ_PUSH_REPLACED;
     return 0;
 }
 

@@ -90,12 +90,18 @@ JOBQ_API const jobq_error *jobq_message_error(const jobq_message *m);
  * string is borrowed until the message is reset or that option changes. @since 0.1 */
 JOBQ_API const char *jobq_message_queue(const jobq_message *m, const jobq_queue *queue);
 
-/* Pushes a message and waits for the store's confirmation. The caller still owns `m`. Returns:
+/* The results of a push that are not errors. */
+enum {
+    JOBQ_PUSH_STORED = 0, /* the job was stored */
+    /* Nothing was stored, as the options requested: another job has the unique key and on_duplicate
+     * is "keep", or the id exists and `idempotent` is set. */
+    JOBQ_PUSH_CONFLICT = 1,
+    JOBQ_PUSH_REPLACED = 2 /* the job replaced a waiting job with the same unique key */
+};
+
+/* Pushes a message and waits for the store's confirmation. The caller still owns `m`. Returns
+ * JOBQ_PUSH_STORED, JOBQ_PUSH_CONFLICT, JOBQ_PUSH_REPLACED or:
  *
- *     0              the job was stored
- *     1              nothing was stored, as the options requested: another job has the unique key
- *                    and on_duplicate is "keep", or the id exists and `idempotent` is set
- *     2              the job replaced a waiting job with the same unique key
  *     JOBQ_EFULL     the queue is at its capacity
  *     JOBQ_EGUARD    the guard did not pass
  *     JOBQ_EEXISTS   another job has the unique key and on_duplicate is "error", or the id exists
@@ -126,7 +132,7 @@ JOBQ_API int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, siz
  *
  *     stored     the job was stored
  *     conflict   nothing was stored: the unique key or id is in use, and jobq_queue_push would
- *                have returned 1
+ *                have returned JOBQ_PUSH_CONFLICT
  *     replaced   the job replaced a waiting job with the same unique key
  *     full       the queue is at its capacity
  *     duplicate  like conflict, but jobq_queue_push would have failed with JOBQ_EEXISTS

@@ -76,7 +76,7 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
         CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
         /* A positive result means that the job already existed, so job.pushed is not fired. */
         if (core_check(self->state, rc) &&
-            (rc > 0 || !self->on_pushed || fire_pushed(self, message, name))) {
+            (rc != JOBQ_PUSH_STORED || !self->on_pushed || fire_pushed(self, message, name))) {
             id = PyUnicode_FromString(jobq_message_id(message));
         }
     }
