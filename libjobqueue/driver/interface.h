@@ -131,7 +131,7 @@ typedef struct jobq_push {
      *   JOBQ_EGUARD         the guard is false
      *   JOBQ_EFULL          the queue is at its capacity */
     int result;
-    char key_owner[129];
+    char key_owner[JOBQ_ID_SIZE];
 } jobq_push;
 
 /* ---- cancellation and control ---------------------------------------------------------------- */

@@ -12,14 +12,14 @@
 #include "server/scan.h"
 #include "server/search.h"
 
-enum { ID_SIZE = 129, NAME_SIZE = 256, REASON_SIZE = 32, IDS_PER_CALL = 100 };
+enum { NAME_SIZE = 256, REASON_SIZE = 32, IDS_PER_CALL = 100 };
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
 /* All fields but `count` describe the group's latest job. "" stands for a missing string. */
 typedef struct {
     char key[JOBQ__FAILURE_KEY_SIZE];
-    char id[ID_SIZE], name[NAME_SIZE], queue[JOBQ__SCAN_QUEUE_SIZE], reason[REASON_SIZE];
+    char id[JOBQ_ID_SIZE], name[NAME_SIZE], queue[JOBQ__SCAN_QUEUE_SIZE], reason[REASON_SIZE];
     char error_class[NAME_SIZE], error_message[JOBQ__API_MAX_MESSAGE + 1];
     int64_t died_at_ms, count;
 } dead_group;
@@ -135,7 +135,7 @@ static int list_groups(jobq__request *request)
 
 typedef struct {
     bool retries;
-    char ids[IDS_PER_CALL][ID_SIZE]; /* selected, but not yet passed to the store */
+    char ids[IDS_PER_CALL][JOBQ_ID_SIZE]; /* selected, but not yet passed to the store */
     size_t id_count;
     int64_t affected, skipped;
 } bulk_action;
@@ -182,7 +182,7 @@ static int update_group(jobq__request *request, bool retries)
     while (rc == 0 && (job = jobq__scan_current(&scan)) != NULL) {
         if (jobq_info_number(job, JOBQ_INFO_DIED_AT_MS) <= until_ms &&
             jobq__failure_key_matches(job, key))
-            copy_string(bulk.ids[bulk.id_count++], ID_SIZE,
+            copy_string(bulk.ids[bulk.id_count++], JOBQ_ID_SIZE,
                         jobq_info_text(job, JOBQ_INFO_ID, NULL));
         jobq__scan_advance(&scan);
         if (bulk.id_count < IDS_PER_CALL)

@@ -149,7 +149,7 @@ static int resume_schedule(jobq__request *request)
 static int run_schedule(jobq__request *request)
 {
     const char *name = request->segment;
-    char id[JOBQ_SCHEDULE_ID_SIZE];
+    char id[JOBQ_ID_SIZE];
     const int rc = jobq_queue_run_schedule(request->queue, name, strlen(name), id);
 
     if (rc < 0)

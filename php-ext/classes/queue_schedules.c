@@ -91,7 +91,7 @@ ZEND_METHOD(JobQueue_Queue, removeSchedule)
 ZEND_METHOD(JobQueue_Queue, runSchedule)
 {
     zend_string *name;
-    char id[JOBQ_SCHEDULE_ID_SIZE];
+    char id[JOBQ_ID_SIZE];
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_STR(name)
     ZEND_PARSE_PARAMETERS_END();

@@ -122,7 +122,7 @@ int client_push(pool *p, const char *name, int arg, const char *options, char *i
     const int rc = jobq_queue_push(p->queue, m);
 
     if (id_out)
-        snprintf(id_out, 129, "%s", jobq_message_id(m) ? jobq_message_id(m) : "");
+        snprintf(id_out, JOBQ_ID_SIZE, "%s", jobq_message_id(m) ? jobq_message_id(m) : "");
     jobq_message_free(m);
     return rc;
 }
@@ -145,7 +145,7 @@ static bool is_waiting_or_running(pool *p, const char *id, bool undelivered_only
 /* Unique jobs listed from three states. A job appears twice if it changed state meanwhile. */
 typedef struct {
     struct {
-        char id[129], key[64];
+        char id[JOBQ_ID_SIZE], key[64];
     } jobs[600];
     int count;
 } live_jobs;
@@ -161,7 +161,8 @@ static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *live)
 
         if (!key)
             continue;
-        snprintf(live->jobs[live->count].id, 129, "%s", jobq_info_text(info, JOBQ_INFO_ID, NULL));
+        snprintf(live->jobs[live->count].id, JOBQ_ID_SIZE, "%s",
+                 jobq_info_text(info, JOBQ_INFO_ID, NULL));
         snprintf(live->jobs[live->count++].key, 64, "%s", key);
     }
     jobq_list_free(list);
@@ -216,7 +217,7 @@ int64_t count_audit_problems(pool *p)
 int count_ledger_job_ids(const pool *p, const char *prefix)
 {
     FILE *f = fopen(p->ledger, "r");
-    char line[600], (*seen)[129] = calloc(20000, sizeof(*seen));
+    char line[600], (*seen)[JOBQ_ID_SIZE] = calloc(20000, sizeof(*seen));
     int n = 0;
 
     while (f && n < 20000 && fgets(line, sizeof(line), f)) {

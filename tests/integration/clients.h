@@ -32,7 +32,7 @@ bool clients_should_stop(const pool *p);
 int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
                          bool also_dispatcher);
 
-/* Like pool_push(), but returns the result code. Copies the id to id_out (129 bytes, or NULL). */
+/* Like pool_push(), but returns the result code. id_out has JOBQ_ID_SIZE bytes or is NULL. */
 int client_push(pool *p, const char *name, int arg, const char *options, char *id_out);
 
 /* Returns rc, or prints the last error and aborts if rc is negative. */

@@ -902,7 +902,7 @@ jobq_message *pool_message(const char *name, int arg, const char *options)
 
 const char *pool_push(pool *p, const char *name, int arg, const char *options)
 {
-    static char id[129];
+    static char id[JOBQ_ID_SIZE];
     jobq_message *m = pool_message(name, arg, options);
 
     assert_ok(jobq_queue_push(p->queue, m));

@@ -53,7 +53,7 @@ static void test_retries_across_skewed_hosts(void **state)
 {
     enum { JOBS = 5, TRIES = 3 };
     fixture *f = *state;
-    char ids[JOBS][129], line[800];
+    char ids[JOBS][JOBQ_ID_SIZE], line[800];
     const int64_t start_ms = jobq__clock_mono_ms();
 
     pool_start(&f->ahead, "processes=2 lease=2 jitter=0");
@@ -83,7 +83,7 @@ static void test_retries_across_skewed_hosts(void **state)
 static void check_skewed_worker(pool *p)
 {
     int64_t pushed_ms;
-    char retried[129];
+    char retried[JOBQ_ID_SIZE];
 
     pool_start(p, "processes=2");
     pool_push(p, "noop", 0, "expires=60");
@@ -135,7 +135,7 @@ static void test_skew_does_not_expire_leases(void **state)
 static void test_producer_skew_does_not_affect_scheduling(void **state)
 {
     fixture *f = *state;
-    char id[129], delayed[129];
+    char id[JOBQ_ID_SIZE], delayed[JOBQ_ID_SIZE];
 
     for (int sign = -1; sign <= 1; sign += 2) {
         jobq__clock_shift((int64_t)sign * HOUR_MS, 0);

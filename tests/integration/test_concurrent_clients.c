@@ -69,7 +69,7 @@ static int choose_outcome(jobq_job *job)
 static int push_successor(const jobq_job *job)
 {
     const int remaining = pool_argument(job);
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     pool copy = *current_pool;
     int rc;
 
@@ -514,14 +514,14 @@ static void test_metrics_match_ledger(void **state)
 }
 
 /* Copies the id of the running job that the only worker reports, or "" if there is none. */
-static bool read_running_job(pool *p, char id[129])
+static bool read_running_job(pool *p, char id[JOBQ_ID_SIZE])
 {
     const jobq_running_job *job;
     jobq_workers *workers;
 
     assert_ok(jobq_queue_workers(p->queue, &workers));
     job = jobq_workers_job(workers, 0, 0);
-    snprintf(id, 129, "%s", job ? job->id : "");
+    snprintf(id, JOBQ_ID_SIZE, "%s", job ? job->id : "");
     if (job) {
         const int64_t age_ms = (int64_t)time(NULL) * 1000 - job->started_at_ms;
 
@@ -541,7 +541,7 @@ static bool read_running_job(pool *p, char id[129])
 static void check_worker_status(pool *p, const char *options)
 {
     const char *id = pool_push(p, "wait_for_gate", 0, NULL);
-    char reported[129];
+    char reported[JOBQ_ID_SIZE];
     jobq_metrics sum;
 
     usleep(400000);
@@ -600,7 +600,7 @@ static void test_retention_set_on_burial(void **state)
     };
     enum { CASES = sizeof(cases) / sizeof(cases[0]), RETENTION_SECONDS = 50 };
     pool *p = *state;
-    char ids[CASES][129];
+    char ids[CASES][JOBQ_ID_SIZE];
 
     for (int i = 0; i < CASES; i++)
         assert_int_equal(client_push(p, cases[i].name, cases[i].arg, cases[i].options, ids[i]), 0);
@@ -616,7 +616,8 @@ static void test_retention_set_on_burial(void **state)
 static void test_retention_of_the_connection_applies(void **state)
 {
     pool *p = *state, other;
-    char cancelled[129], reserved[129], failed[129], overridden[129];
+    char cancelled[JOBQ_ID_SIZE], reserved[JOBQ_ID_SIZE], failed[JOBQ_ID_SIZE],
+        overridden[JOBQ_ID_SIZE];
     jobq_job *job;
 
     pool_open_at(&other, dsn_with_options(p->dsn, "dead_retention=50"), NULL);
@@ -699,7 +700,7 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
 static void retry_until_stopped(pool *p, int client_index)
 {
     static const int64_t after_ms[] = {-300, -10, -3, -1, 2};
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     for (int i = client_index; !clients_should_stop(p); i++) {
         abort_on_error(client_push(p, "call_fail", 0, "backoff=0 tries=0", id));

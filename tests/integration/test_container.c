@@ -88,7 +88,7 @@ static void test_pid1_reaps_and_stops(void **state)
 static void test_pid1_second_signal_interrupts(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     pid_t master;
 
     skip_without_pid_namespace();
@@ -158,7 +158,7 @@ static void test_oom_prefers_children(void **state)
 static void test_repeatedly_killed_job_is_buried(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "crash", SIGKILL, "tries=0 backoff=0"));
     pool_push_many(p, "noop", 0, NULL, 20);

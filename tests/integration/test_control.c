@@ -146,7 +146,7 @@ static const char *last_outcome(pool *p, const char *id)
 static void test_pause_lets_running_jobs_finish(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char last[129];
+    char last[JOBQ_ID_SIZE];
 
     pool_push_many(p, "sleep", 7000, NULL, 2);
     pool_start(p, "processes=2 prefetch=20");
@@ -382,7 +382,7 @@ static void test_restart_idle_worker(void **state)
 static void test_cancel_waiting_job(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char ready[129], delayed[129];
+    char ready[JOBQ_ID_SIZE], delayed[JOBQ_ID_SIZE];
 
     strcpy(ready, pool_push(p, "noop", 0, NULL));
     strcpy(delayed, pool_push(p, "noop", 0, "delay=3600"));
@@ -402,7 +402,7 @@ static void test_cancel_waiting_job(void **state)
 static void test_cancelled_prefetched_job_never_starts(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     pool_push(p, "sleep", 800, NULL);
     pool_push_many(p, "noop", 0, NULL, 2);
@@ -423,7 +423,7 @@ static void test_cancelled_prefetched_job_never_starts(void **state)
 static void test_cancelled_job_may_still_succeed(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "cancel_ignore", 10000, NULL));
     pool_push(p, "cancel_ignore", 10000, NULL);
@@ -445,7 +445,7 @@ static void test_cancelled_job_may_still_succeed(void **state)
 static void test_cancelled_job_is_not_retried(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char failing[129], releasing[129];
+    char failing[JOBQ_ID_SIZE], releasing[JOBQ_ID_SIZE];
 
     strcpy(failing, pool_push(p, "cancel_fail", 60000, NULL));
     strcpy(releasing, pool_push(p, "cancel_release", 60000, NULL));
@@ -468,7 +468,7 @@ static void test_cancelled_job_is_not_retried(void **state)
 static void test_forced_cancel_interrupts_handler(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char sleeping[129], unresponsive[129], ignoring[129];
+    char sleeping[JOBQ_ID_SIZE], unresponsive[JOBQ_ID_SIZE], ignoring[JOBQ_ID_SIZE];
 
     strcpy(sleeping, pool_push(p, "sleep", 60000, NULL));
     strcpy(unresponsive, pool_push(p, "unresponsive", 60000, "tries=1"));
@@ -496,7 +496,7 @@ static void test_forced_cancel_interrupts_handler(void **state)
 static void test_cancel_survives_dispatcher_crash(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "cancel_fail", 60000, NULL));
     pool_start(p, "processes=1");
@@ -514,7 +514,7 @@ static void test_cancel_survives_dispatcher_crash(void **state)
 static void test_cancel_survives_worker_crash(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "unresponsive", 60000, NULL));
     pool_start(p, "processes=1 lease=2");
@@ -535,7 +535,7 @@ static void test_cancel_survives_outage(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "slow_fail", 6000, NULL));
     pool_start(p, "processes=1 max_reserve_failures=0");

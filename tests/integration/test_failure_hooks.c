@@ -283,7 +283,7 @@ static void test_hooks_run_after_descriptors_are_closed(void **state)
 static void test_once_waits_for_hook(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     snprintf(id, sizeof(id), "%s", pool_push(p, "fail", 0, "tries=1"));
     pool_push(p, "noop", 0, NULL);
@@ -350,7 +350,7 @@ static void test_shutdown_requeues_hook(void **state)
 static void test_hook_runs_while_queue_is_paused(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, NULL));
     pool_push(p, "noop", 0, NULL);
@@ -367,7 +367,7 @@ static void test_hook_runs_while_queue_is_paused(void **state)
 static void test_hook_runs_after_manual_retry(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     const char *ids[] = {id};
     jobq_job *job = NULL;
 
@@ -387,7 +387,7 @@ static void test_hook_runs_after_manual_retry(void **state)
 static void test_hook_runs_after_forget(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     const char *ids[] = {id};
     jobq_job *job = NULL;
 
@@ -425,7 +425,7 @@ static void test_hook_for_unknown_name_is_discarded(void **state)
 static void test_hook_runs_for_unsupported_version(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, "version=2"));
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);

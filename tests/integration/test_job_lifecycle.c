@@ -131,7 +131,7 @@ static const outcome_case cases[] = {
 static void check_case(pool *p, const outcome_case *c)
 {
     const int before = pool_ledger_count(p, "begin");
-    char id[129], worker[256];
+    char id[JOBQ_ID_SIZE], worker[256];
 
     p->handler_options = c->handler;
     snprintf(worker, sizeof(worker), "backoff=0 %s stop_when_empty=1", c->worker);
@@ -173,7 +173,7 @@ static void test_retries_follow_backoff_list(void **state)
     pool *p = *state;
     int64_t started, ended, before = 0;
     jobq_info *info;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "fail", 0, "tries=4 backoff=0.2,0.4"));
     pool_start(p, "jitter=0");
@@ -193,7 +193,7 @@ static void test_retries_follow_backoff_list(void **state)
 static void test_retry_until_lifts_default_tries(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "fail", 0, "retry_until=3 backoff=0"));
     pool_start(p, "jitter=0");
@@ -213,7 +213,7 @@ static void test_retry_dead_job(void **state)
     const char *ids[1], *class_name, *message;
     int64_t enqueued_ms;
     jobq_info *info;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "fail", 0, "tries=12 backoff=0"));
     ids[0] = id;
@@ -244,7 +244,7 @@ static void test_errors_class_omits_message(void **state)
     pool *p = *state;
     const char *class_name, *message;
     jobq_info *info;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "fail", 0, "tries=1"));
     assert_int_equal(pool_run(p, "errors=class stop_when_empty=1"), 0);
@@ -331,7 +331,7 @@ static void capture_finding(void *user_data, const jobq_finding *finding)
 static void test_unknown_is_postponed(void **state)
 {
     pool *p = *state;
-    char *output, id[129], found[256] = "";
+    char *output, id[JOBQ_ID_SIZE], found[256] = "";
     const char *line;
 
     pool_push(p, "unknown_job", 0, NULL);
@@ -362,7 +362,7 @@ static void test_unknown_is_postponed(void **state)
 static void test_unknown_job_waits_for_upgraded_worker(void **state)
 {
     pool *old = *state, upgraded;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     pool_open_at(&upgraded, old->dsn, NULL);
     pool_push(old, "unresponsive", 4000, NULL);

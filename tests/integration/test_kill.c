@@ -13,7 +13,7 @@
 static void test_child_crash_counts_only_for_running_job(void **state)
 {
     pool *p = *state;
-    char victim[129];
+    char victim[JOBQ_ID_SIZE];
 
     strcpy(victim, pool_push(p, "unresponsive", 60000, "backoff=100"));
     pool_push_many(p, "sleep", 50, NULL, 20);
@@ -170,7 +170,7 @@ static void test_cause_of_crash_is_recorded(void **state)
 {
     static const int signals[] = {SIGABRT, SIGSEGV, SIGBUS, SIGKILL, SIGXCPU};
     pool *p = *state;
-    char ids[5][129], exited[129], text[64];
+    char ids[5][JOBQ_ID_SIZE], exited[JOBQ_ID_SIZE], text[64];
 
     for (int i = 0; i < 5; i++)
         strcpy(ids[i], pool_push(p, "crash", signals[i], "tries=1"));
@@ -217,7 +217,7 @@ static void test_crash_event_is_delivered_once(void **state)
 static void test_poison_job_is_buried(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "crash", SIGSEGV, "tries=0 backoff=0"));
     pool_start(p, "processes=2");
@@ -263,7 +263,7 @@ static void test_handler_closes_descriptors(void **state)
 static void test_handler_blocks_sigurg(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     pool_push(p, "block_sigurg", 0, NULL); /* returns immediately */
     strcpy(id, pool_push(p, "posix_sleep", 60, "timeout=0.3 backoff=100"));

@@ -108,7 +108,7 @@ static void check_order(const char *text, const char *id)
 /* Rules D7 and G4: four children print line fragments, and stdout and stderr share one file. */
 static void test_lines_stay_intact_and_ordered(void **state)
 {
-    static char ids[JOBS][129];
+    static char ids[JOBS][JOBQ_ID_SIZE];
     pool *p = *state;
     char *text;
 
@@ -167,7 +167,7 @@ static void check_tail_order(pool *p, const char *id)
 static void test_output_precedes_log_line(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "print_stdio", 0, NULL));
     assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
@@ -178,7 +178,7 @@ static void test_output_precedes_log_line(void **state)
 static void test_order_with_delayed_master(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     pool_push(p, "print_stdio", 0, NULL);
     pool_start(p, "processes=1");
@@ -254,7 +254,7 @@ static bool is_json_object(const char *line)
 static void test_json_wraps_handler_output(void **state)
 {
     pool *p = *state;
-    char *text, *rest, *line, id[129];
+    char *text, *rest, *line, id[JOBQ_ID_SIZE];
     int n = 0;
 
     pool_push_many(p, "print_binary", 1000, NULL, 2);
@@ -293,7 +293,7 @@ static void check_killed(pool *p, const char *id, const char *label)
 static void test_partial_line_survives_kill(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "print_partial", 60000, "tries=1"));
     pool_start(p, "processes=2 stop_when_empty=1");
@@ -307,7 +307,7 @@ static void test_partial_line_survives_kill(void **state)
 static void test_partial_line_survives_timeout(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "print_partial", 60000, "tries=1 timeout=0.3"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.2"), 0);

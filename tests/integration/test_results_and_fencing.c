@@ -314,7 +314,7 @@ static void test_wait_without_result(void **state)
     pool *p = *state;
     const char *result_error = NULL;
     jobq_info *info;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     assert_int_equal(client_push(p, "fail_permanently", 0, "id=dead track=true", NULL), 0);
     assert_int_equal(client_push(p, "result_error", 0, "id=unencodable track=true", NULL), 0);
@@ -633,7 +633,7 @@ enum { PUSHES = 60, CUTS = 12 };
 /* Repeats each push until it succeeds, and then once more. */
 static void push_until_confirmed(pool *p, int client_index)
 {
-    char options[64], expected[32], id[129];
+    char options[64], expected[32], id[JOBQ_ID_SIZE];
 
     for (int i = client_index; i < PUSHES; i += 2) {
         snprintf(expected, sizeof(expected), "push-%d", i);

@@ -47,7 +47,7 @@ static void test_signal_stops_idle_worker(void **state)
 static void test_running_jobs_finish(void **state)
 {
     pool *p = *state;
-    char last[129];
+    char last[JOBQ_ID_SIZE];
 
     pool_push_many(p, "sleep", 1000, NULL, 2);
     pool_start(p, "processes=2");
@@ -81,7 +81,7 @@ static void test_prefetched_are_requeued(void **state)
 static void test_second_signal_interrupts(void **state)
 {
     pool *p = *state;
-    char sleeping[129], unresponsive[129];
+    char sleeping[JOBQ_ID_SIZE], unresponsive[JOBQ_ID_SIZE];
 
     strcpy(sleeping, pool_push(p, "sleep", 60000, NULL));
     strcpy(unresponsive, pool_push(p, "unresponsive", 60000, NULL));
@@ -101,7 +101,7 @@ static void test_drain_timeout_interrupts_jobs(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char unresponsive[129];
+    char unresponsive[JOBQ_ID_SIZE];
 
     strcpy(unresponsive, pool_push(p, "unresponsive", 60000, NULL));
     pool_start(p, "processes=1 drain=0.5 timeout_grace=0.3");

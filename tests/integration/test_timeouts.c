@@ -36,7 +36,7 @@ static void test_timeout_interrupts_handler(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char polling[129], sleeping[129];
+    char polling[JOBQ_ID_SIZE], sleeping[JOBQ_ID_SIZE];
 
     strcpy(polling, pool_push(p, "sleep", 30000, "timeout=0.3 backoff=100"));
     strcpy(sleeping, pool_push(p, "posix_sleep", 30, "timeout=0.3 backoff=100"));
@@ -54,7 +54,7 @@ static void test_unresponsive_handler_is_killed(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char unresponsive[129];
+    char unresponsive[JOBQ_ID_SIZE];
 
     strcpy(unresponsive, pool_push(p, "unresponsive", 60000, "timeout=0.3 backoff=100"));
     pool_push_many(p, "noop", 0, NULL, 5);
@@ -71,7 +71,7 @@ static void test_killed_after_grace_period(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "ignore_interrupt", 60000, "timeout=0.2 backoff=100"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=1.5"), 0);
@@ -85,7 +85,7 @@ static void test_killed_after_grace_period(void **state)
 static void test_late_return_counts_as_timeout(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "ignore_interrupt", 600, "timeout=0.2"));
     pool_push(p, "noop", 0, NULL);
@@ -109,7 +109,7 @@ static void test_subprocesses_are_killed_with_handler(void **state)
 static void test_fail_on_timeout_buries_job(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     strcpy(id, pool_push(p, "unresponsive", 60000, "timeout=0.1"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.1 fail_on_timeout=1"), 0);
@@ -121,7 +121,7 @@ static void test_fail_on_timeout_buries_job(void **state)
 static void test_waiting_for_a_stalled_child_is_not_timed(void **state)
 {
     pool *p = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     pid_t child;
 
     pool_push(p, "noop", 0, NULL);
@@ -144,7 +144,7 @@ static void test_waiting_for_a_stalled_child_is_not_timed(void **state)
 static void test_pool_survives_when_every_job_times_out(void **state)
 {
     static const char *const names[] = {"unresponsive", "ignore_interrupt"};
-    static char ids[200][129];
+    static char ids[200][JOBQ_ID_SIZE];
     pool *p = *state;
 
     for (int i = 0; i < 200; i++)

@@ -140,7 +140,7 @@ static void compare_with_orders(const pool *p)
     FILE *ledger = fopen(p->ledger, "r");
     app_db *db = app_db_open(p->dsn);
     const int64_t orders = app_db_query_int(db, "SELECT count(*) FROM orders");
-    char line[600], id[129], sql[200];
+    char line[600], id[JOBQ_ID_SIZE], sql[200];
 
     assert_true(orders >= pool_ledger_count(p, "committed"));
     assert_int_equal(count_ledger_job_ids(p, "end noop"), orders);

@@ -53,7 +53,7 @@ static int store_schedule(jobq__cli *cli, const char *name)
 
 static int run_now(jobq__cli *cli, const char *name)
 {
-    char id[JOBQ_SCHEDULE_ID_SIZE];
+    char id[JOBQ_ID_SIZE];
     const int rc = jobq_queue_run_schedule(cli->queue, name, strlen(name), id);
 
     if (rc < 0)

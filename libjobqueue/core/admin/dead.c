@@ -77,7 +77,7 @@ typedef struct {
     int (*progress)(void *user_data, int64_t done);
     void *user_data;
     int64_t done, skipped;
-    char conflict_id[JOBQ__ID_SIZE]; /* the first job whose unique key was in use */
+    char conflict_id[JOBQ_ID_SIZE]; /* the first job whose unique key was in use */
 } bulk_action;
 
 int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)

@@ -26,8 +26,7 @@ static int search_page(void *context, const jobq_batch *page)
     key_search *search = context;
 
     for (const jobq_record *r = page->first; r; r = r->next)
-        if (r->unique.p && jobq__slice_equal(r->unique, search->unique) &&
-            r->id.n < JOBQ__ID_SIZE) {
+        if (r->unique.p && jobq__slice_equal(r->unique, search->unique) && r->id.n < JOBQ_ID_SIZE) {
             memcpy(search->owner, r->id.p, r->id.n);
             search->owner[r->id.n] = '\0';
             return 1;
@@ -103,7 +102,7 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group unknown = group_by_code(ids, n, results, JOBQ_ENOTFOUND);
     const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
     const failure_group conflicts = group_by_code(ids, n, results, JOBQ_EEXISTS);
-    char message[MESSAGE_SIZE] = "", owner[JOBQ__ID_SIZE] = "";
+    char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
     jobq__error_clear();
     if (conflicts.first &&

@@ -57,7 +57,7 @@ struct jobq_flow {
     bool is_closed, is_committed;
     bool is_dry_run, tracks_members;
     char given_id[JOBQ_FLOW_ID_SIZE]; /* empty unless jobq_flow_set_id was called */
-    char alias[JOBQ__ID_SIZE];        /* the option `id`, or "" */
+    char alias[JOBQ_ID_SIZE];         /* the option `id`, or "" */
     bool is_idempotent;
     bool is_repeated; /* `id` is that of an earlier flow with the alias, and nothing is stored */
     /* For jobq_flow_next_stored, oldest first. The first `tracked_stored` members are stored. */

@@ -27,7 +27,7 @@ struct jobq_message {
     jobq_batch scratch; /* owns the output of jobq_queue_push_statement */
     jobq_statement statement;
     /* The result of the last push. */
-    char id[JOBQ__ID_SIZE];
+    char id[JOBQ_ID_SIZE];
     int result;
     struct jobq_error error;
 };

@@ -212,9 +212,9 @@ static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
     if (job->result < 0)
         return jobq__error_set(job->result, "the store rejected the job of the schedule");
     if (job->result == JOBQ_PUSH_STORED)
-        snprintf(id_out, JOBQ_SCHEDULE_ID_SIZE, "%.*s", (int)job->id.n, (const char *)job->id.p);
+        snprintf(id_out, JOBQ_ID_SIZE, "%.*s", (int)job->id.n, (const char *)job->id.p);
     else
-        snprintf(id_out, JOBQ_SCHEDULE_ID_SIZE, "%s", job->key_owner);
+        snprintf(id_out, JOBQ_ID_SIZE, "%s", job->key_owner);
     return job->result;
 }
 

@@ -75,7 +75,7 @@ static bool is_id_char(char c, bool first)
 
 int jobq__check_id(const char *p, size_t n)
 {
-    bool valid = p && n >= 1 && n < JOBQ__ID_SIZE;
+    bool valid = p && n >= 1 && n < JOBQ_ID_SIZE;
 
     for (size_t i = 0; valid && i < n; i++)
         valid = is_id_char(p[i], i == 0);

@@ -8,8 +8,6 @@
 
 #include <stddef.h>
 
-enum { JOBQ__ID_SIZE = 129 }; /* the longest job id and its NUL */
-
 #define JOBQ__QUEUE_FORMAT \
     "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"
 #define JOBQ__GROUP_FORMAT "1 to 128 bytes of UTF-8 without control characters or *"

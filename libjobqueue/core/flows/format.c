@@ -240,7 +240,7 @@ static bool is_valid_summary(const jobq__flow_summary *s)
     return is_between(s->kind, 0, JOBQ_FLOW_UNKNOWN) &&
            is_between(s->state, 0, JOBQ_FLOW_ABANDONED) &&
            is_between(s->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
-           is_between(s->added, 0, JOBQ__FIRST_ADDED_INDEX) && s->alias.n < JOBQ__ID_SIZE &&
+           is_between(s->added, 0, JOBQ__FIRST_ADDED_INDEX) && s->alias.n < JOBQ_ID_SIZE &&
            s->keep_for_ms >= 0 && s->dead_retention_ms >= 0;
 }
 

@@ -33,8 +33,8 @@ static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
 
     jobq_writer_map(w, 3 /* id, reason, died */ + (dead_job->class_name.p != NULL) +
                            (dead_job->message.p != NULL));
-    put_string(w, "id", dead_job->id, JOBQ__ID_SIZE);
-    put_string(w, "reason", reason, JOBQ__ID_SIZE);
+    put_string(w, "id", dead_job->id, JOBQ_ID_SIZE);
+    put_string(w, "reason", reason, JOBQ_ID_SIZE);
     jobq_writer_str(w, "died", strlen("died"));
     jobq_writer_int(w, dead_job->died_at_ms);
     put_string(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);

@@ -57,7 +57,7 @@ static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf 
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms)
 {
-    size_t n = record->id.n < JOBQ__ID_SIZE ? record->id.n : JOBQ__ID_SIZE - 1;
+    size_t n = record->id.n < JOBQ_ID_SIZE ? record->id.n : JOBQ_ID_SIZE - 1;
 
     jobq__job_reset(job);
     if (n)

@@ -47,7 +47,7 @@ struct jobq_job {
     void *owner;
     int64_t max_result; /* the connection's max_payload; 0 selects the default */
     jobq__arena arena;  /* owns the strings below that are not in shared memory */
-    char id[JOBQ__ID_SIZE];
+    char id[JOBQ_ID_SIZE];
     jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
     jobq__header header;
     int header_error; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */

@@ -19,7 +19,7 @@ typedef struct {
     int64_t seq; /* 0 = no such job */
     int64_t state, ready_for_ms;
     bool has_group;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 } keyed_job;
 
 /* Reads without locking, because locks taken through the index on the unique key would break the

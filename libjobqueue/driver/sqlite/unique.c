@@ -13,7 +13,7 @@
 typedef struct {
     int64_t seq, enqueued_at_ms;
     bool is_successor, is_reserved;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 } existing_job;
 
 static int find_job_to_replace(sqlite_store *store, const jobq_push *item, int64_t queue,

@@ -45,6 +45,9 @@
 #define JOBQ_PRINTF(fmt, args)
 #endif
 
+/* The size of a buffer for the longest job id and its terminating NUL. */
+#define JOBQ_ID_SIZE 129
+
 JOBQ_BEGIN_DECLS
 
 /* Returns the library version as a static string, such as "0.1.0". Thread-safe. @since 0.1 */

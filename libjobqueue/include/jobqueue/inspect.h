@@ -205,9 +205,9 @@ JOBQ_API int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *fi
                                         void *user_data);
 
 /* Finds the job that currently owns the unique key of the dead job `id`, and writes its id to
- * `owner_out` (129 bytes). Writes "" if no owner is among the first 100,000 jobs of the queue. Use
- * it only for messages, because the owner can change at any time. Returns 0 or an error code.
- * @since 0.1 */
+ * `owner_out` (JOBQ_ID_SIZE bytes). Writes "" if no owner is among the first 100,000 jobs of the
+ * queue. Use it only for messages, because the owner can change at any time. Returns 0 or an error
+ * code. @since 0.1 */
 JOBQ_API int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out);
 
 /* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`

@@ -56,10 +56,8 @@ JOBQ_API int jobq_queue_pause_schedule(jobq_queue *queue, const char *name, size
 JOBQ_API int jobq_queue_resume_schedule(jobq_queue *queue, const char *name, size_t n);
 JOBQ_API int jobq_queue_remove_schedule(jobq_queue *queue, const char *name, size_t n);
 
-#define JOBQ_SCHEDULE_ID_SIZE 129
-
 /* Pushes the schedule's job now, even if the schedule is paused, without changing its next run.
- * Writes the job's id to `id_out` (JOBQ_SCHEDULE_ID_SIZE bytes) and returns JOBQ_PUSH_STORED. If
+ * Writes the job's id to `id_out` (JOBQ_ID_SIZE bytes) and returns JOBQ_PUSH_STORED. If
  * overlap=skip or a unique key prevents the push, writes the id of the existing job and returns
  * JOBQ_PUSH_CONFLICT. Otherwise returns an error code such as JOBQ_EFULL. @since 0.1 */
 JOBQ_API int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char *id_out);

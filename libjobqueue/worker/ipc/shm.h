@@ -186,7 +186,7 @@ typedef struct {
     bool is_coordinated;           /* its settlement may write to the coordinator's journal */
     uint16_t concurrency;          /* the handler's limit per child */
     uint16_t queue_n, name_n;
-    char id[JOBQ__ID_SIZE], queue[131], name[256];
+    char id[JOBQ_ID_SIZE], queue[131], name[256];
 } jobq__delivery;
 
 typedef struct {

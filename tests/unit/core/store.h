@@ -68,7 +68,7 @@ static inline jobq_message *message(const char *name, const char *option, const 
 
 /* Pushes a message and copies its id to `id` (may be NULL). */
 static inline void push(jobq_queue *queue, const char *name, const char *option, const char *value,
-                        char id[129])
+                        char id[JOBQ_ID_SIZE])
 {
     jobq_message *m = message(name, option, value);
 

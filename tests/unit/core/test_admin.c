@@ -8,7 +8,7 @@
 
 #include "store.h"
 
-static void create_dead_job(jobq_queue *queue, const char *name, char id[129])
+static void create_dead_job(jobq_queue *queue, const char *name, char id[JOBQ_ID_SIZE])
 {
     jobq_job *job;
 
@@ -21,7 +21,7 @@ static void create_dead_job(jobq_queue *queue, const char *name, char id[129])
 static void lists_in_pages(void **state)
 {
     jobq_queue *queue = *state;
-    char ids[5][129];
+    char ids[5][JOBQ_ID_SIZE];
     char cursor[512] = "";
     size_t seen = 0;
     jobq_list *list;
@@ -68,7 +68,7 @@ static void filters_dead_jobs(void **state)
 {
     jobq_queue *queue = *state;
     jobq_filter filter = {.size = sizeof(filter), .queue = "q", .name = "a"};
-    char first[129], last[129];
+    char first[JOBQ_ID_SIZE], last[JOBQ_ID_SIZE];
     jobq_list *list;
 
     create_dead_job(queue, "a", first);
@@ -98,7 +98,7 @@ static void filters_dead_jobs(void **state)
 static void resolves_dead_jobs_by_id(void **state)
 {
     jobq_queue *queue = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     /* 7 is not a valid result, so it reveals entries that the call did not set. */
     int results[3] = {7, 7, 7};
     jobq_job *job;
@@ -143,7 +143,7 @@ static void resolves_repeated_id_once(void **state)
     static char unknown[JOBS][16];
     static int results[JOBS];
     jobq_queue *queue = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     create_dead_job(queue, "a", id);
     for (int i = 0; i < JOBS; i++) {

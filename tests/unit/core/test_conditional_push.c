@@ -170,7 +170,7 @@ static void applies_on_duplicate_modes(void **state)
                  *keep = make_message(2, "unique", "k", NULL),
                  *error = make_message(3, "unique", "k", "on_duplicate", "error", NULL),
                  *replace = make_message(4, "unique", "k", "on_duplicate", "replace", NULL);
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     assert_int_equal(assert_ok(jobq_queue_push(queue, first)), 0);
     strcpy(id, jobq_message_id(first));
@@ -201,7 +201,7 @@ static void releases_key_when_job_starts(void **state)
                                    "0", NULL),
                  *other = make_message(2, "unique", "k", NULL);
     jobq_job *job, *second;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     strcpy(id, jobq_message_id(m));

@@ -147,7 +147,7 @@ static void preserves_enqueue_time(void **state)
     jobq_info *info;
     const char *ids[1];
     int64_t pushed_at;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
@@ -195,7 +195,7 @@ static void extends_manual_reservation(void **state)
     jobq_queue *queue = *state;
     jobq_job *job;
     int64_t fence;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);

@@ -20,7 +20,7 @@ static jobq_queue *queue;
 
 static void push_jobs(const char *group, int count)
 {
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     while (count-- > 0)
         push(queue, group ? group : "plain", group ? "group" : NULL, group, id);

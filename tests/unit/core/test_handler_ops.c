@@ -31,7 +31,7 @@ static jobq_info *find_job(jobq_queue *queue, const char *id)
     return info;
 }
 
-static void push_tracked(jobq_queue *queue, char id[129])
+static void push_tracked(jobq_queue *queue, char id[JOBQ_ID_SIZE])
 {
     push(queue, "n", "track", "true", id);
 }
@@ -45,7 +45,7 @@ static void stores_progress(void **state)
     double percent;
     jobq_info *info;
     jobq_job *job;
-    char id[129], big[4000];
+    char id[JOBQ_ID_SIZE], big[4000];
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
@@ -82,7 +82,7 @@ static void stores_result(void **state)
     const void *body;
     jobq_info *info;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     size_t n;
     int format;
 
@@ -115,7 +115,7 @@ static void stores_result_error(void **state)
     const char *result_error;
     jobq_info *info;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push_tracked(queue, id);
     job = reserve(queue);
@@ -133,7 +133,7 @@ static void discards_untracked_results(void **state)
     jobq_queue *queue = *state;
     jobq_info *info;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
@@ -189,7 +189,7 @@ static void rejects_progress_after_lease_loss(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push_tracked(queue, id);
     job = reserve(queue);
@@ -265,7 +265,7 @@ static void executes_fenced_statements(void **state)
     jobq_queue *queue = *state;
     jobq_param value;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
@@ -335,7 +335,7 @@ static void completes_in_application_transaction(void **state)
     sqlite3 *db = NULL;
     jobq_info *info;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     size_t n;
 
     push_tracked(queue, id);
@@ -436,7 +436,7 @@ static void wait_reports_every_outcome(void **state)
     jobq_queue *queue = *state;
     jobq_info *info;
     jobq_job *job;
-    char id[129], dead_id[129], untracked_id[129];
+    char id[JOBQ_ID_SIZE], dead_id[JOBQ_ID_SIZE], untracked_id[JOBQ_ID_SIZE];
     size_t n;
 
     assert_code(wait_for(queue, "missing", 0, &info), JOBQ_ENOTFOUND);
@@ -477,7 +477,7 @@ static void wait_sees_completion_by_another_process(void **state)
     int64_t started;
     jobq_info *info;
     pid_t child;
-    char id[129], other[129];
+    char id[JOBQ_ID_SIZE], other[JOBQ_ID_SIZE];
     int status;
 
     push_tracked(queue, id);
@@ -512,7 +512,7 @@ static void signal_interrupts_wait(void **state)
     const struct itimerval soon = {.it_value = {.tv_usec = 100000}}, never = {0};
     struct sigaction action = {.sa_handler = ignore_signal}, before;
     jobq_info *info;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push_tracked(*state, id);
     sigaction(SIGALRM, &action, &before);

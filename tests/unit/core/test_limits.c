@@ -23,7 +23,7 @@ static int remove_limit(jobq_queue *queue, const char *group)
 /* Returns the id of the last job, which is valid until the next call. */
 static const char *push_jobs(jobq_queue *queue, const char *group, int count)
 {
-    static char id[129];
+    static char id[JOBQ_ID_SIZE];
     const bool has_group = strcmp(group, "-") != 0;
 
     while (count-- > 0)
@@ -391,7 +391,7 @@ static void test_backlog_reaches_the_rate(void **state)
 static void test_nothing_overtakes_a_retry(void **state)
 {
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     limit(*state, NULL, "concurrency=1");
     limit(*state, "g*", "ordered=true");

@@ -110,7 +110,7 @@ static void test_recovers_job_after_lost_reserve_reply(void **state)
 
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
         jobq_job *job = NULL;
-        char id[129];
+        char id[JOBQ_ID_SIZE];
 
         push(queue, "a", NULL, NULL, id);
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, codes[i]);

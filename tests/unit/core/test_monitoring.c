@@ -188,7 +188,7 @@ static void audit_reports_orphaned_jobs(void **state)
     jobq_queue *queue = *state;
     report r = {{0}, 0};
     sqlite3 *db;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     push(queue, "n", NULL, NULL, NULL);

@@ -15,7 +15,7 @@
 
 typedef struct {
     jobq_queue *queue;
-    char dead_id[129];
+    char dead_id[JOBQ_ID_SIZE];
 } fixture;
 
 static int64_t make_conf(fixture *f)

@@ -217,7 +217,7 @@ static void deduplicates_by_unique_key(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = message("n", "unique", "order 7");
-    char first[129];
+    char first[JOBQ_ID_SIZE];
     jobq_job *job;
 
     push(queue, "n", "unique", "order 7", first);

@@ -21,7 +21,7 @@
 static void completes_job(void **state)
 {
     jobq_queue *queue = *state;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
     jobq_job *job;
     size_t n;
 
@@ -55,7 +55,7 @@ static void fails_until_dead(void **state)
     const char *class_name, *message, *outcome, *where, *worker;
     int64_t started, ended;
     jobq_info *info;
-    char id[129], trace[6000];
+    char id[JOBQ_ID_SIZE], trace[6000];
     const int trace_n = snprintf(trace, sizeof(trace), "first\nsecond\n%5000s\nlast", "long");
 
     push(queue, "n", "backoff", "0", id);
@@ -100,7 +100,7 @@ static void releases_and_delays(void **state)
     jobq_queue *queue = *state;
     jobq_info *info;
     jobq_job *job;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
@@ -133,7 +133,7 @@ static void skips_expired_jobs(void **state)
     jobq_queue *queue = *state;
     jobq_message *m = message("drop", "expires", "@1");
     jobq_job *job;
-    char id[129], good[129];
+    char id[JOBQ_ID_SIZE], good[JOBQ_ID_SIZE];
     jobq_info *info;
 
     push(queue, "dead", "expires", "@1", id);
@@ -344,7 +344,7 @@ static void failure_hooks_are_hidden(void **state)
     jobq_list_params l = {.queue = jobq__slice("\1q", 2), .limit = 10, .out = &hooks};
     jobq_info *info = NULL;
     jobq_slice hook;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     push(queue, "n", NULL, NULL, id);
     assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ false)),
@@ -365,7 +365,7 @@ static void expired_hooks_are_deleted(void **state)
 {
     jobq_queue *queue = *state;
     jobq_counts hooks;
-    char id[129];
+    char id[JOBQ_ID_SIZE];
 
     for (int i = 0; i < 4; i++) {
         jobq_job *job = NULL;

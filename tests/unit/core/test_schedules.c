@@ -330,7 +330,7 @@ static void spreads_many_ticks_over_rounds(void **state)
 static void skips_overlapping_jobs(void **state)
 {
     jobq_queue *queue = *state;
-    char first[JOBQ_SCHEDULE_ID_SIZE], second[JOBQ_SCHEDULE_ID_SIZE];
+    char first[JOBQ_ID_SIZE], second[JOBQ_ID_SIZE];
 
     assert_ok(schedule(queue, "every=3600&overlap=skip"));
     assert_int_equal(jobq_queue_run_schedule(queue, "s", 1, first), 0);

@@ -50,7 +50,7 @@ typedef struct {
 } flow_entry;
 
 typedef struct {
-    char id[JOBQ__ID_SIZE];
+    char id[JOBQ_ID_SIZE];
     flow_entry *member_of;
     int group;
     bool is_finished;

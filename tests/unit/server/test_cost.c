@@ -18,7 +18,7 @@
 enum { MANY_QUEUES = 120, DEAD_JOBS = 200, TIMEOUT_MS = 120000 };
 
 static jobq__server server = {.token = "token", .listen_host = "localhost"};
-static char reply[65536], flow_id[JOBQ_FLOW_ID_SIZE], dead_id[129];
+static char reply[65536], flow_id[JOBQ_FLOW_ID_SIZE], dead_id[JOBQ_ID_SIZE];
 
 /* ---- counting -------------------------------------------------------------------------------- */
 

@@ -121,7 +121,7 @@ PyObject *core_queue_run_schedule(core_queue *self, PyObject *args, PyObject *kw
 {
     static char *keys[] = {"name", NULL};
     core_str_arg name = {.name = "name"};
-    char id[JOBQ_SCHEDULE_ID_SIZE] = "";
+    char id[JOBQ_ID_SIZE] = "";
     int rc = 0;
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&:run_schedule", keys, core_str_arg_read,
                                      &name)) {
