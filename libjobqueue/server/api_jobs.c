@@ -314,7 +314,7 @@ static int update_dead_job(jobq__request *request, bool retries)
     /* jobq_queue_partial_error is not used, because it scans the queue for the key's owner. */
     return jobq__request_fail(request, 409, "conflict", "cannot %s job \"%s\": %s", verb, id,
                               result == JOBQ_EEXISTS  ? "another job has its unique key"
-                              : result == JOBQ_ELIMIT ? "its dead_retention has expired"
+                              : result == JOBQ_ELIMIT ? "its keep_dead has expired"
                                                       : "it is not dead");
 }
 

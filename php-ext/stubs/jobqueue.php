@@ -1267,7 +1267,7 @@ final class Worker
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
-     * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
+     * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?int $processes number of child processes that run jobs (default 1)
      * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
@@ -1307,7 +1307,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1328,7 +1328,7 @@ final class Worker
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
-     * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
+     * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param ?string $maps PHP: decode payload maps as arrays or as objects (default array)
      * @phpstan-param 'array'|'object'|null $maps
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
@@ -1336,7 +1336,7 @@ final class Worker
      * @phpstan-param (callable(JobInfo, ?\Throwable): mixed)|null $failed
      * @throws \ValueError the name and version are registered already, or the worker has started
      */
-    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, ?string $maps = null, int|float|null $jitter = null, ?callable $failed = null): static {}
+    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, ?string $maps = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
     /**
      * Registers job classes that have the #[AsJob] attribute, and the schedules that they declare.
@@ -1397,7 +1397,7 @@ final class Worker
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
-     * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
+     * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?int $processes number of child processes that run jobs (default 1)
      * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
@@ -1437,7 +1437,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

@@ -52,7 +52,7 @@ try {
 echo exception_class(fn () => $queue->retry(all: true)), "\n";
 var_dump($queue->forget(all: true), count($queue->jobs('two', State::Ready)));
 // A job cannot be retried after its retention has expired, even before it is purged (rule F4)
-$brief = new Queue($dsn, ['deadRetention' => 0.001]);
+$brief = new Queue($dsn, ['keepDead' => 0.001]);
 $expired = $brief->push('brief', null, queue: 'brief');
 $brief->reserve('brief')->fail('no');
 wait_until(function () use ($queue, $expired) {

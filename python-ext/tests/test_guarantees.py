@@ -685,20 +685,20 @@ def test_fingerprints(queue: Queue) -> None:
 # ---- dead jobs, statistics, checks ---------------------------------------------------------------
 
 
-def test_dead_retention(queue: Queue) -> None:
-    """Rule F4: dead_retention comes from the worker that marks the job as dead."""
+def test_keep_dead(queue: Queue) -> None:
+    """Rule F4: keep_dead comes from the worker that marks the job as dead."""
 
     def fails(job: Job, payload: Any) -> None:
         raise ValueError
 
     id = queue.push("a")
-    worker = Worker(queue, processes=0, tries=1, dead_retention=3600).handle("a", fails)
+    worker = Worker(queue, processes=0, tries=1, keep_dead=3600).handle("a", fails)
     assert worker.run_next()
     info = queue.find(id)
     assert info is not None and info.state is State.DEAD and info.kept_until is not None
     assert timedelta(minutes=59) < info.kept_until - datetime.now(timezone.utc) < timedelta(hours=2)
     assert queue.retry(id) == 1
-    run_inline(queue, fails, dead_retention=0.05)
+    run_inline(queue, fails, keep_dead=0.05)
 
     def has_expired() -> bool:
         info = queue.find(id)  # None: already pruned

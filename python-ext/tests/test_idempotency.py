@@ -42,7 +42,7 @@ def dsn(store: str, directory: Path) -> Iterator[str]:
 
 @pytest.fixture
 def queue(dsn: str) -> Queue:
-    return Queue(dsn, dead_retention=0.05)
+    return Queue(dsn, keep_dead=0.05)
 
 
 @pytest.fixture
@@ -240,6 +240,6 @@ def test_open_transaction_does_not_block_other_clients(dsn: str, queue: Queue, f
         for neighbour in "ajlz":
             queue.push("a", id=neighbour, unique=neighbour)
         queue.push("a", queue="other")
-        wait_for(lambda: Queue(dsn, dead_retention=60).reserve("other"), "a job").fail("no")
+        wait_for(lambda: Queue(dsn, keep_dead=60).reserve("other"), "a job").fail("no")
         db.connection.commit()
     assert queue.stats("default").ready == 8

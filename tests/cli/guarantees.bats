@@ -169,10 +169,10 @@ cannot_retry() {
     jobqueue retry "$1" --dry-run 2>&1 >/dev/null | grep 'retention\|no dead job'
 }
 
-check_dead_retention() {
+check_keep_dead() {
     use_store "$1"
     push a --queue="$QUEUE" --id="$QUEUE" --tries=1
-    run_worker false --queue="$QUEUE" --dead-retention=0.3
+    run_worker false --queue="$QUEUE" --keep-dead=0.3
     assert_error 1 "job \"$QUEUE\" is dead (attempts_exhausted)" wait "$QUEUE"
     assert_job "$QUEUE" '"kept_until":"2'
     wait_until cannot_retry "$QUEUE"
@@ -182,13 +182,13 @@ check_dead_retention() {
 }
 
 # bats test_tags=sqlite
-@test "sqlite: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention sqlite; }
+@test "sqlite: a dead job cannot be retried after its retention expires (rule F4)" { check_keep_dead sqlite; }
 # bats test_tags=redis
-@test "redis: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention redis; }
+@test "redis: a dead job cannot be retried after its retention expires (rule F4)" { check_keep_dead redis; }
 # bats test_tags=postgres
-@test "postgresql: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention postgresql; }
+@test "postgresql: a dead job cannot be retried after its retention expires (rule F4)" { check_keep_dead postgresql; }
 # bats test_tags=mariadb
-@test "mysql: a dead job cannot be retried after its retention expires (rule F4)" { check_dead_retention mysql; }
+@test "mysql: a dead job cannot be retried after its retention expires (rule F4)" { check_keep_dead mysql; }
 
 check_metrics() {
     use_store "$1"

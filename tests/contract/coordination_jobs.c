@@ -525,7 +525,7 @@ static void test_coordination_dead_jobs(void **state)
     contract_check();
 }
 
-static void test_coordination_dead_retention(void **state)
+static void test_coordination_keep_dead(void **state)
 {
     jobq_push item = grouped_item("a", NULL, /* journaled */ true);
 
@@ -920,7 +920,7 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_done),
     cmocka_unit_test(test_coordination_done_event_has_only_the_result),
     cmocka_unit_test(test_coordination_dead_jobs),
-    cmocka_unit_test(test_coordination_dead_retention),
+    cmocka_unit_test(test_coordination_keep_dead),
     cmocka_unit_test(test_coordination_cancel_and_clear_free_slots),
     cmocka_unit_test(test_coordination_cancel_can_delete_a_waiting_job),
     cmocka_unit_test(test_coordination_clear_is_bounded),

@@ -604,14 +604,14 @@ static void test_retention_set_on_burial(void **state)
 
     for (int i = 0; i < CASES; i++)
         assert_int_equal(client_push(p, cases[i].name, cases[i].arg, cases[i].options, ids[i]), 0);
-    pool_start(p, "processes=2 dead_retention=50 max_releases=2");
+    pool_start(p, "processes=2 keep_dead=50 max_releases=2");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == CASES, 30);
     pool_stop(p, 30);
     for (int i = 0; i < CASES; i++)
         check_retention(p->queue, ids[i], cases[i].reason, RETENTION_SECONDS);
 }
 
-/* A connection's dead_retention applies to jobs that it cancels or reserves, and is the default for
+/* A connection's keep_dead applies to jobs that it cancels or reserves, and is the default for
  * its workers. Rule F4. */
 static void test_retention_of_the_connection_applies(void **state)
 {
@@ -620,7 +620,7 @@ static void test_retention_of_the_connection_applies(void **state)
         overridden[JOBQ_ID_SIZE];
     jobq_job *job;
 
-    pool_open_at(&other, dsn_with_options(p->dsn, "dead_retention=50"), NULL);
+    pool_open_at(&other, dsn_with_options(p->dsn, "keep_dead=50"), NULL);
     client_push(p, "noop", 0, "delay=1000", cancelled);
     assert_ok(jobq_queue_cancel(other.queue, cancelled, strlen(cancelled), /* force */ false));
     check_retention(p->queue, cancelled, "cancelled", 50);
@@ -633,7 +633,7 @@ static void test_retention_of_the_connection_applies(void **state)
     assert_int_equal(pool_run(&other, "processes=1 stop_when_empty=1"), 0);
     check_retention(p->queue, failed, "attempts_exhausted", 50);
     client_push(p, "fail", 0, "tries=1", overridden);
-    assert_int_equal(pool_run(&other, "processes=1 dead_retention=70 stop_when_empty=1"), 0);
+    assert_int_equal(pool_run(&other, "processes=1 keep_dead=70 stop_when_empty=1"), 0);
     check_retention(p->queue, overridden, "attempts_exhausted", 70);
     pool_close(&other);
 }
@@ -646,7 +646,7 @@ static void test_expired_dead_jobs_are_deleted(void **state)
     assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, 3));
     for (int i = 0; i < 3; i++)
         assert_int_equal(client_push(p, "fail", 0, "tries=1", NULL), 0);
-    pool_start(p, "processes=1 dead_retention=1.5 lease=1");
+    pool_start(p, "processes=1 keep_dead=1.5 lease=1");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 3, 30);
     if (capacity_is_exact())
         assert_code(client_push(p, "fail", 0, NULL, NULL), JOBQ_EFULL);
@@ -663,7 +663,7 @@ static void test_dead_jobs_are_deleted_while_paused(void **state)
 
     for (int i = 0; i < 3; i++)
         assert_int_equal(client_push(p, "fail", 0, "tries=1", NULL), 0);
-    assert_int_equal(pool_run(p, "processes=1 dead_retention=1.5 stop_when_empty=1"), 0);
+    assert_int_equal(pool_run(p, "processes=1 keep_dead=1.5 stop_when_empty=1"), 0);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
     pool_start(p, "processes=1 lease=120");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);
@@ -715,7 +715,7 @@ static void test_retry_races_with_deletion(void **state)
     pool *p = *state;
     client_group clients;
 
-    pool_start(p, "processes=2 dead_retention=0.3 max_crashes=0 sleep=0.05");
+    pool_start(p, "processes=2 keep_dead=0.3 max_crashes=0 sleep=0.05");
     clients_start(&clients, p, 6, retry_until_stopped);
     kill_random_children(p, 4, 1500, 150, /* dispatcher */ true);
     wait_until(pool_ledger_count(p, "retried") >= 5 && pool_ledger_count(p, "too late") >= 5, 60);

@@ -129,7 +129,7 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
     rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
-                          queue->conf->s.dead_retention_ms);
+                          queue->conf->s.keep_dead_ms);
     return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
 }
 

@@ -114,8 +114,8 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
                       ? "flow \"%s\" has no dead jobs"
                       : "no dead job has the id \"%s\"",
                   unknown.first);
-    append_clause(message, &expired,
-                  "job \"%s\" skipped: its retention (dead_retention) has expired", expired.first);
+    append_clause(message, &expired, "job \"%s\" skipped: its retention (keep_dead) has expired",
+                  expired.first);
     append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
                   conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
     if (unknown.first || expired.first)

@@ -457,7 +457,7 @@ int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
                              .kind = kind,
                              .cancels_on_failure = settings.on_failure == JOBQ__ON_FAILURE_CANCEL,
                              .keep_for_ms = settings.keep_for_ms,
-                             .dead_retention_ms = queue->conf->s.dead_retention_ms};
+                             .keep_dead_ms = queue->conf->s.keep_dead_ms};
     *flow_out = flow;
     return 0;
 }

@@ -228,7 +228,7 @@ static int fetch_job(reserve_context *ctx)
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
     ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
-    ctx->res->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
+    ctx->res->job.policy.keep_dead_ms = queue->conf->s.keep_dead_ms;
     if (rc < 0)
         mark_lease_in_doubt(queue);
     return rc < 0 ? rc : 1;

@@ -101,7 +101,7 @@ const jobq__option jobq__options[] = {
      "false", NULL, NULL, "mark a job dead after a timeout instead of retrying it"},
     {"keep_done", JOBQ__TYPE_SECONDS, W | H, FIELD(keep_done_ms), RANGE_0(0, 315619200, "none"),
      "0", NULL, NULL, "how long completed jobs are retained"},
-    {"dead_retention", JOBQ__TYPE_SECONDS, C | W | H, FIELD(dead_retention_ms),
+    {"keep_dead", JOBQ__TYPE_SECONDS, C | W | H, FIELD(keep_dead_ms),
      RANGE_0(0, 315619200, "forever"), "0", NULL, NULL,
      "how long dead jobs are retained and can be retried"},
     {"maps", JOBQ__TYPE_ENUM, H, FIELD(maps), FORMAT("array or object"), "array", map_keywords,

@@ -60,7 +60,7 @@ typedef struct {
     bool migrate, persistent, verify, listen;
     /* worker, handler, push */
     int64_t tries, timeout_ms, max_crashes, max_exceptions, max_releases, keep_done_ms,
-        dead_retention_ms;
+        keep_dead_ms;
     bool fail_on_timeout;
     jobq__backoff backoff;
     double jitter;

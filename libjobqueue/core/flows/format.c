@@ -241,7 +241,7 @@ static bool is_valid_summary(const jobq__flow_summary *s)
            is_between(s->state, 0, JOBQ_FLOW_ABANDONED) &&
            is_between(s->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
            is_between(s->added, 0, JOBQ__FIRST_ADDED_INDEX) && s->alias.n < JOBQ_ID_SIZE &&
-           s->keep_for_ms >= 0 && s->dead_retention_ms >= 0;
+           s->keep_for_ms >= 0 && s->keep_dead_ms >= 0;
 }
 
 bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out)

@@ -90,7 +90,7 @@ typedef struct {
     int64_t kind, state;
     int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
     int64_t cancels_on_failure, keep_for_ms;
-    int64_t dead_retention_ms, cancels_hard; /* for cancelling the members */
+    int64_t keep_dead_ms, cancels_hard; /* for cancelling the members */
     int64_t is_discarded;          /* replaces an unreadable summary; the flow ignores its events */
     int64_t is_sealed;             /* the creator will store no more members */
     int64_t created, added;        /* the members of the creator, and the others */

@@ -15,13 +15,13 @@ typedef struct {
     jobq_slice flow;
     int64_t created, added; /* as in the summary */
     int64_t position, end;  /* modulo the number of members */
-    int64_t is_hard, dead_retention_ms;
+    int64_t is_hard, keep_dead_ms;
 } sweep;
 
 static jobq_slice encode_sweep(jobq__txn *txn, const sweep *s)
 {
     const int64_t numbers[] = {s->created, s->added,   s->position,
-                               s->end,     s->is_hard, s->dead_retention_ms};
+                               s->end,     s->is_hard, s->keep_dead_ms};
     jobq__buf *out = jobq__txn_encoder(txn);
 
     jobq__buf_addc(out, JOBQ__TASK_SWEEP);
@@ -34,7 +34,7 @@ static jobq_slice encode_sweep(jobq__txn *txn, const sweep *s)
 static bool decode_sweep(jobq_slice subject, sweep *s)
 {
     int64_t *const numbers[] = {&s->created, &s->added,   &s->position,
-                                &s->end,     &s->is_hard, &s->dead_retention_ms};
+                                &s->end,     &s->is_hard, &s->keep_dead_ms};
     jobq__decoder in = jobq__decoder_of(subject);
 
     jobq__decode_byte(&in); /* JOBQ__TASK_SWEEP */
@@ -56,7 +56,7 @@ void jobq__sweeps_start(jobq__flow_pass *pass, const jobq__flow_summary *summary
                      .position = finished,
                      .end = finished + summary->created + summary->added,
                      .is_hard = summary->cancels_hard,
-                     .dead_retention_ms = summary->dead_retention_ms};
+                     .keep_dead_ms = summary->keep_dead_ms};
     jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_SWEEP, .data = encode_sweep(pass->txn, &s)};
     jobq_slice queues = summary->queues;
 
@@ -74,7 +74,7 @@ static void cancel_member(jobq__txn *txn, const sweep *s)
                     txn->queue, id);
     /* This is not part of the commit, but repeating it after a lost commit does no harm. */
     rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), s->is_hard,
-                             s->dead_retention_ms);
+                             s->keep_dead_ms);
     if (rc == JOBQ_EBUSY) { /* an application's transaction may hold the lock for any time */
         sweep later = *s;
 

@@ -24,22 +24,21 @@ static void write_history_entry(jobq__buf *out)
     jobq__history_entry_write(out, &entry);
 }
 
-static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena,
-                                int64_t dead_retention_ms)
+static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena, int64_t keep_dead_ms)
 {
     jobq__header header = {0};
 
     if (jobq__envelope_read(record->header, arena, &header) < 0)
         jobq__error_clear(); /* an unreadable header gets the default retention */
-    return jobq__retry_keep_cancelled_ms(&header, dead_retention_ms);
+    return jobq__retry_keep_cancelled_ms(&header, keep_dead_ms);
 }
 
 /* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
  * callback) in the batch's arena. This read is not atomic with the cancellation. If a push with
  * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
  * the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
-static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_retention_ms,
-                          bool is_sweep, jobq_batch *batch, jobq_cancel_params *c)
+static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms, bool is_sweep,
+                          jobq_batch *batch, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
     jobq__dead_job dead_job = {.reason = c->reason};
@@ -61,18 +60,18 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_ret
     dead_job.header = record->header;
     dead_job.version = record->version;
     dead_job.died_at_ms = jobq__clock_wall_ms();
-    c->keep_ms = get_retention_ms(record, &batch->arena, dead_retention_ms);
+    c->keep_ms = get_retention_ms(record, &batch->arena, keep_dead_ms);
     c->failure_hook = jobq__failure_hook_build(&batch->arena, &dead_job);
     return c->failure_hook ? 0 : jobq__error_nomem();
 }
 
 static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                  int64_t dead_retention_ms, bool is_sweep)
+                  int64_t keep_dead_ms, bool is_sweep)
 {
     jobq_cancel_params c = {.id = id, .hard = hard, .reason = JOBQ__REASON_CANCELLED};
     jobq_batch batch = {0};
     jobq__buf entry = {0};
-    int rc = prepare_cancel(store, queue, dead_retention_ms, is_sweep, &batch, &c);
+    int rc = prepare_cancel(store, queue, keep_dead_ms, is_sweep, &batch, &c);
 
     if (rc == 0) {
         write_history_entry(&entry);
@@ -90,13 +89,13 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard
 }
 
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                     int64_t dead_retention_ms)
+                     int64_t keep_dead_ms)
 {
-    return cancel(store, queue, id, hard, dead_retention_ms, /* is_sweep */ false);
+    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ false);
 }
 
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                        int64_t dead_retention_ms)
+                        int64_t keep_dead_ms)
 {
-    return cancel(store, queue, id, hard, dead_retention_ms, /* is_sweep */ true);
+    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ true);
 }

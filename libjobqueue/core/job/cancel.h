@@ -8,13 +8,13 @@
 #include "driver/driver.h"
 
 /* Returns what jobq_queue_cancel returns, but JOBQ_ENOTFOUND may leave the last error unset. If
- * `queue` is absent, all queues are searched. `dead_retention_ms` is the connection's option. */
+ * `queue` is absent, all queues are searched. `keep_dead_ms` is the connection's option. */
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                     int64_t dead_retention_ms);
+                     int64_t keep_dead_ms);
 /* The same for a member of a stopped flow, with two differences. A waiting member that was never
  * attempted is deleted. If another transaction has locked the member, the call does not wait, and
  * returns JOBQ_EBUSY, possibly without setting the last error. */
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                        int64_t dead_retention_ms);
+                        int64_t keep_dead_ms);
 
 #endif

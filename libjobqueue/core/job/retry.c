@@ -63,7 +63,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->max_exceptions = PICK(max_exceptions);
     policy->max_releases = PICK(max_releases);
     policy->keep_done_ms = PICK(keep_done_ms);
-    policy->dead_retention_ms = PICK(dead_retention_ms);
+    policy->keep_dead_ms = PICK(keep_dead_ms);
     policy->fail_on_timeout = PICK(fail_on_timeout);
     policy->timeout_grace_ms = worker->s.timeout_grace_ms;
     policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
@@ -198,7 +198,7 @@ static void set_done(const jobq__policy *policy, jobq__disposition *out)
     out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
 }
 
-/* A finite dead_retention is extended so that the job is kept at least as long as its options
+/* A finite keep_dead is extended so that the job is kept at least as long as its options
  * idempotent_for and track require. */
 static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
@@ -206,15 +206,15 @@ static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *
     out->reason = (uint8_t)reason;
     out->delay_ms = 0;
     out->keep_tombstone = false;
-    out->keep_ms = policy->dead_retention_ms;
+    out->keep_ms = policy->keep_dead_ms;
     if (out->keep_ms > 0)
         out->keep_ms = max_ms(out->keep_ms,
                               max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
-int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
+int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t keep_dead_ms)
 {
-    jobq__policy policy = {.dead_retention_ms = dead_retention_ms};
+    jobq__policy policy = {.keep_dead_ms = keep_dead_ms};
     jobq__disposition disposition;
 
     apply_push_options(&policy, header, /* deadline_base_ms */ 0);

@@ -37,9 +37,9 @@ int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
 typedef struct {
     int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_exceptions, max_releases,
         unknown_handler_timeout_ms;
-    int64_t keep_done_ms;      /* retention of a completed job; at least an hour if tracked */
-    int64_t dead_retention_ms; /* 0 = forever */
-    int64_t dedup_ms;          /* deduplication window after completion; 0 = none */
+    int64_t keep_done_ms; /* retention of a completed job; at least an hour if tracked */
+    int64_t keep_dead_ms; /* 0 = forever */
+    int64_t dedup_ms;     /* deduplication window after completion; 0 = none */
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* the options track and unique_scope=until_started */
@@ -83,7 +83,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
 /* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
-int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms);
+int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t keep_dead_ms);
 /* Returns true if the unique key must be released before this start: the job has
  * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
  * shutdown leaves no count, so the key may be released twice, which is harmless. */

@@ -171,7 +171,7 @@ JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_
  *     0               success, or the id occurs earlier in the list
  *     JOBQ_ENOTFOUND  no dead job has this id
  *     JOBQ_EEXISTS    another job owns its unique key
- *     JOBQ_ELIMIT     it cannot be retried because its dead_retention has expired
+ *     JOBQ_ELIMIT     it cannot be retried because its keep_dead has expired
  *
  * The id of a flow stands for all of its dead jobs. Returns the number of affected jobs or an error
  * code. */

@@ -719,9 +719,9 @@ static const struct {
     {"B5 a tracked idempotent job keeps its result", 0, 0, true, 2 * HOUR, 2 * HOUR, false, 0},
     {"B5 keep_done is longer", 9000, 0, false, 7000, 9000, false, 0},
     {"F4 retention", 0, 4000, false, 0, 0, false, 4000},
-    {"F4 the deduplication window extends dead_retention", 0, 4000, false, 7000, 7000, true, 7000},
-    {"F4 tracking extends dead_retention", 0, 4000, true, 0, HOUR, false, HOUR},
-    {"F4 unlimited dead_retention stays unlimited", 0, 0, true, 7000, HOUR, false, 0},
+    {"F4 the deduplication window extends keep_dead", 0, 4000, false, 7000, 7000, true, 7000},
+    {"F4 tracking extends keep_dead", 0, 4000, true, 0, HOUR, false, HOUR},
+    {"F4 unlimited keep_dead stays unlimited", 0, 0, true, 7000, HOUR, false, 0},
 };
 
 static void computes_retention(void **state)
@@ -738,7 +738,7 @@ static void computes_retention(void **state)
 
         print_message("# %s\n", retention_cases[i].name);
         worker->s.keep_done_ms = retention_cases[i].keep_done;
-        worker->s.dead_retention_ms = retention_cases[i].retention;
+        worker->s.keep_dead_ms = retention_cases[i].retention;
         jobq__policy_init(&p, worker, NULL, &header, /* deadline_base_ms */ 0);
         jobq__retry_decide(&p, &counters, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.keep_ms, retention_cases[i].done_ms);
