@@ -141,7 +141,7 @@ final class Job
     /**
      * Returns the result of another member of this job's flow. Each call reads from the store.
      *
-     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(). In a chain, null means the
+     * @param string|int|null $key the member's key in graph(), or its position in chain() or batch(). In a chain, null means the
      *     previous member, or the last member if this job is a callback.
      * @throws NotFound the member does not exist or is not done
      * @throws PayloadException the result could not be stored

@@ -58,7 +58,7 @@ ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Queue_chain arginfo_class_JobQueue_Queue_batch
 
-#define arginfo_class_JobQueue_Queue_flow arginfo_class_JobQueue_Queue_batch
+#define arginfo_class_JobQueue_Queue_graph arginfo_class_JobQueue_Queue_batch
 
 ZEND_BEGIN_ARG_WITH_RETURN_OBJ_INFO_EX(arginfo_class_JobQueue_Queue_findFlow, 0, 1, JobQueue\\FlowInfo, 1)
 	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
@@ -252,7 +252,7 @@ ZEND_METHOD(JobQueue_Queue, pushStatement);
 ZEND_METHOD(JobQueue_Queue, pushMany);
 ZEND_METHOD(JobQueue_Queue, batch);
 ZEND_METHOD(JobQueue_Queue, chain);
-ZEND_METHOD(JobQueue_Queue, flow);
+ZEND_METHOD(JobQueue_Queue, graph);
 ZEND_METHOD(JobQueue_Queue, findFlow);
 ZEND_METHOD(JobQueue_Queue, flows);
 ZEND_METHOD(JobQueue_Queue, flowMembers);
@@ -302,7 +302,7 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, pushMany, arginfo_class_JobQueue_Queue_pushMany, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, batch, arginfo_class_JobQueue_Queue_batch, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, chain, arginfo_class_JobQueue_Queue_chain, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, flow, arginfo_class_JobQueue_Queue_flow, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, graph, arginfo_class_JobQueue_Queue_graph, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, findFlow, arginfo_class_JobQueue_Queue_findFlow, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, flows, arginfo_class_JobQueue_Queue_flows, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, flowMembers, arginfo_class_JobQueue_Queue_flowMembers, ZEND_ACC_PUBLIC)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::chain(), batch() and flow(), which create flows from iterables. Each member is given as an
+ * Queue::chain(), batch() and graph(), which build flows from iterables. Each member is given as an
  * item like those of pushMany().
  */
 #include "php_jobqueue.h"
@@ -213,7 +213,7 @@ ZEND_METHOD(JobQueue_Queue, batch)
     create_flow(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_FLOW_BATCH);
 }
 
-ZEND_METHOD(JobQueue_Queue, flow)
+ZEND_METHOD(JobQueue_Queue, graph)
 {
     create_flow(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_FLOW_GRAPH);
 }

@@ -437,7 +437,7 @@ final class Job
     /**
      * Returns the result of another member of this job's flow. Each call reads from the store.
      *
-     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(). In a chain, null means the
+     * @param string|int|null $key the member's key in graph(), or its position in chain() or batch(). In a chain, null means the
      *     previous member, or the last member if this job is a callback.
      * @throws NotFound the member does not exist or is not done
      * @throws PayloadException the result could not be stored
@@ -803,7 +803,7 @@ final class Queue
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function flow(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /** Returns the status of a flow, or null if it does not exist. */
     public function findFlow(string $id): ?FlowInfo {}
@@ -834,7 +834,7 @@ final class Queue
     /**
      * Returns the result of a member of a flow.
      *
-     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(); null means the end of a chain
+     * @param string|int|null $key the member's key in graph(), or its position in chain() or batch(); null means the end of a chain
      * @throws NotFound the flow or member does not exist, or the member is not done
      * @throws PayloadException the result could not be stored
      */

@@ -1,5 +1,5 @@
 --TEST--
-chain(), batch(), flow() and the flow methods of Job (rules V1 to V8)
+chain(), batch(), graph() and the flow methods of Job (rules V1 to V8)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -39,7 +39,7 @@ $worker->handle('bad', fn (Job $job) => $job->fail('no'), failed: fn ($info) => 
 $work = fn () => $worker->run(['default', 'other'], stopWhenEmpty: true);
 
 echo "-- graph\n";
-$id = $queue->flow(['sum' => ['sum', null, 'after' => ['a', 7]], 'a' => new Square(3),
+$id = $queue->graph(['sum' => ['sum', null, 'after' => ['a', 7]], 'a' => new Square(3),
                     7 => [new Square(4), 'after' => 'a']], then: ['note', 'then'], finally: 'note');
 attempt(fn () => $queue->wait($id, 0));
 $work();
@@ -72,8 +72,8 @@ attempt(fn () => $queue->batch((function () {
 echo $queue->flows('unused')[0]->state, "\n";
 
 echo "-- errors\n";
-attempt(fn () => $queue->flow(['a' => ['x', 'after' => 'b'], 'b' => ['x', 'after' => 'a']]));
-attempt(fn () => $queue->flow(['a' => ['x', 'after' => [null]]]));
+attempt(fn () => $queue->graph(['a' => ['x', 'after' => 'b'], 'b' => ['x', 'after' => 'a']]));
+attempt(fn () => $queue->graph(['a' => ['x', 'after' => [null]]]));
 attempt(fn () => $queue->chain([['x', 'unique' => 'k']]));
 attempt(fn () => $queue->batch(['x'], then: fn () => 1));
 attempt(fn () => $queue->batch(['x'], onFailure: 'stop'));

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests chain(), batch(), flow() and the flow methods of Job (rules V1 to V8)."""
+"""Tests chain(), batch(), graph() and the flow methods of Job (rules V1 to V8)."""
 from __future__ import annotations
 
 import asyncio
@@ -70,7 +70,7 @@ def work(store: Queue) -> None:
 
 @pytest.mark.smoke
 def test_graph_passes_results_and_runs_its_callback(store: Queue) -> None:
-    id = store.flow(
+    id = store.graph(
         {
             "a": price.message(amount=Decimal("1.5")),
             "sum": total.using(after=["a", "b"]).message(),
@@ -121,7 +121,7 @@ def test_catch_finds_the_failed_member_and_its_error(store: Queue) -> None:
 
 def test_catch_gets_the_failure_of_a_deleted_job_in_another_queue(store: Queue) -> None:
     """Rule V5."""
-    id = store.flow(
+    id = store.graph(
         {"first": note, "pay": bad.using(queue="other").message()},
         catch=("alert", None, {"queue": "alerts", "context": {"tenant": "7"}}),
     )
@@ -214,9 +214,9 @@ def test_generator_that_raises_abandons_the_batch(store: Queue) -> None:
 @pytest.mark.parametrize(
     "method, jobs, options, error, text",
     [
-        ("flow", {"a": ("x", None, {"after": "a"})}, {}, ValueError, 'cycle: "a" after "a"'),
-        ("flow", ["x"], {}, TypeError, "expected a dict"),
-        ("flow", {1: "x"}, {}, TypeError, "key"),
+        ("graph", {"a": ("x", None, {"after": "a"})}, {}, ValueError, 'cycle: "a" after "a"'),
+        ("graph", ["x"], {}, TypeError, "expected a dict"),
+        ("graph", {1: "x"}, {}, TypeError, "key"),
         ("batch", "name", {}, TypeError, "got str"),
         ("batch", ["x", 5], {}, TypeError, "got int"),
         ("batch", [price], {}, TypeError, "amount"),
@@ -263,7 +263,7 @@ def test_job_pushed_reports_each_member_once_it_is_stored() -> None:
             yield "a"
 
     with pytest.raises(ValueError, match="cycle|itself"):
-        queue.flow({"a": "a", "b": ("b", None, {"after": "b"})})
+        queue.graph({"a": "a", "b": ("b", None, {"after": "b"})})
     queue.batch(jobs(), then="b")
     assert sorted(set(counts)) == [0, 500, 1000]
     assert len(set(ids)) == len(ids) == 1100 and all(map(queue.find, ids))

@@ -211,7 +211,7 @@ def test_a_flow_starts_after_the_commit(project, options):
         queue = backend.queue
         def create_all(text):
             job = backend.message(note, text)
-            ids = queue.chain([job]), queue.batch(iter([job])), queue.flow({"a": job}, then=job)
+            ids = queue.chain([job]), queue.batch(iter([job])), queue.graph({"a": job}, then=job)
             job[1]["args"][0] = "changed"
             return ids
 

@@ -115,7 +115,7 @@ def test_other_ways_to_push(peers, language, method, span, jobs):
 
 
 @both_languages
-@pytest.mark.parametrize("method", ["chain", "batch", "flow"])
+@pytest.mark.parametrize("method", ["chain", "batch", "graph"])
 def test_members_and_callbacks_continue_the_trace(peers, language, method):
     peers.run(language, "push", method, "works")
     peers.run(language, "work", "0")

@@ -240,7 +240,7 @@ def test_pages_of_flows(api: Api, queue: Queue) -> None:
 
 @every_store
 def test_flows(api: Api, queue: Queue) -> None:
-    graph = queue.flow({HOSTILE: ("fetch", None), "last": ("merge", None, {"after": [HOSTILE]})})
+    graph = queue.graph({HOSTILE: ("fetch", None), "last": ("merge", None, {"after": [HOSTILE]})})
     batch = queue.batch([("resize", None, {"queue": "images"})] * 201)
     newest, oldest = sorted([graph, batch], reverse=True)
     assert list_flows(api, limit=1)[0] == newest

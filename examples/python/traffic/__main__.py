@@ -74,7 +74,7 @@ def build_report(to: str = "finance@example.com") -> None:
     for extension in ("pdf", "xlsx"):
         members[extension] = jobs.render_report.using(after=["merge"]).message(extension)
     members["send"] = jobs.send_mail.using(after=["pdf", "xlsx"]).message(to, "report")
-    queue.flow(members)
+    queue.graph(members)
 
 
 def push_for(second: int) -> None:

@@ -52,7 +52,7 @@ final class InteractsWithJobsTest extends TestCase
     {
         $id = $this->jobQueue()->chain([new Remind(1), new Remind(2), 'other'], catch: 'alert');
         $this->jobQueue()->batch(array_fill(0, 600, 'many'));
-        $this->jobQueue()->flow(['a' => 'first', 'b' => ['second', 'after' => 'a']]);
+        $this->jobQueue()->graph(['a' => 'first', 'b' => ['second', 'after' => 'a']]);
 
         $this->assertJobPushed(new Remind(2), fn (JobInfo $job) => $job->queue === 'mail' && $job->flowId === $id, times: 1);
         $this->assertJobPushed('many', times: 600);

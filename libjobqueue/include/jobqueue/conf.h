@@ -20,7 +20,7 @@ enum {
     JOBQ_SCOPE_PUSH = 8,       /* push() */
     JOBQ_SCOPE_LIMIT = 16,     /* limit() */
     JOBQ_SCOPE_SCHEDULE = 32,  /* schedule() */
-    JOBQ_SCOPE_FLOW = 64       /* chain(), batch(), flow() */
+    JOBQ_SCOPE_FLOW = 64       /* chain(), batch(), graph() */
 };
 
 /* The naming convention in which option names are accepted and shown in errors. */

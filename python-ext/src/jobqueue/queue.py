@@ -99,7 +99,7 @@ def _graph_member(key: str, job: Any) -> tuple[Any, str, list[str]]:
 
 
 class _Flow(NamedTuple):
-    """The arguments of batch(), chain() or flow()."""
+    """The arguments of batch(), chain() or graph()."""
 
     kind: int
     members: Iterable[Any]  # in a graph, the results of _graph_member()
@@ -407,7 +407,7 @@ class Queue(_core.Queue):
         options = dict(on_failure=on_failure, keep_for=keep_for, id=id, idempotent=idempotent)
         return self._create_flow(_Flow(_CHAIN, _members(jobs), (then, catch, finally_), options))
 
-    def flow(
+    def graph(
         self,
         jobs: Mapping[str, Member],
         *,
@@ -457,7 +457,7 @@ class Queue(_core.Queue):
     alimits = _async_variant(_core.Queue.limits)
     abatch = _async_variant(batch)
     achain = _async_variant(chain)
-    aflow = _async_variant(flow)
+    agraph = _async_variant(graph)
     afind_flow = _async_variant(_core.Queue.find_flow)
     aflows = _async_variant(_core.Queue.flows)
     aflow_members = _async_variant(_core.Queue.flow_members)

@@ -210,7 +210,7 @@ class Task(Generic[P, R]):
         return value
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
-        """Returns the job as an item for Queue.push_many(), batch(), chain() or flow()."""
+        """Returns the job as an item for Queue.push_many(), batch(), chain() or graph()."""
         payload = self._payload(args, kwargs)
         options = dict(self.push_options)
         if self.version != 1:
@@ -253,7 +253,7 @@ class Task(Generic[P, R]):
         """Returns a copy with other push options: using(queue="mail", delay=10).push(...).
 
         `paramstyle` is also accepted. It affects only push_statement(). So is `after`, for a
-        member of Queue.flow().
+        member of Queue.graph().
         """
         other = copy.copy(self)
         other._paramstyle = options.pop("paramstyle", self._paramstyle)

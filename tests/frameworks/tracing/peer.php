@@ -36,7 +36,7 @@ if ($command === 'push') {
             'push' => $traced->push($name, context: $context),
             'many' => $traced->pushMany([$name, [$name, 1], [$name, 2, 'context' => $context]]),
             'chain', 'batch' => $traced->$method([$name, [$name, 1]], then: $name),
-            'flow' => $traced->flow(['a' => $name, 'b' => [$name, 'after' => 'a']], finally: [$name, 1]),
+            'graph' => $traced->graph(['a' => $name, 'b' => [$name, 'after' => 'a']], finally: [$name, 1]),
             'statement' => (function () use ($traced, $name, $dsn): void {
                 $traced->queue->migrate();
                 [$sql, $parameters] = $traced->pushStatement($name);

@@ -59,8 +59,8 @@ def push(method, name):
         asyncio.run(queue.apush_many([(name,), (name, 1)]))
     elif method in ("chain", "batch"):
         getattr(queue, method)([name, (name, 1)], then=task(name)(lambda: None))
-    elif method == "flow":
-        asyncio.run(queue.aflow({"a": name, "b": (name, None, {"after": "a"})}, finally_=(name, 1)))
+    elif method == "graph":
+        asyncio.run(queue.agraph({"a": name, "b": (name, None, {"after": "a"})}, finally_=(name, 1)))
     elif method == "statement":
         queue.migrate()
         statement = queue.push_statement(name)

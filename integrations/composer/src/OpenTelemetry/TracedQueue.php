@@ -100,13 +100,13 @@ final class TracedQueue
     }
 
     /**
-     * Queue::flow() in one "send" span.
+     * Queue::graph() in one "send" span.
      *
      * @param iterable<mixed> $jobs
      */
-    public function flow(iterable $jobs, mixed ...$options): string
+    public function graph(iterable $jobs, mixed ...$options): string
     {
-        return $this->createFlow($this->queue->flow(...), $jobs, $options);
+        return $this->createFlow($this->queue->graph(...), $jobs, $options);
     }
 
     /**

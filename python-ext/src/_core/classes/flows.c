@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The native parts of the Queue methods for flows (chains, batches and graphs of jobs). queue.py
- * documents chain(), batch() and flow().
+ * documents chain(), batch() and graph().
  */
 #include "classes/flows.h"
 

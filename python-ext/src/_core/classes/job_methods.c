@@ -608,7 +608,7 @@ PyMethodDef core_job_methods[] = {
     {"result_of", METHOD(job_result_of), KEYWORDS,
      "result_of($self, /, key=None)\n--\n\n"
      "Reads the result of another member of this job's flow from the store. `key` is the\n"
-     "member's key in flow(), or its position in chain() or batch(). In a chain, None means\n"
+     "member's key in graph(), or its position in chain() or batch(). In a chain, None means\n"
      "the previous member, or the last member if this job is a callback.\n\n"
      "Raises NotFound if the member does not exist or is not done, and PayloadError if its\n"
      "result could not be stored."},

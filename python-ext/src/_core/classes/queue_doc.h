@@ -106,11 +106,11 @@
     "`state` selects waiting (for other members), ready, delayed, blocked, reserved, done,\n"  \
     "dead, deleted (failed, and the job is gone) or skipped. `after` is the position of the\n" \
     "last member of the previous page. Raises NotFound if the flow does not exist."
-#define DOC_FLOW_RESULT                                                                       \
-    "flow_result($self, /, id, key=None)\n--\n\n"                                             \
-    "Returns the result of a member of a flow. `key` is the member's key in flow(), or its\n" \
-    "position in chain() or batch(). None means the end of a chain.\n\n"                      \
-    "Raises NotFound if the member does not exist or is not done, and PayloadError if its\n"  \
+#define DOC_FLOW_RESULT                                                                        \
+    "flow_result($self, /, id, key=None)\n--\n\n"                                              \
+    "Returns the result of a member of a flow. `key` is the member's key in graph(), or its\n" \
+    "position in chain() or batch(). None means the end of a chain.\n\n"                       \
+    "Raises NotFound if the member does not exist or is not done, and PayloadError if its\n"   \
     "result could not be stored."
 #define DOC_LIMITS                                                                               \
     "limits($self, /, queue=None)\n--\n\n"                                                       \

@@ -50,7 +50,7 @@ class TransactionAwareQueue(Queue):
     # that called async_to_sync(), whereas Queue's async methods would use a thread of their own.
     abatch: Any = sync_to_async(Queue.batch)
     achain: Any = sync_to_async(Queue.chain)
-    aflow: Any = sync_to_async(Queue.flow)
+    agraph: Any = sync_to_async(Queue.graph)
 
 
 def _copy_of(job: Any) -> Any:
