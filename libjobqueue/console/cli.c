@@ -33,7 +33,6 @@ static bool store_is_missing(jobq__cli *cli)
 static int handle_missing_store(jobq__cli *cli)
 {
     const char *dsn = jobq_queue_dsn(cli->queue);
-    const bool already_reported = cli->store_missing;
 
     cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
     if (!cli->store_missing)
@@ -46,10 +45,9 @@ static int handle_missing_store(jobq__cli *cli)
     }
     if (cli->if_missing == JOBQ__IF_MISSING_FAIL) /* treated as a wrong --dsn */
         return jobq__cli_usage(cli, "there is no store at %s", dsn);
-    if (!already_reported)
-        jobq__cli_notice(
-            cli, "there is no store at %s; create it with \"%s migrate\" or by pushing a job", dsn,
-            cli->program);
+    jobq__cli_notice(cli,
+                     "there is no store at %s; create it with \"%s migrate\" or by pushing a job",
+                     dsn, cli->program);
     cli->display_dsn = jobq__cli_format(cli, "%s", dsn);
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);

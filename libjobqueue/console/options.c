@@ -92,10 +92,9 @@ static int set_hours(jobq__cli *cli, const cli_option *option, const char *value
 
 static int set_watch(jobq__cli *cli, const cli_option *option, const char *value)
 {
-    double seconds = 2;
+    double seconds;
 
-    if (value &&
-        (!jobq__str_double(value, strlen(value), &seconds) || seconds < 0.1 || seconds > 86400))
+    if (!jobq__str_double(value, strlen(value), &seconds) || seconds < 0.1 || seconds > 86400)
         return jobq__cli_usage(
             cli, "option \"--%s\" must be a number of seconds from 0.1 to 86400, got \"%s\"",
             option->name, value);
@@ -192,9 +191,8 @@ static const cli_option options[] = {
      "also verify that every job is in exactly one state; safe while workers are running",
      JOBQ__OPTS_AUDIT, FIELD(audit), set_flag},
     {"remove", NULL, "remove the limit", JOBQ__OPTS_REMOVE_LIMIT, FIELD(remove), set_flag},
-    {"watch", "[=SECONDS]",
-     "refresh at this interval until interrupted (default 2 seconds; top: 1 second)",
-     JOBQ__OPTS_WATCH, FIELD(watch_ms), set_watch},
+    {"watch", "SECONDS", "time between refreshes (default 1)", JOBQ__OPTS_WATCH, FIELD(watch_ms),
+     set_watch},
     {"max-age", "SECONDS", "maximum waiting time of the oldest ready job", JOBQ__OPTS_AGE,
      FIELD(max_age_ms), set_seconds},
     {"queue", "QUEUE,...", "queues to process, in priority order (default: the connection's queue)",
@@ -367,7 +365,7 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
 
 bool jobq__option_needs_value(const jobq__option_view *view)
 {
-    return *view->placeholder && *view->placeholder != '[';
+    return *view->placeholder != '\0';
 }
 
 void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size)

@@ -11,7 +11,7 @@
  * in the table that DSNs and the language bindings also use). */
 typedef struct {
     char name[48];        /* kebab-case, without the leading dashes */
-    char placeholder[24]; /* "SECONDS"; "[=SECONDS]" if optional; "" for a flag */
+    char placeholder[24]; /* "SECONDS"; "" for a flag */
     const char *description;
     const char *default_value, *range;         /* NULL for console options */
     const char *conf_name;                     /* library option name; NULL for console options */
@@ -30,7 +30,7 @@ bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out);
 bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const char *name,
                        jobq__option_view *out);
 bool jobq__option_needs_value(const jobq__option_view *view);
-/* Formats the option's syntax, such as "--limit=N", "--watch[=SECONDS]" or "--all". */
+/* Formats the option's syntax, such as "--limit=N" or "--all". */
 void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size);
 /* Returns "default X; RANGE", only the range, or NULL if the option has neither. */
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view);

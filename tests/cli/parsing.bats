@@ -63,7 +63,7 @@ load helpers
 @test "a misplaced option names the command that accepts it" {
     assert_usage_error 'an option of "doctor"' stats --audit
     assert_usage_error 'an option of "stats"' monitor q:1 --minutes=3
-    assert_usage_error 'an option of "stats"' dead --watch
+    assert_usage_error 'an option of "top"' stats --watch=1
     assert_usage_error 'an option of "push"' stats --guard=x
     assert_usage_error 'an option of "push", "show"' stats --raw
     assert_usage_error 'an option of "work"' push a --processes=3
@@ -112,8 +112,8 @@ load helpers
     assert_usage_error 'number of hours' queue:prune-failed --hours=2d
     assert_usage_error 'ten years' pause mail --ttl=-1
     assert_usage_error 'ten years' flush --older-than=48h
-    assert_usage_error 'from 0.1' stats --watch=0
-    assert_usage_error 'from 0.1' stats --watch=1s
+    assert_usage_error 'from 0.1' top --watch=0
+    assert_usage_error 'from 0.1' top --watch=1s
 }
 
 @test "states, reasons, pairs and lists are validated" {

@@ -23,7 +23,7 @@ press() {
 
 @test "top needs a terminal and has no JSON output" {
     assert_usage_error 'top needs a terminal' top
-    assert_usage_error 'stats --watch' queue:top --json
+    assert_usage_error 'use "stats"' queue:top --json
 }
 
 @test "top shows job counts and capacities, and refreshes them (rule B4)" {
@@ -98,4 +98,20 @@ press() {
     press C-c
     wait_for_screen '^exited 0'
     wait_for_screen '[^-]icanon'
+}
+
+@test "top reports an outage without the password, and recovers (rules K2, P2)" {
+    require_command tmux
+    start_server redis --durable -- --requirepass s3cret
+    JOBQUEUE_DSN=redis://:s3cret@${JOBQUEUE_DSN#*://}
+    push a --queue=mail
+    terminal new-session -d -x 200 -y 24 \
+        "'$JOBQUEUE_BIN' top --watch=0.1 --no-color --dsn='$JOBQUEUE_DSN'"
+    wait_for_screen '> *mail *1 '
+    "$SERVER" stop "$SERVER_DIR"
+    wait_for_screen '^error: redis'
+    capture 1 screen_shows s3cret
+    "$SERVER" restart "$SERVER_DIR" 3>&-
+    push a --queue=mail
+    wait_for_screen '> *mail *2 '
 }

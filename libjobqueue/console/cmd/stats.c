@@ -1,20 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The stats command. With --watch it redraws the terminal on each refresh. Without a terminal it
- * appends a table, or one line with --json. A '>' before a column title aligns it right.
+ * The stats command. A '>' before a column title aligns it right.
  */
-#include <errno.h>
 #include <jobqueue/control.h>
-#include <signal.h>
 #include <string.h>
-#include <time.h>
 
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "server/json.h"
-#include "util/clock.h"
-#include "util/platform.h"
 
 typedef struct {
     const char *queue;
@@ -27,8 +21,6 @@ typedef struct {
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                     JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_BACKLOG};
 enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
-
-/* ---- snapshot -------------------------------------------------------------------------------- */
 
 static int fetch_row(jobq__cli *cli, stats_row *row)
 {
@@ -47,8 +39,6 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 {
     jobq__json j = jobq__json_begin(stdout);
 
-    if (cli->parsed.watch_ms)
-        jobq__json_time(&j, "time", jobq__clock_wall_ms());
     jobq__json_open(&j, "queues", '[');
     for (size_t i = 0; i < n; i++) {
         const stats_row *row = &rows[i];
@@ -162,23 +152,8 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table_end(&t);
 }
 
-static void print_watch_header(jobq__cli *cli)
-{
-    const char *dsn = cli->display_dsn;
-    int64_t now = jobq__clock_wall_ms();
-
-    if (cli->terminal.tty_out)
-        printf("\033[H\033[J%s  %s  every %.10g s, press Ctrl-C to quit\n\n",
-               jobq__cli_time(cli, now), jobq__cli_sanitize(cli, dsn),
-               (double)cli->parsed.watch_ms / 1000);
-    else
-        printf("%s\n", jobq__cli_time(cli, now));
-}
-
 static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    if (cli->parsed.watch_ms)
-        print_watch_header(cli);
     if (n)
         print_table(cli, rows, n);
     if (n && cli->parsed.minutes)
@@ -208,12 +183,14 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     return code;
 }
 
-static int show_snapshot(jobq__cli *cli)
+int jobq__cmd_stats(jobq__cli *cli)
 {
     char **names;
     size_t count;
-    int code;
+    int code = jobq__cli_open(cli);
 
+    if (code)
+        return code;
     if (cli->parsed.args.count)
         return show_queues(cli, &cli->parsed.args);
     if (jobq_queue_names(cli->queue, &names, &count) < 0)
@@ -221,72 +198,4 @@ static int show_snapshot(jobq__cli *cli)
     code = show_queues(cli, &(jobq__arg_list){(const char **)names, count});
     jobq_names_free(names, count);
     return code;
-}
-
-/* ---- --watch --------------------------------------------------------------------------------- */
-
-/* Waits up to `ms` and returns true on SIGINT or SIGTERM. The caller blocks both signals, so none
- * is lost between calls. */
-static bool wait_for_stop(const sigset_t *signals, int64_t ms)
-{
-    const int64_t until = jobq__clock_mono_ms() + ms;
-    int64_t left;
-    int received;
-
-    do {
-        left = until - jobq__clock_mono_ms();
-        left = left > 0 ? left : 0;
-        received = jobq__os_signal_wait(signals, left);
-    } while (received < 0 && errno == EINTR);
-    return received > 0;
-}
-
-/* Uses a temporary arena so that memory does not grow with each refresh. */
-static int refresh(jobq__cli *cli)
-{
-    int code = cli->store_missing ? jobq__cli_open(cli) : 0; /* the store may exist by now */
-    const jobq__arena saved = cli->arena;
-
-    if (code)
-        return code;
-    cli->arena = (jobq__arena){0};
-    jobq__terminal_detect(&cli->terminal, cli->parsed.no_color); /* it may be resized */
-    code = show_snapshot(cli);
-    if (code == 0 && !cli->terminal.tty_out && jobq__cli_prints_text(cli))
-        putchar('\n');
-    fflush(stdout);
-    jobq__arena_free(&cli->arena);
-    cli->arena = saved;
-    return code;
-}
-
-/* An error on the first refresh ends the command. Later errors are printed and retried. */
-static int watch(jobq__cli *cli)
-{
-    sigset_t signals, saved_mask;
-    bool succeeded = false, stop = false;
-    int code = 0;
-
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGINT);
-    sigaddset(&signals, SIGTERM);
-    pthread_sigmask(SIG_BLOCK, &signals, &saved_mask);
-    if (cli->terminal.tty_out)
-        setvbuf(stdout, NULL, _IOFBF, 1 << 16); /* write each frame at once */
-    while (!stop) {
-        code = refresh(cli);
-        succeeded = succeeded || code == 0;
-        stop = !succeeded || ferror(stdout) || wait_for_stop(&signals, cli->parsed.watch_ms);
-    }
-    pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
-    return succeeded ? JOBQ__EXIT_OK : code;
-}
-
-int jobq__cmd_stats(jobq__cli *cli)
-{
-    int code = jobq__cli_open(cli);
-
-    if (code)
-        return code;
-    return cli->parsed.watch_ms ? watch(cli) : show_snapshot(cli);
 }

@@ -344,10 +344,9 @@ int jobq__cmd_top(jobq__cli *cli)
     int code;
 
     if (cli->parsed.json || cli->parsed.quiet)
-        return jobq__cli_usage(
-            cli, "top does not accept --json or --quiet; use \"stats --watch\" instead");
+        return jobq__cli_usage(cli, "top does not accept --json or --quiet; use \"stats\" instead");
     if (!cli->terminal.tty_out || isatty(STDIN_FILENO) != 1)
-        return jobq__cli_usage(cli, "top needs a terminal; use \"stats --watch\" instead");
+        return jobq__cli_usage(cli, "top needs a terminal; use \"stats\" instead");
     code = jobq__cli_open(cli);
     if (code)
         return code;

@@ -165,8 +165,6 @@ static void print_option(jobq__cli *cli, const jobq__option_view *o)
     printf(".It Fl -%s", o->name);
     if (jobq__option_needs_value(o))
         printf(" Ns = Ns Ar %s", o->placeholder);
-    else if (*o->placeholder) /* "[=SECONDS]" */
-        printf(" Ns Oo = Ns Ar %.*s Oc", (int)strlen(o->placeholder) - 3, o->placeholder + 2);
     putchar('\n');
     print_wrapped(value_help ? jobq__cli_format(cli, "%s (%s)", o->description, value_help)
                              : o->description);
