@@ -74,7 +74,6 @@ int jobq__cmd_schedules(jobq__cli *cli);
 int jobq__cmd_dead(jobq__cli *cli);
 int jobq__cmd_retry(jobq__cli *cli);
 int jobq__cmd_forget(jobq__cli *cli);
-int jobq__cmd_flush(jobq__cli *cli);
 int jobq__cmd_prune(jobq__cli *cli);
 int jobq__cmd_cancel(jobq__cli *cli);
 int jobq__cmd_clear(jobq__cli *cli);

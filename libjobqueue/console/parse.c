@@ -153,6 +153,7 @@ static int parse_command(jobq__cli *cli, const char *arg)
 
     cli->command = jobq__command_find(arg);
     cli->parsed.reload = cli->command && is_listen(arg);
+    cli->parsed.all = strcmp(arg, "queue:flush") == 0; /* "forget --all" */
     if (!cli->command) {
         nearest = jobq__command_nearest(arg);
         if (nearest)

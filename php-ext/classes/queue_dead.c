@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget, flush).
+ * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget).
  */
 #include "php_jobqueue.h"
 
@@ -151,7 +151,7 @@ static void apply_to_ids(php_jobq_queue *queue, bool retries, HashTable *list, b
     efree(results);
 }
 
-static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries, bool all_by_default)
+static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries)
 {
     filter_arguments a = {.older_than_is_null = true};
     size_t queue_n, name_n, reason_n;
@@ -181,8 +181,7 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries, bool a
         list = Z_ARRVAL(single);
     }
     bool by_id = list != NULL;
-    bool filtered = given_all || a.queue || a.name || a.reason || !a.older_than_is_null ||
-                    (all_by_default && !by_id);
+    bool filtered = given_all || a.queue || a.name || a.reason || !a.older_than_is_null;
     if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
         php_jobq_throw_last();
     } else if (by_id) {
@@ -199,19 +198,10 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries, bool a
 
 ZEND_METHOD(JobQueue_Queue, retry)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ true,
-                      /* all_by_default */ false);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ true);
 }
 
 ZEND_METHOD(JobQueue_Queue, forget)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ false,
-                      /* all_by_default */ false);
-}
-
-/* Unlike forget(), selects all dead jobs by default. */
-ZEND_METHOD(JobQueue_Queue, flush)
-{
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ false,
-                      /* all_by_default */ true);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, /* retries */ false);
 }

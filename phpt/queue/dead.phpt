@@ -23,7 +23,7 @@ echo $queue->stats('one')->dead, ' ', $queue->stats('two')->dead, "\n";
 print_exception(fn () => $queue->retry());
 print_exception(fn () => $queue->retry([]));
 print_exception(fn () => $queue->forget([], queue: 'one'));
-print_exception(fn () => $queue->flush([])); // an empty list must not select all jobs
+print_exception(fn () => $queue->forget([])); // an empty list must not select all jobs
 print_exception(fn () => $queue->retry('x', name: 'a'));
 var_dump($queue->retry(name: 'a', dryRun: true), $queue->stats('one')->ready);
 var_dump($queue->retry(name: 'a'), $queue->stats('one')->ready);

@@ -1,5 +1,5 @@
 --TEST--
-Queue::workers lists live workers, doctor runs health checks, and flush deletes dead jobs (rules N4, N5, F4)
+Queue::workers lists live workers, doctor runs health checks, and forget deletes dead jobs (rules N4, N5, F4)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; journal() returns the lines that any process has
 passed to record().
@@ -34,9 +34,9 @@ work($worker, 'default,other');
 echo implode("\n", journal($dsn)), "\n";
 var_dump($queue->workers());
 
-echo "flush: ", $queue->flush(dryRun: true), ' ', $queue->flush(queue: 'other'), ' ', $queue->flush(reason: 'crashed'), ' ',
-    $queue->flush(olderThan: 3600), ' ', $queue->flush(), ' ', $queue->flush(), "\n";
-print_exception(fn () => $queue->flush(reason: 'because'));
+echo "forget: ", $queue->forget(all: true, dryRun: true), ' ', $queue->forget(queue: 'other'), ' ', $queue->forget(reason: 'crashed'), ' ',
+    $queue->forget(olderThan: 3600), ' ', $queue->forget(all: true), ' ', $queue->forget(all: true), "\n";
+print_exception(fn () => $queue->forget(reason: 'because'));
 
 $findings = array_values(array_filter($queue->doctor(), fn ($finding) => $finding['check'] !== 'durability')); // test servers are not configured for durability
 echo json_encode(array_keys($findings[0])), ' ', in_array('problem', array_column($findings, 'severity'), true) ? 'unhealthy' : 'healthy', "\n";
@@ -53,7 +53,7 @@ id host name queues handlers pid processes running reserved startedAt leaseExpir
 [2,%d,true,true,true]
 array(0) {
 }
-flush: 5 2 0 0 3 0
+forget: 5 2 0 0 3 0
 ValueError: reason must be %s, got "because"
 ["severity","check","text","advice"] healthy
 2 named

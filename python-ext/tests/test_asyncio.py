@@ -42,7 +42,7 @@ async def test_async_variants(dsn: str) -> None:
         assert job is not None and job.id == id
         job.fail("no")
         assert [info.id for info in await queue.adead(reason="failed_by_handler")] == [id]
-        assert await queue.aretry(id) == 1 and await queue.aflush(all=True) == 0
+        assert await queue.aretry(id) == 1 and await queue.aforget(all=True) == 0
         assert await queue.aping() >= 0 and len(await queue.aworkers()) >= 0
 
 

@@ -143,7 +143,7 @@ def test_jobs_are_deleted(store: Store) -> None:
     with Queue(store.dsn) as queue:
         assert queue.clear("default") == 3 * JOBS
         assert queue.forget(dead)
-        assert queue.flush(queue="other") == JOBS
+        assert queue.forget(queue="other") == JOBS
         assert queue.prune(older_than=0.001) == JOBS
 
 
@@ -179,4 +179,4 @@ def test_producers_leave_room_for_draining(store: Store) -> None:
                     produce()
         drain(queue)
         assert queue.stats("default").backlog == 0
-        assert queue.flush() == JOBS
+        assert queue.forget(all=True) == JOBS

@@ -103,7 +103,7 @@ def test_capacity(queue: Queue) -> None:
     job.fail("no")
     with pytest.raises(QueueFull):
         queue.push("a", queue="mail")
-    assert queue.flush(all=True) == 1
+    assert queue.forget(all=True) == 1
 
     def can_push() -> bool:
         try:

@@ -408,7 +408,7 @@ def test_retry_forget_and_flush(queue: Queue) -> None:
         queue.retry()
     with pytest.raises(ValueError):
         queue.forget(ids[:1], all=True)
-    for method in (queue.retry, queue.forget, queue.flush):  # an empty list never selects all jobs
+    for method in (queue.retry, queue.forget):  # an empty list never selects all jobs
         with pytest.raises(ValueError, match="ids: the list is empty"):
             method([], queue="default")
     assert queue.retry(ids[0], dry_run=True) == 1 and queue.stats("default").dead == 5
@@ -419,9 +419,9 @@ def test_retry_forget_and_flush(queue: Queue) -> None:
     assert queue.retry(name="a", older_than=3600) == 0
     assert queue.retry(name="a") == 2
     assert (
-        queue.flush(dry_run=True) == 1
-        and queue.flush(name="missing") == 0
-        and queue.flush() == 1
+        queue.forget(all=True, dry_run=True) == 1
+        and queue.forget(name="missing") == 0
+        and queue.forget(all=True) == 1
         and queue.dead() == []
     )
 

@@ -928,7 +928,7 @@ def test_jobs_do_not_leak_memory(queue: Queue) -> None:
             worker.queue.push_many([("fails", {"a": [1, b"x"]}), ("async",), ("invoice.send", [])])
             for name in ("mail", "default", "default", "default"):
                 assert worker.run_next(name)
-            worker.queue.flush(all=True)
+            worker.queue.forget(all=True)
         gc.collect()
         return sys.getallocatedblocks()
 

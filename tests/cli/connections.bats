@@ -184,7 +184,7 @@ assert_reports_missing_store() {
     assert_reports_missing_store 1 show a
     assert_reports_missing_store 1 retry a
     assert_reports_missing_store 1 forget --all
-    assert_reports_missing_store 1 flush
+    assert_reports_missing_store 1 forget --all
     assert_reports_missing_store 1 prune --older-than=1
     assert_reports_missing_store 1 cancel a
     assert_reports_missing_store 2 monitor a:1

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# Listing, retrying and deleting dead jobs: the dead, retry, forget, flush and prune commands.
+# Listing, retrying and deleting dead jobs: the dead, retry, forget and prune commands.
 
 load helpers
 
@@ -17,8 +17,8 @@ create_dead_jobs() {
 @test "the selection of jobs is validated" {
     assert_usage_error 'not both' retry a --queue=b
     assert_usage_error 'specify ids, a filter' forget
-    assert_usage_error 'unexpected argument "a"' flush a
-    assert_usage_error '"flush" does not accept --force' flush --force
+    assert_usage_error 'not both' queue:flush a
+    assert_usage_error '"forget" does not accept --force' forget --force
     assert_usage_error 'needs --older-than' prune --queue=a
     assert_usage_error 'unexpected argument "a"' queue:prune-failed a
 }
@@ -30,7 +30,7 @@ create_dead_jobs() {
     run_jobqueue 1 dead --name=x
     run_jobqueue 1 retry --all
     assert_stdout '0 retried'
-    run_jobqueue 1 flush
+    run_jobqueue 1 queue:flush
     assert_stdout '0 forgotten'
 }
 
@@ -120,16 +120,16 @@ create_dead_jobs() {
     assert_stdout ''
 }
 
-@test "flush deletes matching dead jobs and keeps waiting ones (rule F4)" {
+@test "forget and queue:flush delete matching dead jobs and keep waiting ones (rule F4)" {
     create_dead_jobs
     push a --queue=other --id=waiting
-    run_jobqueue 0 flush --queue=q1 --name=job-d1 --dry-run
+    run_jobqueue 0 forget --queue=q1 --name=job-d1 --dry-run
     assert_stdout '1 would be forgotten'
-    run_jobqueue 1 flush --older-than=3600 --json
+    run_jobqueue 1 forget --older-than=3600 --json
     assert_stdout '{"forgotten":0,"skipped":0,"unknown":0,"dry_run":false}'
     run_jobqueue 0 queue:flush --queue=q1 --name=job-d1
     assert_stdout '1 forgotten'
-    run_jobqueue 0 flush --reason=attempts_exhausted --quiet
+    run_jobqueue 0 queue:flush --hours=0 --quiet
     assert_silent
     run_jobqueue 0 dead
     assert_stdout ''

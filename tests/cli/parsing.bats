@@ -111,7 +111,7 @@ load helpers
     assert_usage_error 'number of seconds' monitor mail --max-age=x
     assert_usage_error 'number of hours' queue:prune-failed --hours=2d
     assert_usage_error 'ten years' pause mail --ttl=-1
-    assert_usage_error 'ten years' flush --older-than=48h
+    assert_usage_error 'ten years' forget --older-than=48h
     assert_usage_error 'from 0.1' top --watch=0
     assert_usage_error 'from 0.1' top --watch=1s
 }

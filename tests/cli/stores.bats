@@ -112,7 +112,7 @@ check_dead_jobs() {
     run_jobqueue 1 retry "unique-$QUEUE"
     assert_stderr_contains "in use by job \"owner-$QUEUE\""
 
-    run_jobqueue 0 flush --queue="$QUEUE" --dry-run
+    run_jobqueue 0 forget --queue="$QUEUE" --dry-run
     assert_stdout '1 would be forgotten'
     run_jobqueue 0 queue:flush --queue="$QUEUE"
     assert_stdout '1 forgotten'

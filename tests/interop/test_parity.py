@@ -105,7 +105,7 @@ def test_a_cursor_works_in_any_client_after_its_job_is_retried(dsn: str, queue: 
         ("forget", {"ids": "a", "name": "mail"}, "forget a --name=mail", "ValueError"),
         ("forget", {"ids": "missing"}, "forget missing", "NotFound"),
         ("retry", {"ids": "a"}, "retry a", "DuplicateJob"),
-        ("flush", {"reason": "typo"}, "flush --reason=typo", "ValueError"),
+        ("forget", {"reason": "typo"}, "forget --reason=typo", "ValueError"),
         ("dead", {"after": "a"}, "failed --after=a", "ValueError"),
     ],
 )
@@ -126,8 +126,8 @@ def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
     assert call(dsn, "retry", all=True)["error"] == "DuplicateJob"
     assert [job.id for job in queue.dead()] == ["a"]
     assert cli(dsn, "retry", "--all").returncode == 1
-    assert cli(dsn, "flush", "--dry-run").stdout == "1 would be forgotten\n"
-    assert call(dsn, "flush") == 1
+    assert cli(dsn, "forget", "--all", "--dry-run").stdout == "1 would be forgotten\n"
+    assert call(dsn, "forget", all=True) == 1
 
 
 @sqlite_only

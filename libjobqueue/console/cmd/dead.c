@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The retry, forget, flush and prune commands, which select dead jobs by id or by filter. Skipped
+ * The retry, forget and prune commands, which select dead jobs by id or by filter. Skipped
  * and unknown jobs are reported and result in exit code 1.
  */
 #include <jobqueue/flow.h>
@@ -25,7 +25,6 @@ typedef struct {
 
 static const dead_action retry_action = {"retried", "retrying"};
 static const dead_action forget_action = {"forgotten", "forgetting"};
-static const dead_action flush_action = {"forgotten", "flushing"};
 static const dead_action prune_action = {"pruned", "pruning"};
 
 /* Estimates the total for the progress bar. Returns 0 if that would require a scan. */
@@ -157,7 +156,7 @@ static int run_action(jobq__cli *cli, const dead_action *action)
 
     if (action == &retry_action)
         parse_all_argument(parsed);
-    filtered = jobq__filter_make(parsed, &filter) || parsed->all || action == &flush_action;
+    filtered = jobq__filter_make(parsed, &filter) || parsed->all;
     if (jobq_selection_check(parsed->args.count > 0, parsed->args.count, filtered) < 0)
         return jobq__cli_fail(cli);
     code = jobq__cli_open(cli);
@@ -178,11 +177,6 @@ int jobq__cmd_retry(jobq__cli *cli)
 int jobq__cmd_forget(jobq__cli *cli)
 {
     return run_action(cli, &forget_action);
-}
-
-int jobq__cmd_flush(jobq__cli *cli)
-{
-    return run_action(cli, &flush_action);
 }
 
 int jobq__cmd_prune(jobq__cli *cli)

@@ -136,17 +136,6 @@ class Queue:
         all: bool = False,
         dry_run: bool = False,
     ) -> int: ...
-    def flush(
-        self,
-        ids: str | Iterable[str] | None = None,
-        *,
-        queue: str | None = None,
-        name: str | None = None,
-        reason: str | None = None,
-        older_than: Seconds | None = None,
-        all: bool = False,
-        dry_run: bool = False,
-    ) -> int: ...
     def prune(self, dry_run: bool = False, older_than: Seconds | None = None) -> int: ...
     def pause(self, queue: str | None = None, ttl: Seconds = 0) -> None: ...
     def resume(self, queue: str | None = None) -> None: ...

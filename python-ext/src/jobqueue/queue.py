@@ -468,7 +468,6 @@ class Queue(_core.Queue):
     adead = _async_variant(_core.Queue.dead)
     aretry = _async_variant(_core.Queue.retry)
     aforget = _async_variant(_core.Queue.forget)
-    aflush = _async_variant(_core.Queue.flush)
     aprune = _async_variant(_core.Queue.prune)
     apause = _async_variant(_core.Queue.pause)
     aresume = _async_variant(_core.Queue.resume)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget, flush).
+ * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget).
  */
 #include "classes/job.h"
 
@@ -144,8 +144,7 @@ static bool read_ids(core_names *ids, PyObject *value)
     return ok;
 }
 
-static PyObject *apply_action(core_queue *self, bool retries, bool all_by_default, PyObject *args,
-                              PyObject *kwargs)
+static PyObject *apply_action(core_queue *self, bool retries, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"ids", "queue", "name", "reason", "older_than", "all", "dry_run", NULL};
     filter_args fields = default_filter_args();
@@ -161,7 +160,7 @@ static PyObject *apply_action(core_queue *self, bool retries, bool all_by_defaul
     }
     const bool by_ids = id_list != Py_None;
     const bool by_filter = all.value || fields.queue.p || fields.name.p || fields.reason.p ||
-                           fields.older_than != Py_None || (all_by_default && !by_ids);
+                           fields.older_than != Py_None;
     if (core_check(self->state, jobq_selection_check(by_ids, ids.count, by_filter))) {
         count = by_ids ? apply_to_ids(self, retries, &ids, dry_run.value)
                        : apply_to_filter(self, retries, &fields, dry_run.value);
@@ -172,15 +171,10 @@ static PyObject *apply_action(core_queue *self, bool retries, bool all_by_defaul
 
 PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, /* retries */ true, /* all_by_default */ false, args, kwargs);
+    return apply_action(self, /* retries */ true, args, kwargs);
 }
 
 PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, /* retries */ false, /* all_by_default */ false, args, kwargs);
-}
-
-PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *kwargs)
-{
-    return apply_action(self, /* retries */ false, /* all_by_default */ true, args, kwargs);
+    return apply_action(self, /* retries */ false, args, kwargs);
 }

@@ -311,7 +311,6 @@ static PyMethodDef methods[] = {
     {"dead", METHOD(core_queue_dead), KEYWORDS, DOC_DEAD},
     {"retry", METHOD(core_queue_retry), KEYWORDS, DOC_RETRY},
     {"forget", METHOD(core_queue_forget), KEYWORDS, DOC_FORGET},
-    {"flush", METHOD(core_queue_flush), KEYWORDS, DOC_FLUSH},
     {"prune", METHOD(core_queue_prune), KEYWORDS, DOC_PRUNE},
     {"pause", METHOD(core_queue_pause), KEYWORDS, DOC_PAUSE},
     {"resume", METHOD(core_queue_resume), KEYWORDS, DOC_RESUME},

@@ -71,7 +71,6 @@ PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_pause(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_resume(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_restart_workers(core_queue *self, PyObject *args, PyObject *kwargs);

@@ -140,9 +140,6 @@
 #define DOC_FORGET                                                                \
     "forget($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
     "Deletes dead jobs and returns their number.\n\n" BY_IDS_OR_FILTER
-#define DOC_FLUSH                                                                \
-    "flush($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
-    "Like forget(), but deletes all dead jobs if no ids or filters are given.\n\n" BY_IDS_OR_FILTER
 #define DOC_PRUNE                                                                              \
     "prune($self, /, dry_run=False, older_than=None)\n--\n\n"                                  \
     "Deletes finished jobs whose retention has expired, and dead jobs older than older_than\n" \
