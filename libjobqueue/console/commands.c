@@ -319,7 +319,7 @@ static const jobq__command commands[] = {
     },
     {
         .name = "migrate",
-        .aliases = {"queue:table", "install"},
+        .aliases = {"queue:table"},
         .arguments = "",
         .summary = "create or update the store's schema",
         .run = jobq__cmd_migrate,

@@ -6,7 +6,7 @@ load helpers
 
 check_setup() {
     use_store "$1"
-    for command in migrate queue:install; do
+    for command in migrate queue:table; do
         run_jobqueue 0 "$command"
         assert_stdout_contains 'up to date'
     done
