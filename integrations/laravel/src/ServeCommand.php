@@ -14,7 +14,7 @@ use Symfony\Component\Console\Attribute\AsCommand;
 final class ServeCommand extends Command
 {
     /** The options that are passed on to `jobqueue serve`. */
-    private const OPTIONS = ['listen', 'token-file', 'read-only', 'hide-payloads', 'allow-host', 'path-prefix', 'assets', 'quiet'];
+    private const OPTIONS = ['listen', 'token-file', 'read-only', 'hide-payloads', 'allow-host', 'path-prefix', 'quiet'];
 
     protected $signature = 'jobqueue:serve
         {connection? : The name of the queue connection}
@@ -23,8 +23,7 @@ final class ServeCommand extends Command
         {--read-only : Reject requests that change jobs, queues, schedules or flows}
         {--hide-payloads : Do not show or search the data of jobs}
         {--allow-host=* : A host name to accept besides localhost and IP addresses}
-        {--path-prefix= : Serve everything under this path, for a reverse proxy}
-        {--assets= : Serve the files of the dashboard from this directory}';
+        {--path-prefix= : Serve everything under this path, for a reverse proxy}';
 
     protected $description = 'Serve the dashboard and the Prometheus metrics of a jobqueue connection';
 

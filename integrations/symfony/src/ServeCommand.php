@@ -27,10 +27,9 @@ final class ServeCommand
         #[Option('Do not show or search the data of jobs')] bool $hidePayloads = false,
         #[Option('A host name to accept besides localhost and IP addresses')] array $allowHost = [],
         #[Option('Serve everything under this path, for a reverse proxy')] ?string $pathPrefix = null,
-        #[Option('Serve the files of the dashboard from this directory')] ?string $assets = null,
     ): int {
         $arguments = ['jobqueue', 'serve', ...array_keys(array_filter(['--read-only' => $readOnly, '--hide-payloads' => $hidePayloads]))];
-        $options = ['listen' => $listen, 'token-file' => $tokenFile, 'allow-host' => $allowHost, 'path-prefix' => $pathPrefix, 'assets' => $assets];
+        $options = ['listen' => $listen, 'token-file' => $tokenFile, 'allow-host' => $allowHost, 'path-prefix' => $pathPrefix];
         foreach ($options as $name => $values) {
             foreach ((array) $values as $value) {
                 $arguments[] = "--$name=$value";
