@@ -45,24 +45,26 @@ static void print_cell(const char *string)
     putchar(' ');
 }
 
-static void print_options(int scope)
+static void print_options(int scope, bool advanced)
 {
-    const char *name, *type, *range, *default_value, *meaning;
-    int scopes;
+    jobq_option_info option;
+    bool is_first = true;
 
-    fputs("| Option | Type | Allowed | Default | Meaning |\n|---|---|---|---|---|\n", stdout);
-    for (size_t i = 0;
-         jobq_conf_describe(i, &name, &type, &range, &default_value, &scopes, &meaning); i++) {
+    for (size_t i = 0; jobq_conf_describe(i, &option); i++) {
         char code[64];
 
-        if (!(scopes & scope))
+        if (!(option.scopes & scope) || option.advanced != advanced)
             continue;
-        snprintf(code, sizeof(code), "`%s`", name);
+        if (is_first)
+            printf("%s| Option | Type | Allowed | Default | Meaning |\n|---|---|---|---|---|\n",
+                   advanced ? "\n### Advanced options\n\n" : "");
+        is_first = false;
+        snprintf(code, sizeof(code), "`%s`", option.name);
         print_cell(code);
-        print_cell(type);
-        print_cell(range);
-        print_cell(default_value ? default_value : "");
-        print_cell(meaning);
+        print_cell(option.type);
+        print_cell(option.range);
+        print_cell(option.default_value ? option.default_value : "");
+        print_cell(option.description);
         puts("|");
     }
 }
@@ -119,7 +121,8 @@ static void print_configuration(void)
     print_stores();
     for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
         printf("\n## %s\n\n%s\n\n", sections[i].title, sections[i].introduction);
-        print_options(sections[i].scope);
+        print_options(sections[i].scope, /* advanced */ false);
+        print_options(sections[i].scope, /* advanced */ true);
     }
 }
 

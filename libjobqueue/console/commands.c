@@ -19,7 +19,7 @@ static const jobq__command commands[] = {
         .summary = "start a worker and process jobs",
         .details = "Queues are processed in the order given. On SIGTERM, SIGINT, SIGQUIT or "
                    "SIGHUP, the worker finishes its running jobs and exits.",
-        .options = JOBQ__OPTS_WORK,
+        .options = JOBQ__OPTS_WORK | JOBQ__OPTS_IGNORED,
         .scope = JOBQ_SCOPE_WORKER,
         .max_args = 1,
         .exit_codes = "0 normal shutdown, 1 unrecoverable store failure, 12 an inline worker "

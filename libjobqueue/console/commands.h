@@ -15,7 +15,7 @@ enum {
     JOBQ__OPTS_FILTER = 1 << 3,   /* --queue, --name, --reason, --older-than */
     JOBQ__OPTS_ALL_DEAD = 1 << 4, /* --all, meaning all dead jobs */
     JOBQ__OPTS_CONTEXT = 1 << 5,
-    JOBQ__OPTS_WORK = 1 << 6,     /* --queue, --reload, --daemon, --exec or its equivalent */
+    JOBQ__OPTS_WORK = 1 << 6,     /* --queue, --reload, --exec or its equivalent */
     JOBQ__OPTS_GENERATE = 1 << 7, /* --man and --completion, both hidden */
     JOBQ__OPTS_RAW = 1 << 8,
     JOBQ__OPTS_WATCH = 1 << 9,
@@ -33,7 +33,8 @@ enum {
     JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
     JOBQ__OPTS_SCHEDULE = 1 << 22,
     JOBQ__OPTS_SERVE = 1 << 23,
-    JOBQ__OPTS_WORKERS = 1 << 24 /* --queue and --name, which select workers */
+    JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */
+    JOBQ__OPTS_IGNORED = 1 << 25  /* --daemon */
 };
 
 typedef struct jobq__command {

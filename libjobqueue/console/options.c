@@ -199,7 +199,7 @@ static const cli_option options[] = {
      JOBQ__OPTS_WORK, FIELD(queues), add_list},
     {"reload", NULL, "restart gracefully when a loaded source file changes (for development)",
      JOBQ__OPTS_WORK, FIELD(reload), set_flag},
-    {"daemon", NULL, "ignored; accepted for compatibility with Laravel", JOBQ__OPTS_WORK,
+    {"daemon", NULL, "ignored; accepted for compatibility with Laravel", JOBQ__OPTS_IGNORED,
      FIELD(daemon), set_flag},
     {"listen", "HOST:PORT", "address to listen on (default 127.0.0.1:8079)", JOBQ__OPTS_SERVE,
      FIELD(listen), set_string},
@@ -251,7 +251,9 @@ static void view_option(const cli_option *option, jobq__option_view *out)
                 option->placeholder ? option->placeholder : "");
     out->description = option->description;
     out->definition = option;
-    out->global = option->group == JOBQ__OPTS_GLOBAL;
+    out->section = option->group == JOBQ__OPTS_GLOBAL    ? JOBQ__SECTION_GLOBAL
+                   : option->group == JOBQ__OPTS_IGNORED ? JOBQ__SECTION_ADVANCED
+                                                         : JOBQ__SECTION_COMMON;
 }
 
 /* Describes the source option (--exec, --bootstrap or --app), with which the host program (the
@@ -297,18 +299,19 @@ static void type_placeholder(const char *type, char *out, size_t size)
 
 bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
 {
-    const char *name, *type;
-    int scopes;
+    jobq_option_info info;
 
-    memset(out, 0, sizeof(*out));
-    for (size_t k = 0; jobq_conf_describe(k, &name, &type, &out->range, &out->default_value,
-                                          &scopes, &out->description);
-         k++) {
-        if (!(scopes & scope) || i-- > 0)
+    for (size_t k = 0; jobq_conf_describe(k, &info); k++) {
+        if (!(info.scopes & scope) || i-- > 0)
             continue;
-        copy_dashed(out->name, sizeof(out->name), name);
-        type_placeholder(type, out->placeholder, sizeof(out->placeholder));
-        out->conf_name = name;
+        *out = (jobq__option_view){.description = info.description,
+                                   .default_value = info.default_value,
+                                   .range = info.range,
+                                   .conf_name = info.name,
+                                   .section = info.advanced ? JOBQ__SECTION_ADVANCED
+                                                            : JOBQ__SECTION_COMMON};
+        copy_dashed(out->name, sizeof(out->name), info.name);
+        type_placeholder(info.type, out->placeholder, sizeof(out->placeholder));
         return true;
     }
     return false;

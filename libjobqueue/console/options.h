@@ -7,6 +7,13 @@
 
 #include "console/commands.h"
 
+/* The heading under which help lists an option. */
+typedef enum {
+    JOBQ__SECTION_COMMON,
+    JOBQ__SECTION_ADVANCED,
+    JOBQ__SECTION_GLOBAL
+} jobq__option_section;
+
 /* Describes a console option (command line only, defined in options.c) or a library option (defined
  * in the table that DSNs and the language bindings also use). */
 typedef struct {
@@ -16,7 +23,7 @@ typedef struct {
     const char *default_value, *range;         /* NULL for console options */
     const char *conf_name;                     /* library option name; NULL for console options */
     const struct jobq__cli_option *definition; /* NULL for library options */
-    bool global;
+    jobq__option_section section;
 } jobq__option_view;
 
 /* Gets the command's i-th option, or the i-th global option if `command` is NULL. Returns false

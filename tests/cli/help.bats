@@ -21,6 +21,14 @@ load helpers
     assert_usage_error 'unknown command "nothing"' help nothing
 }
 
+@test "help lists the common options of work before the advanced ones" {
+    jobqueue help work >help
+    sed -n '/^Options:/,/^$/p' help | grep '^  --' >common
+    [ "$(wc -l <common)" -le 16 ]
+    grep -q -e '--processes=N' common
+    sed -n '/^Advanced options:/,/^$/p' help | grep -q -e '--prefetch=N'
+}
+
 @test "help explains that --stop-when-empty does not wait for retries (rule G3)" {
     run_jobqueue 0 help work
     assert_stdout_contains 'without waiting for delayed jobs or retries' 'above the longest backoff'

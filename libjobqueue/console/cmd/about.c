@@ -26,24 +26,13 @@ static const struct {
               {JOBQ_SCOPE_FLOW, "flow"}};
 enum { SCOPE_COUNT = sizeof(scopes) / sizeof(scopes[0]) };
 
-typedef struct {
-    const char *name, *type, *range, *default_value, *description;
-    int scopes;
-} option_description;
-
-static bool describe_option(size_t i, option_description *option)
-{
-    return jobq_conf_describe(i, &option->name, &option->type, &option->range,
-                              &option->default_value, &option->scopes, &option->description);
-}
-
 static void print_config_json(void)
 {
-    option_description option;
+    jobq_option_info option;
     jobq__json j = jobq__json_begin(stdout);
 
     jobq__json_open(&j, "options", '[');
-    for (size_t i = 0; describe_option(i, &option); i++) {
+    for (size_t i = 0; jobq_conf_describe(i, &option); i++) {
         jobq__json_open(&j, NULL, '{');
         jobq__json_string(&j, "name", option.name);
         jobq__json_string(&j, "type", option.type);
@@ -74,9 +63,9 @@ static const char *format_scopes(jobq__cli *cli, int set)
 static void print_config(jobq__cli *cli)
 {
     bool color = cli->terminal.color_out;
-    option_description option;
+    jobq_option_info option;
 
-    for (size_t i = 0; describe_option(i, &option); i++) {
+    for (size_t i = 0; jobq_conf_describe(i, &option); i++) {
         printf("%s%s%s (%s)\n", jobq__terminal_style(color, JOBQ__STYLE_BOLD), option.name,
                jobq__terminal_style(color, JOBQ__STYLE_OFF), format_scopes(cli, option.scopes));
         printf("    %s\n", option.description);
@@ -130,18 +119,22 @@ int jobq__cmd_version(jobq__cli *cli)
 
 /* ---- help ------------------------------------------------------------------------------------ */
 
-static void print_options(jobq__cli *cli, const jobq__command *command, bool global)
+static void print_options(jobq__cli *cli, const jobq__command *command,
+                          jobq__option_section section)
 {
+    static const char *const titles[] = {[JOBQ__SECTION_COMMON] = "Options",
+                                         [JOBQ__SECTION_ADVANCED] = "Advanced options",
+                                         [JOBQ__SECTION_GLOBAL] = "Global options"};
     jobq__option_view o;
     bool printed_title = false;
     const char *value_help;
     char syntax[96];
 
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
-        if (o.global != global)
+        if (o.section != section)
             continue;
         if (!printed_title)
-            puts(global ? "\nGlobal options:" : "\nOptions:");
+            printf("\n%s:\n", titles[section]);
         printed_title = true;
         jobq__option_syntax(&o, syntax, sizeof(syntax));
         printf("  %-28s %s\n", syntax, o.description);
@@ -157,7 +150,7 @@ static void print_commands(jobq__cli *cli)
     printf("Usage: %s COMMAND [OPTION...] [ARGUMENT...]\n\nCommands:\n", cli->program);
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         printf("  %-8s %-18s %s\n", c->name, c->arguments, c->summary);
-    print_options(cli, NULL, /* global */ true);
+    print_options(cli, NULL, JOBQ__SECTION_GLOBAL);
     printf("\nRun \"%s help COMMAND\" for details. Commands also accept a \"queue:\" prefix, as "
            "in queue:work.\n",
            cli->program);
@@ -171,8 +164,9 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
         puts(c->details);
     for (size_t i = 0; c->aliases[i]; i++)
         printf("%s %s%s", i ? "," : "Aliases:", c->aliases[i], c->aliases[i + 1] ? "" : "\n");
-    print_options(cli, c, /* global */ false);
-    print_options(cli, c, /* global */ true);
+    print_options(cli, c, JOBQ__SECTION_COMMON);
+    print_options(cli, c, JOBQ__SECTION_ADVANCED);
+    print_options(cli, c, JOBQ__SECTION_GLOBAL);
     printf("\nExit codes: %s. All commands exit with 1 if the store is unreachable and 2 for "
            "invalid usage or configuration.\n",
            c->exit_codes ? c->exit_codes : "0 success");

@@ -240,11 +240,11 @@ static int read_list(jobq_conf *conf, const char *name, const jobq_token *source
 
 static bool is_string_option(const char *name)
 {
-    const char *known, *type;
+    jobq_option_info option;
 
-    for (size_t i = 0; jobq_conf_describe(i, &known, &type, NULL, NULL, NULL, NULL); i++)
-        if (strcmp(known, name) == 0)
-            return strcmp(type, "string") == 0;
+    for (size_t i = 0; jobq_conf_describe(i, &option); i++)
+        if (strcmp(option.name, name) == 0)
+            return strcmp(option.type, "string") == 0;
     return false;
 }
 

@@ -170,16 +170,21 @@ static void print_option(jobq__cli *cli, const jobq__option_view *o)
                              : o->description);
 }
 
-static void print_options(jobq__cli *cli, const jobq__command *command, bool global)
+static void print_options(jobq__cli *cli, const jobq__command *command,
+                          jobq__option_section section)
 {
+    static const char *const introductions[] = {[JOBQ__SECTION_COMMON] = ".Pp\n",
+                                                [JOBQ__SECTION_ADVANCED] =
+                                                    ".Pp\nAdvanced options:\n",
+                                                [JOBQ__SECTION_GLOBAL] = ""};
     jobq__option_view o;
     bool list_open = false;
 
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
-        if (o.global != global)
+        if (o.section != section)
             continue;
         if (!list_open)
-            printf("%s.Bl -tag -width Ds -compact\n", global ? "" : ".Pp\n");
+            printf("%s.Bl -tag -width Ds -compact\n", introductions[section]);
         list_open = true;
         print_option(cli, &o);
     }
@@ -193,7 +198,8 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
     print_wrapped(jobq__cli_format(cli, "%c%s.", c->summary[0] - 'a' + 'A', c->summary + 1));
     if (c->details)
         print_wrapped(c->details);
-    print_options(cli, c, /* global */ false);
+    print_options(cli, c, JOBQ__SECTION_COMMON);
+    print_options(cli, c, JOBQ__SECTION_ADVANCED);
     puts(".Pp");
     print_wrapped(
         jobq__cli_format(cli, "Exit status: %s.", c->exit_codes ? c->exit_codes : "0 success"));
@@ -207,6 +213,6 @@ void jobq__man_print(jobq__cli *cli)
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         print_command(cli, c);
     puts(".Ss Global options");
-    print_options(cli, NULL, /* global */ true);
+    print_options(cli, NULL, JOBQ__SECTION_GLOBAL);
     fputs(tail, stdout);
 }

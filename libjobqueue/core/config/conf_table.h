@@ -30,6 +30,7 @@ typedef struct jobq__option {
     const char *name; /* snake_case */
     jobq__type type;
     int scopes;                /* JOBQ_SCOPE_* */
+    bool advanced;             /* help and the reference list it after the common options */
     size_t offset;             /* into jobq__settings */
     double min, max;           /* in the unit the user writes */
     const char *range;         /* description of the valid values, for help and errors */

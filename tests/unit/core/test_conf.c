@@ -351,27 +351,25 @@ static void merges_only_explicit_options(void **state)
 
 static void option_table_is_consistent(void **state)
 {
-    const char *name, *type, *range, *default_value, *description;
-    int scopes;
+    jobq_option_info o;
     size_t n = 0;
 
     (void)state;
-    for (; jobq_conf_describe(n, &name, &type, &range, &default_value, &scopes, &description);
-         n++) {
+    for (; jobq_conf_describe(n, &o); n++) {
         /* scopes & -scopes is the lowest bit, so this picks the first scope of the option. */
-        jobq_conf *conf = jobq_conf_new(scopes & -scopes, JOBQ_STYLE_SNAKE);
+        jobq_conf *conf = jobq_conf_new(o.scopes & -o.scopes, JOBQ_STYLE_SNAKE);
 
-        assert_true(scopes > 0 && scopes < 128);
-        assert_true(strlen(type) && strlen(range) && strlen(description));
+        assert_true(o.scopes > 0 && o.scopes < 128);
+        assert_true(strlen(o.type) && strlen(o.range) && strlen(o.description));
         for (size_t k = 0; k < n; k++)
-            assert_string_not_equal(jobq__options[k].name, name);
-        if (default_value) /* every default must be a valid value */
-            assert_ok(jobq_conf_set(conf, name, default_value, strlen(default_value)));
+            assert_string_not_equal(jobq__options[k].name, o.name);
+        if (o.default_value) /* every default must be a valid value */
+            assert_ok(jobq_conf_set(conf, o.name, o.default_value, strlen(o.default_value)));
         jobq_conf_free(conf);
     }
     assert_int_equal(n, jobq__option_count);
     assert_true(n > 40);
-    assert_false(jobq_conf_describe(SIZE_MAX, NULL, NULL, NULL, NULL, NULL, NULL));
+    assert_false(jobq_conf_describe(SIZE_MAX, &o));
 }
 
 /* Rule G1: the default option values. */

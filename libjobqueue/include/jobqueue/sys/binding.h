@@ -30,12 +30,15 @@ JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int ki
 /* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if
  * the scopes differ, or JOBQ_ENOMEM. */
 JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
-/* Describes the i-th option, for help and documentation. Any output pointer may be NULL. The
- * strings are static, *default_out is NULL if there is no default, and *scopes_out is a bit mask of
- * JOBQ_SCOPE_*. Returns false if `i` is out of range. */
-JOBQ_API bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
-                                 const char **range_out, const char **default_out, int *scopes_out,
-                                 const char **description_out);
+/* Describes an option, for help and documentation. The strings are static. */
+typedef struct {
+    const char *name, *type, *range, *description;
+    const char *default_value; /* NULL if there is none */
+    int scopes;                /* bit mask of JOBQ_SCOPE_* */
+    bool advanced;             /* rarely needed, and listed after the common options */
+} jobq_option_info;
+/* Gets the i-th option. Returns false if `i` is out of range. */
+JOBQ_API bool jobq_conf_describe(size_t i, jobq_option_info *info_out);
 
 /* ---- queues ---------------------------------------------------------------------------------- */
 
