@@ -380,7 +380,9 @@ void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size)
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view)
 {
     if (!*view->placeholder)
-        return NULL;
+        return view->default_value && strcmp(view->default_value, "true") == 0
+                   ? jobq__cli_format(cli, "default true; turn it off with --%s=false", view->name)
+                   : NULL;
     return view->default_value
                ? jobq__cli_format(cli, "default %s; %s", view->default_value, view->range)
                : view->range;

@@ -29,6 +29,12 @@ load helpers
     sed -n '/^Advanced options:/,/^$/p' help | grep -q -e '--prefetch=N'
 }
 
+@test "help says how to turn off a flag that is on by default" {
+    run_jobqueue 0 help work
+    assert_stdout_contains 'default true; turn it off with --preload=false' '--check-connections=false'
+    refute_stdout_contains '--once=false'
+}
+
 @test "help explains that --stop-when-empty does not wait for retries (rule G3)" {
     run_jobqueue 0 help work
     assert_stdout_contains 'without waiting for delayed jobs or retries' 'above the longest backoff'
