@@ -177,8 +177,8 @@ static const jobq__command commands[] = {
         .name = "clear",
         .arguments = "QUEUE...",
         .summary = "delete the waiting jobs of queues, after confirmation",
-        .details =
-            "Ready and delayed jobs are deleted permanently. Running and dead jobs are kept.",
+        .details = "Ready, delayed and blocked jobs are deleted permanently. "
+                   "Running and dead jobs are kept.",
         .options = JOBQ__OPTS_FORCE,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .min_args = 1,
@@ -308,8 +308,8 @@ static const jobq__command commands[] = {
         .name = "monitor",
         .arguments = "QUEUE:MAX...",
         .summary = "check queues against size and age thresholds",
-        .details = "MAX applies to the backlog: ready, delayed and reserved jobs. With --max-age, "
-                   "\":MAX\" is optional. Separate queues with spaces or commas.",
+        .details = "MAX applies to the backlog: ready, delayed, blocked and reserved jobs. With "
+                   "--max-age, \":MAX\" is optional. Separate queues with spaces or commas.",
         .options = JOBQ__OPTS_AGE,
         .min_args = 1,
         .max_args = -1,

@@ -299,7 +299,7 @@ final class Queue
      */
     public function cancel(string $id, bool $hard = false): bool {}
 
-    /** Deletes all waiting jobs of the queue and returns their number. */
+    /** Deletes all ready, delayed and blocked jobs of the queue and returns their number. */
     public function clear(string $queue): int {}
 
     /**

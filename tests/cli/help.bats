@@ -35,6 +35,13 @@ load helpers
     refute_stdout_contains '--once=false'
 }
 
+@test "help names blocked jobs among those that clear deletes and monitor counts" {
+    for command in clear monitor; do
+        run_jobqueue 0 help "$command"
+        assert_stdout_contains blocked
+    done
+}
+
 @test "help explains that --stop-when-empty does not wait for retries (rule G3)" {
     run_jobqueue 0 help work
     assert_stdout_contains 'without waiting for delayed jobs or retries' 'above the longest backoff'

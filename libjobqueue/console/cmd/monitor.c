@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The monitor command: checks the backlog (ready, delayed and reserved jobs) and the waiting time
- * of queues against thresholds.
+ * The monitor command: checks the backlog (ready, delayed, blocked and reserved jobs) and the
+ * waiting time of queues against thresholds.
  */
 #include <string.h>
 

@@ -189,8 +189,9 @@
     "next_runs($self, /, name, count=5)\n--\n\n"                                               \
     "Returns the times of a schedule's next runs (1 to 1000) in UTC, or [] if it is paused.\n" \
     "Raises NotFound if there is no such schedule."
-#define DOC_CLEAR \
-    "clear($self, /, queue)\n--\n\nDeletes every waiting job of a queue and returns their number."
+#define DOC_CLEAR                    \
+    "clear($self, /, queue)\n--\n\n" \
+    "Deletes the ready, delayed and blocked jobs of a queue and returns their number."
 #define DOC_WORKERS                                                                               \
     "workers($self, /)\n--\n\n"                                                                   \
     "Returns a dict for each live worker, with the keys id, host, pid, name, queues, handlers,\n" \
