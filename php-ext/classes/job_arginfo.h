@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 5ea0e00d1f7c3efde1347a6c34a697a29c461de4 */
+ * Stub hash: 2bcd8efb918a07e025271ad70d4172acc9c6363f */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: ef3099d49367a55624811f22d9c5dd4766dff91c */
+ * Stub hash: 3e4b57213422698ac723e602e3a740c3f8c951e2 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -138,8 +138,6 @@ ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Queue_forget arginfo_class_JobQueue_Queue_retry
 
-#define arginfo_class_JobQueue_Queue_flush arginfo_class_JobQueue_Queue_retry
-
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_prune, 0, 0, IS_LONG, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dryRun, _IS_BOOL, 0, "false")
 	ZEND_ARG_TYPE_MASK(0, olderThan, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
@@ -268,7 +266,6 @@ ZEND_METHOD(JobQueue_Queue, jobs);
 ZEND_METHOD(JobQueue_Queue, dead);
 ZEND_METHOD(JobQueue_Queue, retry);
 ZEND_METHOD(JobQueue_Queue, forget);
-ZEND_METHOD(JobQueue_Queue, flush);
 ZEND_METHOD(JobQueue_Queue, prune);
 ZEND_METHOD(JobQueue_Queue, cancel);
 ZEND_METHOD(JobQueue_Queue, clear);
@@ -318,7 +315,6 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, dead, arginfo_class_JobQueue_Queue_dead, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, retry, arginfo_class_JobQueue_Queue_retry, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, forget, arginfo_class_JobQueue_Queue_forget, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, flush, arginfo_class_JobQueue_Queue_flush, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, prune, arginfo_class_JobQueue_Queue_prune, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, cancel, arginfo_class_JobQueue_Queue_cancel, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, clear, arginfo_class_JobQueue_Queue_clear, ZEND_ACC_PUBLIC)

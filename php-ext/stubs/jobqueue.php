@@ -943,13 +943,6 @@ final class Queue
     public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
-     * Deletes all dead jobs, or those that match the filter, and returns their number.
-     *
-     * @phpstan-param non-empty-list<string>|string|null $ids
-     */
-    public function flush(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
-
-    /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
      * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
      */
@@ -964,7 +957,7 @@ final class Queue
      */
     public function cancel(string $id, bool $hard = false): bool {}
 
-    /** Deletes all waiting jobs of the queue and returns their number. */
+    /** Deletes all ready, delayed and blocked jobs of the queue and returns their number. */
     public function clear(string $queue): int {}
 
     /**
@@ -1260,6 +1253,16 @@ final class Worker
      * @param int|float|null $timeout maximum run time of one attempt (default 60)
      * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?int $processes number of child processes that run jobs (default 1)
+     * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
+     * @param ?int $maxJobs stop after this many jobs (default 0)
+     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
+     * @param ?int $memory replace a child after its current job if its private memory exceeds this limit (default 128)
+     * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
+     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
+     * @param mixed $output log format, or the path of a log file (default auto)
+     * @phpstan-param string|resource|(callable(string): mixed)|null $output
+     * @param ?bool $verbose also log the start of each job (default false)
      * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
      * @param ?int $maxExceptions number of exceptions after which the job is marked dead (default 0)
      * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
@@ -1269,8 +1272,6 @@ final class Worker
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
-     * @param ?int $processes number of child processes that run jobs (default 1)
-     * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
      * @param int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
      * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
      * @phpstan-param non-empty-list<int>|string|null $weights
@@ -1278,14 +1279,9 @@ final class Worker
      * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
      * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
      * @param int|float|null $rest pause after each job (default 0)
-     * @param ?int $maxJobs stop after this many jobs (default 0)
-     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
-     * @param ?int $memory replace a child after its current job if its private memory exceeds this limit (default 128)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
      * @param int|float|null $recycleTime replace a child after it has run for this long (default 0)
-     * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
      * @param int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
-     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
      * @param int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
@@ -1298,16 +1294,13 @@ final class Worker
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
      * @param ?bool $recordStarts store the start of every attempt before it runs, not only of final attempts (default false)
-     * @param mixed $output log format, or the path of a log file (default auto)
-     * @phpstan-param string|resource|(callable(string): mixed)|null $output
-     * @param ?bool $verbose also log the start of each job (default false)
      * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1321,6 +1314,8 @@ final class Worker
      * @param int|float|null $timeout maximum run time of one attempt (default 60)
      * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?string $maps PHP: decode payload maps as arrays or as objects (default array)
+     * @phpstan-param 'array'|'object'|null $maps
      * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
      * @param ?int $maxExceptions number of exceptions after which the job is marked dead (default 0)
      * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
@@ -1329,14 +1324,12 @@ final class Worker
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
-     * @param ?string $maps PHP: decode payload maps as arrays or as objects (default array)
-     * @phpstan-param 'array'|'object'|null $maps
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?callable $failed the failure hook, called when a job of this handler becomes dead
      * @phpstan-param (callable(JobInfo, ?\Throwable): mixed)|null $failed
      * @throws \ValueError the name and version are registered already, or the worker has started
      */
-    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, ?string $maps = null, int|float|null $jitter = null, ?callable $failed = null): static {}
+    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
     /**
      * Registers job classes that have the #[AsJob] attribute, and the schedules that they declare.
@@ -1390,6 +1383,16 @@ final class Worker
      * @param int|float|null $timeout maximum run time of one attempt (default 60)
      * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?int $processes number of child processes that run jobs (default 1)
+     * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
+     * @param ?int $maxJobs stop after this many jobs (default 0)
+     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
+     * @param ?int $memory replace a child after its current job if its private memory exceeds this limit (default 128)
+     * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
+     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
+     * @param mixed $output log format, or the path of a log file (default auto)
+     * @phpstan-param string|resource|(callable(string): mixed)|null $output
+     * @param ?bool $verbose also log the start of each job (default false)
      * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
      * @param ?int $maxExceptions number of exceptions after which the job is marked dead (default 0)
      * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
@@ -1399,8 +1402,6 @@ final class Worker
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
-     * @param ?int $processes number of child processes that run jobs (default 1)
-     * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
      * @param int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
      * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
      * @phpstan-param non-empty-list<int>|string|null $weights
@@ -1408,14 +1409,9 @@ final class Worker
      * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
      * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
      * @param int|float|null $rest pause after each job (default 0)
-     * @param ?int $maxJobs stop after this many jobs (default 0)
-     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
-     * @param ?int $memory replace a child after its current job if its private memory exceeds this limit (default 128)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
      * @param int|float|null $recycleTime replace a child after it has run for this long (default 0)
-     * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
      * @param int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
-     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
      * @param int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
@@ -1428,16 +1424,13 @@ final class Worker
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
      * @param ?bool $recordStarts store the start of every attempt before it runs, not only of final attempts (default false)
-     * @param mixed $output log format, or the path of a log file (default auto)
-     * @phpstan-param string|resource|(callable(string): mixed)|null $output
-     * @param ?bool $verbose also log the start of each job (default false)
      * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.
