@@ -23,7 +23,7 @@
 
 #include "driver/pgsql/pgsql.h"
 #include "harness/server.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 
@@ -127,14 +127,14 @@ static void test_sql_header_matches_library(void **state)
             "\"context\": {\"trace\": \"abc\", \"u\": \"\xc3\xa4\"}}')");
     r = find_job("from-sql");
     assert_non_null(r);
-    assert_int_equal(jobq__envelope_write(&bytes, &h), 0);
+    assert_int_equal(jobq__header_write(&bytes, &h), 0);
     /* The server chooses the order of jsonb keys, so compare the decoded fields. */
     assert_int_equal(r->header.n, bytes.n);
     {
         jobq__arena arena = {0};
         jobq__header read;
 
-        assert_int_equal(jobq__envelope_read(r->header, &arena, &read), 0);
+        assert_int_equal(jobq__header_read(r->header, &arena, &read), 0);
         assert_int_equal(read.format, JOBQ_FORMAT_JSON);
         assert_int_equal(read.tries, 300);
         assert_int_equal(read.timeout_ms, 60000);

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 
@@ -837,7 +837,7 @@ static void test_sql_push_accepts_options(void **state)
     run_sql(client, "COMMIT");
     PQfinish(client);
     assert_true(find_job("a")->available_at_ms <= store_now() + 5000);
-    assert_int_equal(jobq__envelope_read(find_job("a")->header, &arena, &h), 0);
+    assert_int_equal(jobq__header_read(find_job("a")->header, &arena, &h), 0);
     assert_true(h.track && h.until_started);
     assert_int_equal(h.idempotent_for_ms, 90000); /* the value from "a", not "b" */
     jobq__arena_free(&arena);

@@ -29,7 +29,7 @@ static jobq_info *decode_header(const jobq_info *const_info)
     if (info->header_read)
         return info;
     info->header_read = true;
-    jobq__envelope_read(info->record->header, &info->arena, &info->header);
+    jobq__header_read(info->record->header, &info->arena, &info->header);
     return info;
 }
 
@@ -119,7 +119,7 @@ int jobq_info_check(const jobq_info *info)
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and only its id was kept");
     /* Decode again to set the error message. */
-    rc = jobq__envelope_read(r->header, &arena, &header);
+    rc = jobq__header_read(r->header, &arena, &header);
     jobq__arena_free(&arena);
     if (rc == 0)
         return jobq_payload_check(header.format, r->body.p, r->body.n);

@@ -9,7 +9,7 @@
 
 #include "core/job/result.h"
 #include "core/queue.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 
 /* A reference-counted page of records, shared by the jobq_info objects that point into it. */
 typedef struct {

@@ -360,7 +360,7 @@ static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
         return rc;
     fill_header(m, format, &header);
     jobq__buf_reset(&m->header);
-    rc = jobq__envelope_write(&m->header, &header);
+    rc = jobq__header_write(&m->header, &header);
     item->header = jobq__slice(m->header.n ? m->header.p : NULL, m->header.n);
     return rc;
 }

@@ -7,7 +7,7 @@
 
 #include "core/job/id.h"
 #include "core/queue.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "util/clock.h"
 #include "util/error.h"
 

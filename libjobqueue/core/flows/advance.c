@@ -11,7 +11,7 @@
 #include "core/flows/failure.h"
 #include "core/flows/pass.h"
 #include "core/job/result.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -424,7 +424,7 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
 
     if (!entry->event)
         return false;
-    if (jobq__envelope_read(entry->header, &txn->batch.arena, &header) == JOBQ_ENOMEM)
+    if (jobq__header_read(entry->header, &txn->batch.arena, &header) == JOBQ_ENOMEM)
         jobq__txn_fail(txn, JOBQ_ENOMEM);
     *out =
         (jobq__flow_event){.type = entry->event,

@@ -8,7 +8,7 @@
 
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "util/error.h"
 
 enum { ERROR_SIZE = sizeof(((jobq_flow_status *)NULL)->failed_error) };
@@ -71,7 +71,7 @@ jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failur
 {
     enum { ADDED_PAIRS = 4 };
     jobq__header header = {0};
-    const int rc = jobq__envelope_read(push.header, &txn->batch.arena, &header);
+    const int rc = jobq__header_read(push.header, &txn->batch.arena, &header);
     jobq__pair *pairs = jobq__txn_alloc(txn, (header.context_count + ADDED_PAIRS) * sizeof(*pairs));
 
     if (rc == JOBQ_ENOMEM)
@@ -84,7 +84,7 @@ jobq_slice jobq__failure_attach(jobq__txn *txn, const jobq__flow_failure *failur
         add_context(&header, pairs, "failed_key", failure->key);
         add_context(&header, pairs, "failed_name", failure->name);
         add_context(&header, pairs, "failed_error", failure->error);
-        jobq__txn_fail(txn, jobq__envelope_write(jobq__txn_encoder(txn), &header));
+        jobq__txn_fail(txn, jobq__header_write(jobq__txn_encoder(txn), &header));
         push.header = jobq__txn_encoded(txn);
     }
     jobq__encode_push(jobq__txn_encoder(txn), &push);

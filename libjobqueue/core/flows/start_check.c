@@ -20,7 +20,7 @@ typedef struct fetched_member {
 static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_member **list)
 {
     jobq__header header = {0};
-    const int rc = jobq__envelope_read(record->header, &fetched->arena, &header);
+    const int rc = jobq__header_read(record->header, &fetched->arena, &header);
     const int64_t index = rc < 0 ? -1 : jobq__member_index(header.flow.id, record->id);
     fetched_member *member;
 

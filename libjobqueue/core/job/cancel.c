@@ -28,7 +28,7 @@ static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena, i
 {
     jobq__header header = {0};
 
-    if (jobq__envelope_read(record->header, arena, &header) < 0)
+    if (jobq__header_read(record->header, arena, &header) < 0)
         jobq__error_clear(); /* an unreadable header gets the default retention */
     return jobq__retry_keep_cancelled_ms(&header, keep_dead_ms);
 }

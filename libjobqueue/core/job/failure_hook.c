@@ -63,11 +63,11 @@ static jobq_slice build_header(jobq__arena *arena, jobq_slice from)
     jobq__buf buf = {0};
     jobq_slice encoded = {0};
 
-    if (jobq__envelope_read(from, arena, &dead) == 0 && dead.has_timeout) {
+    if (jobq__header_read(from, arena, &dead) == 0 && dead.has_timeout) {
         header.has_timeout = true;
         header.timeout_ms = dead.timeout_ms;
     }
-    if (jobq__envelope_write(&buf, &header) == 0)
+    if (jobq__header_write(&buf, &header) == 0)
         encoded = jobq__arena_slice(arena, buf.p, buf.n);
     jobq__buf_free(&buf);
     return encoded;

@@ -45,7 +45,7 @@ void jobq__job_release_memory(jobq_job *job)
 /* A job with a newer header format waits indefinitely for a worker that can read it. */
 static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf *handler)
 {
-    int rc = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
+    int rc = jobq__header_read(job->header_bytes, &job->arena, &job->header);
 
     job->header_error = rc;
     jobq__policy_init(&job->policy, worker, handler, rc ? NULL : &job->header,

@@ -10,7 +10,7 @@
 
 #include "core/config/settings.h"
 #include "driver/interface.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 
 /* The reasons why a job is dead. The numbers are stored and the names are public, so neither may
  * change. */

@@ -10,7 +10,7 @@
 
 #include "core/job/id.h"
 #include "driver/queue_tag.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "payload/json_text.h"
 #include "util/error.h"
 #include "util/sha256.h"
@@ -206,7 +206,7 @@ static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, i
     jobq__header header = {0};
     jobq__pair *context;
 
-    jobq__txn_fail(txn, jobq__envelope_read(schedule->job.header, &txn->batch.arena, &header));
+    jobq__txn_fail(txn, jobq__header_read(schedule->job.header, &txn->batch.arena, &header));
     context = jobq__txn_alloc(txn, (header.context_count + 2) * sizeof(*context));
     if (!context)
         return jobq__slice(NULL, 0);
@@ -220,7 +220,7 @@ static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, i
     header.context = context;
     header.replaceable = schedule->job.unique.p != NULL;
     if (!txn->error)
-        jobq__txn_fail(txn, jobq__envelope_write(jobq__txn_encoder(txn), &header));
+        jobq__txn_fail(txn, jobq__header_write(jobq__txn_encoder(txn), &header));
     return jobq__txn_encoded(txn);
 }
 

@@ -61,7 +61,7 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
     job->version = message->version;
     job->priority = message->priority;
     job->policy = message->policy;
-    job->header_error = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
+    job->header_error = jobq__header_read(job->header_bytes, &job->arena, &job->header);
     return job->header_error != JOBQ_ENOMEM;
 }
 

@@ -163,7 +163,7 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__delivery *delivery = inflight->delivery;
     jobq__header header = {0};
     const int header_error =
-        jobq__envelope_read(record->header, &inflight->fetch->batch.arena, &header);
+        jobq__header_read(record->header, &inflight->fetch->batch.arena, &header);
 
     delivery->policy = *policy;
     jobq__policy_apply_header(&delivery->policy, header_error ? NULL : &header,

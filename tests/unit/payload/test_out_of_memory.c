@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "harness/harness.h"
-#include "payload/envelope.h"
+#include "payload/header.h"
 #include "util/alloc.h"
 
 static jobq__buf large_json, large_body;
@@ -115,7 +115,7 @@ static int do_from_json(void)
     return rc;
 }
 
-static int do_envelope(void)
+static int do_header(void)
 {
     static const char json[] =
         "\1j{\"t\":5,\"c\":{\"\\u0061\":\"\\u0062\",\"c\":\"d\"},\"new\":[[[]]]}";
@@ -123,10 +123,10 @@ static int do_envelope(void)
     jobq__arena arena = {0};
     jobq__buf out = {0};
     jobq__header h = {.tries = 99};
-    int rc = jobq__envelope_read(bytes, &arena, &h);
+    int rc = jobq__header_read(bytes, &arena, &h);
 
     if (rc == 0)
-        rc = jobq__envelope_write(&out, &h);
+        rc = jobq__header_write(&out, &h);
     else
         assert_int_equal(h.tries, 99);
     jobq__buf_free(&out);
@@ -138,9 +138,9 @@ static const struct {
     const char *name;
     int (*run)(void);
 } operations[] = {
-    {"write", do_write},       {"read msgpack", do_read_msgpack}, {"read json", do_read_json},
-    {"check", do_check},       {"to json", do_to_json},           {"from json", do_from_json},
-    {"envelope", do_envelope},
+    {"write", do_write},   {"read msgpack", do_read_msgpack}, {"read json", do_read_json},
+    {"check", do_check},   {"to json", do_to_json},           {"from json", do_from_json},
+    {"header", do_header},
 };
 
 static void test_each_allocation(void **state)

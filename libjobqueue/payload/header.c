@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the job header (the envelope), which holds the push options and the context.
+ * Encodes and decodes the job header, which holds the push options and the context.
  * Its map has single-letter keys, and times are in ms:
  *
  *   t  tries
@@ -20,7 +20,7 @@
  * store can then copy them to a replacing job without parsing the header (see
  * driver/retention_flags.h).
  */
-#include "payload/envelope.h"
+#include "payload/header.h"
 
 #include <msgpack.h>
 #include <string.h>
@@ -107,8 +107,8 @@ static void put_flow(msgpack_packer *packer, const jobq__flow_link *flow)
 
 static size_t backoff_entries(const jobq__header *h)
 {
-    return h->backoff_count < JOBQ__ENVELOPE_BACKOFF_MAX ? h->backoff_count
-                                                         : JOBQ__ENVELOPE_BACKOFF_MAX;
+    return h->backoff_count < JOBQ__HEADER_BACKOFF_MAX ? h->backoff_count
+                                                       : JOBQ__HEADER_BACKOFF_MAX;
 }
 
 static const char letters[F_COUNT + 1] = "toberRxXdksicf"; /* indexed by `field` */
@@ -169,9 +169,9 @@ static void put_retention_flags(msgpack_packer *packer, const jobq__header *h)
         msgpack_pack_false(packer);
 }
 
-int jobq__envelope_write(jobq__buf *out, const jobq__header *h)
+int jobq__header_write(jobq__buf *out, const jobq__header *h)
 {
-    const char prefix[PREFIX_SIZE] = {JOBQ__ENVELOPE_VERSION,
+    const char prefix[PREFIX_SIZE] = {JOBQ__HEADER_VERSION,
                                       h->format == JOBQ_FORMAT_JSON ? 'j' : 'm'};
     const unsigned retention = h->replaceable ? 1u << F_IDEMPOTENT | 1u << F_TRACK : 0;
     const unsigned present = present_fields(h) | retention;
@@ -253,7 +253,7 @@ static int read_numbers(header_reader *in, const jobq_token *list, size_t max, c
 
 static int read_backoff(header_reader *in, const jobq_token *t)
 {
-    int n = read_numbers(in, t, JOBQ__ENVELOPE_BACKOFF_MAX,
+    int n = read_numbers(in, t, JOBQ__HEADER_BACKOFF_MAX,
                          "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0");
 
     if (n < 0)
@@ -471,11 +471,11 @@ static int read_prefix(const unsigned char *p, size_t n, jobq__header *h_out)
 
     if (n > 1 && (format == 'm' || format == 'j'))
         h_out->format = format == 'j' ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK;
-    if (p[0] > JOBQ__ENVELOPE_VERSION)
+    if (p[0] > JOBQ__HEADER_VERSION)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "job header has protocol version %u, this library reads up to %d",
-                               p[0], JOBQ__ENVELOPE_VERSION);
-    if (p[0] < JOBQ__ENVELOPE_VERSION)
+                               p[0], JOBQ__HEADER_VERSION);
+    if (p[0] < JOBQ__HEADER_VERSION)
         return malformed("its first byte, the protocol version, is 0");
     if (n < PREFIX_SIZE)
         return malformed("its second byte, the body's format, is missing");
@@ -484,7 +484,7 @@ static int read_prefix(const unsigned char *p, size_t n, jobq__header *h_out)
     return n > PREFIX_SIZE;
 }
 
-int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
+int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
 {
     const char *p = bytes.p;
     header_reader in;

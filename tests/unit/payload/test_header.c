@@ -2,11 +2,11 @@
  *
  * Tests the job header: encoding, decoding, malformed input and future versions (rules A8, A9).
  *
- * The header (envelope) holds the options that are stored with a job. It is empty, or consists of
+ * The header holds the options that are stored with a job. It is empty, or consists of
  * the protocol version (one byte), the body's format ('m' for MessagePack, 'j' for JSON) and an
  * optional map with one-letter keys, such as "t" for tries.
  */
-#include "payload/envelope.h"
+#include "payload/header.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -102,12 +102,12 @@ static void test_round_trip(void **state)
         jobq__header h;
 
         print_message("# %s\n", valid_headers[i].name);
-        assert_ok(jobq__envelope_write(&out, &valid_headers[i].h));
+        assert_ok(jobq__header_write(&out, &valid_headers[i].h));
         assert_int_equal(out.n, valid_headers[i].n);
         if (out.n)
             assert_memory_equal(out.p, valid_headers[i].bytes, out.n);
-        assert_ok(jobq__envelope_read((jobq_slice){valid_headers[i].bytes, valid_headers[i].n},
-                                      &arena, &h));
+        assert_ok(jobq__header_read((jobq_slice){valid_headers[i].bytes, valid_headers[i].n},
+                                    &arena, &h));
         assert_same(&h, &valid_headers[i].h);
         jobq__buf_free(&out);
         jobq__arena_free(&arena);
@@ -117,7 +117,7 @@ static void test_round_trip(void **state)
 static int read_text(const char *bytes, size_t n, jobq__header *h)
 {
     static jobq__arena arena;
-    int rc = jobq__envelope_read((jobq_slice){bytes, n}, &arena, h);
+    int rc = jobq__header_read((jobq_slice){bytes, n}, &arena, h);
 
     if (rc < 0)
         jobq__arena_free(&arena);
@@ -135,7 +135,7 @@ static void test_accepts_json_and_unknown_keys(void **state)
     jobq__header h;
 
     (void)state;
-    assert_ok(jobq__envelope_read((jobq_slice){json, sizeof(json) - 1}, &arena, &h));
+    assert_ok(jobq__header_read((jobq_slice){json, sizeof(json) - 1}, &arena, &h));
     assert_true(h.format == JOBQ_FORMAT_JSON && h.has_tries && h.tries == 5);
     assert_true(h.has_backoff && h.backoff_count == 2 && h.backoff_ms[1] == 2);
     assert_int_equal(h.context_count, 2);
@@ -148,7 +148,7 @@ static void test_accepts_json_and_unknown_keys(void **state)
     assert_ok(READ("\1m\x80", &h));
     assert_ok(READ("\1j{\"\":[[]],\"tt\":{\"t\":9},\"T\":1}", &h));
     assert_false(h.has_tries);
-    assert_ok(jobq__envelope_read((jobq_slice){NULL, 0}, NULL, &h));
+    assert_ok(jobq__header_read((jobq_slice){NULL, 0}, NULL, &h));
     assert_int_equal(h.format, JOBQ_FORMAT_MSGPACK);
 }
 
@@ -250,5 +250,5 @@ int main(void)
         cmocka_unit_test(test_newer_version),
     };
 
-    return cmocka_run_group_tests_name("payload/envelope (rules A8, A9)", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("payload/header (rules A8, A9)", tests, NULL, NULL);
 }

@@ -2,7 +2,7 @@
  *
  * Fuzzes job header parsing. An accepted header must survive a round trip unchanged.
  */
-#include "payload/envelope.h"
+#include "payload/header.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -39,13 +39,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     jobq__arena arena = {0};
     jobq__buf out = {0};
     jobq__header first = {.format = 7}, second;
-    int rc = jobq__envelope_read(bytes, &arena, &first);
+    int rc = jobq__header_read(bytes, &arena, &first);
 
     require(rc == 0 || rc == JOBQ_EPAYLOAD || rc == JOBQ_EUNSUPPORTED);
     if (rc == 0) {
-        require(jobq__envelope_write(&out, &first) == 0);
+        require(jobq__header_write(&out, &first) == 0);
         bytes = (jobq_slice){out.p, out.n};
-        require(jobq__envelope_read(bytes, &arena, &second) == 0);
+        require(jobq__header_read(bytes, &arena, &second) == 0);
         compare(&first, &second);
     } else {
         require(jobq_error_code(jobq_error_last()) == rc);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job header (the envelope) holds the body's format, the push options and the context (see
+ * The job header holds the body's format, the push options and the context (see
  * doc/reference/payload.md):
  *
  *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead
@@ -10,15 +10,15 @@
  * An empty header means version 1, MessagePack and no options. Headers are never re-encoded, so
  * unknown keys are preserved.
  */
-#ifndef JOBQ_PAYLOAD_ENVELOPE_H
-#define JOBQ_PAYLOAD_ENVELOPE_H
+#ifndef JOBQ_PAYLOAD_HEADER_H
+#define JOBQ_PAYLOAD_HEADER_H
 
 #include <jobqueue/payload.h>
 #include <jobqueue/statement.h>
 
 #include "util/buf.h"
 
-enum { JOBQ__ENVELOPE_VERSION = 1, JOBQ__CONTEXT_MAX = 8192, JOBQ__ENVELOPE_BACKOFF_MAX = 16 };
+enum { JOBQ__HEADER_VERSION = 1, JOBQ__CONTEXT_MAX = 8192, JOBQ__HEADER_BACKOFF_MAX = 16 };
 
 typedef struct {
     jobq_slice key, value;
@@ -41,18 +41,18 @@ typedef struct {
     uint8_t backoff_count;
     int64_t tries, timeout_ms, retry_until_ms, expires_ms;
     int64_t idempotent_for_ms; /* deduplication window, or 0 */
-    int64_t backoff_ms[JOBQ__ENVELOPE_BACKOFF_MAX];
+    int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX];
     const jobq__pair *context;
     size_t context_count;
     jobq__flow_link flow;
 } jobq__header;
 
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */
-int jobq__envelope_write(jobq__buf *out, const jobq__header *h);
+int jobq__header_write(jobq__buf *out, const jobq__header *h);
 /* Decodes a header. Context slices point into `bytes` or the arena. Returns JOBQ_EUNSUPPORTED for a
  * newer protocol version and JOBQ_EPAYLOAD for malformed input. On failure only the format is set,
  * provided that byte 1 is present. */
-int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
+int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
 /* Implements jobq_job_context and jobq_info_context. */
 bool jobq__header_context(const jobq__header *h, size_t i, const char **key, size_t *key_n,
                           const char **value, size_t *value_n);
