@@ -410,7 +410,7 @@ static void start_member(jobq_flow *flow, jobq_slice encoded)
                             .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = encoded});
 }
 
-/* All nodes are stored before the first member starts, so that a member finds its successors. */
+/* All nodes are stored before the first member starts, so that a member finds its dependents. */
 static int store_graph(jobq_flow *flow)
 {
     jobq__graph *graph = &flow->graph;

@@ -175,7 +175,7 @@ static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
                    (jobq__task){.type = JOBQ__TASK_NOTIFY, .flow = flow, .index = event->index});
 }
 
-/* The successors of a failed member need no change. They keep waiting for it, so a retry of the
+/* The dependents of a failed member need no change. They keep waiting for it, so a retry of the
  * member resumes the flow. */
 static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
 {

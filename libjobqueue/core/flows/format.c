@@ -352,9 +352,9 @@ jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
     jobq__decoder in = jobq__record_open(value);
     jobq__node node = {0};
 
-    node.successors = jobq__decode_bytes(&in);
+    node.dependents = jobq__decode_bytes(&in);
     node.push = jobq__decode_rest(&in);
-    if (value.p && (in.failed || node.successors.n % JOBQ__SUCCESSOR_SIZE != 0))
+    if (value.p && (in.failed || node.dependents.n % JOBQ__DEPENDENT_SIZE != 0))
         return (jobq__node){.is_damaged = true};
     return node;
 }
@@ -364,31 +364,31 @@ void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node n
     const jobq_slice key = jobq__member_node_key(txn, flow, index);
     jobq__buf *value = jobq__txn_encoder(txn);
 
-    if (node.successors.n == 0 && node.push.n == 0) {
+    if (node.dependents.n == 0 && node.push.n == 0) {
         jobq__txn_delete(txn, key);
         return;
     }
-    jobq__encode_bytes(value, node.successors);
+    jobq__encode_bytes(value, node.dependents);
     if (node.push.n > 0)
         jobq__buf_add(value, node.push.p, node.push.n);
     jobq__txn_put(txn, key, jobq__txn_sealed(txn));
 }
 
-void jobq__successor_encode(jobq__buf *out, jobq__successor successor)
+void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent)
 {
-    jobq__encode_int(out, successor.index);
-    jobq__encode_int(out, successor.bytes);
+    jobq__encode_int(out, dependent.index);
+    jobq__encode_int(out, dependent.bytes);
 }
 
-jobq__successor jobq__successor_at(jobq_slice successors, int64_t i)
+jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
 {
-    const char *entry = (const char *)successors.p + i * JOBQ__SUCCESSOR_SIZE;
-    jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__SUCCESSOR_SIZE));
-    jobq__successor successor;
+    const char *entry = (const char *)dependents.p + i * JOBQ__DEPENDENT_SIZE;
+    jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__DEPENDENT_SIZE));
+    jobq__dependent dependent;
 
-    successor.index = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
-    successor.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
-    return successor;
+    dependent.index = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
+    dependent.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
+    return dependent;
 }
 
 /* ---- the outline ----------------------------------------------------------------------------- */

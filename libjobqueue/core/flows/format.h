@@ -49,7 +49,7 @@ jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
 
 /* All other keys of a flow start with this prefix. */
 jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
-/* The key of a jobq__node, which exists until the node's successors have been notified. */
+/* The key of a jobq__node, which exists until the node's dependents have been notified. */
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 /* The key of a member's number of unfinished dependencies. If it is absent, that number is 1. */
 jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
@@ -97,7 +97,7 @@ typedef struct {
     int64_t started, done, failed; /* a member is started when it is enqueued */
     int64_t skipped;        /* started members that were deleted because the flow was stopped */
     int64_t dead;           /* includes callbacks */
-    int64_t notifying;      /* done members whose successors have not all been notified */
+    int64_t notifying;      /* done members whose dependents have not all been notified */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
     int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
     int64_t triggered;                           /* a bit for each callback */
@@ -155,7 +155,7 @@ void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
 
 /* A node is what the flow keeps of a callback, or of a member of a chain or graph. */
 typedef struct {
-    jobq_slice successors; /* the encoded jobq__successor entries */
+    jobq_slice dependents; /* the encoded jobq__dependent entries */
     jobq_slice push;       /* the encoded job; empty once it has been enqueued */
     bool is_damaged;       /* the slices are then empty */
 } jobq__node;
@@ -164,14 +164,14 @@ typedef struct {
  * bound the amount of data that it reads. */
 typedef struct {
     int64_t index, bytes;
-} jobq__successor;
-enum { JOBQ__SUCCESSOR_SIZE = 16 };
+} jobq__dependent;
+enum { JOBQ__DEPENDENT_SIZE = 16 };
 
 jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index);
 /* Deletes the key if the node is empty. */
 void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node);
-void jobq__successor_encode(jobq__buf *out, jobq__successor successor);
-jobq__successor jobq__successor_at(jobq_slice successors, int64_t i);
+void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent);
+jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i);
 
 /* ---- the outline ----------------------------------------------------------------------------- */
 

@@ -149,24 +149,24 @@ static int find_dependencies(jobq__graph *graph)
     return graph->count > 0 && graph->members[0].key ? resolve_keys(graph) : 0;
 }
 
-static int find_successors(jobq__graph *graph)
+static int find_dependents(jobq__graph *graph)
 {
     jobq__graph_member *members = graph->members;
 
     for (size_t i = 0; i < graph->count; i++)
         for (size_t k = 0; k < members[i].dependency_count; k++)
-            members[members[i].dependencies[k]].successor_count++;
+            members[members[i].dependencies[k]].dependent_count++;
     for (size_t i = 0; i < graph->count; i++) {
-        members[i].successors = allocate_array(graph, members[i].successor_count, sizeof(size_t));
-        members[i].successor_count = 0;
-        if (!members[i].successors)
+        members[i].dependents = allocate_array(graph, members[i].dependent_count, sizeof(size_t));
+        members[i].dependent_count = 0;
+        if (!members[i].dependents)
             return jobq__error_nomem();
     }
     for (size_t i = 0; i < graph->count; i++) {
         for (size_t k = 0; k < members[i].dependency_count; k++) {
             jobq__graph_member *dependency = &members[members[i].dependencies[k]];
 
-            dependency->successors[dependency->successor_count++] = i;
+            dependency->dependents[dependency->dependent_count++] = i;
         }
     }
     return 0;
@@ -219,9 +219,9 @@ static int check_cycles(jobq__graph *graph)
     while (count > 0) {
         const jobq__graph_member *member = &graph->members[startable[--count]];
 
-        for (size_t k = 0; k < member->successor_count; k++)
-            if (--unmet[member->successors[k]] == 0)
-                startable[count++] = member->successors[k];
+        for (size_t k = 0; k < member->dependent_count; k++)
+            if (--unmet[member->dependents[k]] == 0)
+                startable[count++] = member->dependents[k];
     }
     for (size_t i = 0; i < graph->count; i++)
         if (unmet[i] > 0)
@@ -233,7 +233,7 @@ int jobq__graph_link(jobq__graph *graph)
 {
     int rc = find_dependencies(graph);
 
-    rc = rc < 0 ? rc : find_successors(graph);
+    rc = rc < 0 ? rc : find_dependents(graph);
     return rc < 0 ? rc : check_cycles(graph);
 }
 
@@ -271,21 +271,21 @@ size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jo
     if (i % JOBQ__OUTLINE_PAGE == 0)
         store_outline_page(graph, i, txn, flow);
     jobq__buf_reset(&graph->scratch);
-    for (size_t k = 0; k < member->successor_count; k++) {
-        const jobq__graph_member *next = &graph->members[member->successors[k]];
-        const size_t bytes = next->push.n + next->successor_count * JOBQ__SUCCESSOR_SIZE;
+    for (size_t k = 0; k < member->dependent_count; k++) {
+        const jobq__graph_member *next = &graph->members[member->dependents[k]];
+        const size_t bytes = next->push.n + next->dependent_count * JOBQ__DEPENDENT_SIZE;
 
-        jobq__successor_encode(&graph->scratch,
-                               (jobq__successor){(int64_t)member->successors[k], (int64_t)bytes});
+        jobq__dependent_encode(&graph->scratch,
+                               (jobq__dependent){(int64_t)member->dependents[k], (int64_t)bytes});
     }
     if (graph->scratch.failed)
         jobq__txn_fail(txn, jobq__error_nomem());
-    node.successors = jobq__slice(graph->scratch.p, graph->scratch.n);
+    node.dependents = jobq__slice(graph->scratch.p, graph->scratch.n);
     if (member->dependency_count > 0)
         node.push = member->push;
-    if (node.successors.n + node.push.n > 0)
+    if (node.dependents.n + node.push.n > 0)
         jobq__node_put(txn, flow, (int64_t)i, node);
     if (member->dependency_count > 1)
         jobq__member_unmet_put(txn, flow, (int64_t)i, (int64_t)member->dependency_count);
-    return node.successors.n + node.push.n;
+    return node.dependents.n + node.push.n;
 }

@@ -14,8 +14,8 @@ typedef struct {
     size_t after_count;
     jobq_slice push; /* the encoded job */
     /* Set by jobq__graph_link: */
-    size_t *dependencies, *successors; /* indexes of members, without duplicates */
-    size_t dependency_count, successor_count;
+    size_t *dependencies, *dependents; /* indexes of members, without duplicates */
+    size_t dependency_count, dependent_count;
 } jobq__graph_member;
 
 /* Zero-initialize it. */

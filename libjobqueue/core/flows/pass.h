@@ -22,7 +22,7 @@ typedef struct jobq__live_flow {
 
 /* The type of a task, and the first byte of the subject of its timer. */
 typedef enum {
-    JOBQ__TASK_NOTIFY = 'n',   /* tell the successors of member `index` that it is done */
+    JOBQ__TASK_NOTIFY = 'n',   /* tell the dependents of member `index` that it is done */
     JOBQ__TASK_CALLBACK = 'c', /* enqueue the callback that has this `index` */
     JOBQ__TASK_STOP = 's',     /* start a sweep in each queue of a stopped flow */
     JOBQ__TASK_ABANDON = 'a',  /* check whether the creator is still storing chunks */
@@ -36,7 +36,7 @@ typedef struct jobq__task {
     jobq__task_type type;
     jobq__live_flow *flow;
     int64_t index;
-    int64_t position, end; /* the next successor, and the first that was not prefetched */
+    int64_t position, end; /* the next dependent, and the first that was not prefetched */
 } jobq__task;
 
 typedef struct {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tasks: the work on flows whose size is unbounded, such as enqueueing the successors of a member.
+ * Tasks: the work on flows whose size is unbounded, such as enqueueing the dependents of a member.
  * A round of the coordinator does as much of it as its commit has room for, and stores the rest in
  * timers. A node is the stored form of a job that has not been enqueued yet (format.h).
  */
@@ -80,7 +80,7 @@ bool jobq__pass_has_time(jobq__flow_pass *pass)
 /* ---- enqueueing ------------------------------------------------------------------------------ */
 
 /* Returns false if the round has already read as many nodes as it may. */
-static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jobq__successor node)
+static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jobq__dependent node)
 {
     if (pass->read_nodes >= MAX_READ_NODES || pass->read_bytes >= MAX_READ_BYTES)
         return false;
@@ -108,7 +108,7 @@ static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t i
         node.push = jobq__failure_attach(pass->txn, &flow->summary.failure, push);
     jobq__pass_send(pass, &(jobq__flow_event){
                               .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
-    jobq__node_put(pass->txn, flow->id, index, (jobq__node){.successors = node.successors});
+    jobq__node_put(pass->txn, flow->id, index, (jobq__node){.dependents = node.dependents});
     return true;
 }
 
@@ -127,11 +127,11 @@ static bool meet_dependency(jobq__flow_pass *pass, jobq__live_flow *flow, int64_
     return unmet == 1;
 }
 
-static jobq_slice successors_of(jobq__txn *txn, const jobq__task *task)
+static jobq_slice dependents_of(jobq__txn *txn, const jobq__task *task)
 {
     if (jobq__flow_is_stopped(&task->flow->summary))
         return jobq__slice(NULL, 0);
-    return jobq__node_get(txn, task->flow->id, task->index).successors;
+    return jobq__node_get(txn, task->flow->id, task->index).dependents;
 }
 
 /* Prefetches the nodes that the task will enqueue, and sets its `end`. */
@@ -144,32 +144,32 @@ static void prefetch_task(jobq__flow_pass *pass, jobq__task *task)
         const int64_t which = task->index - JOBQ__FIRST_CALLBACK_INDEX;
 
         task->end += prefetch_node(
-            pass, flow, (jobq__successor){task->index, flow->summary.callback_bytes[which]});
+            pass, flow, (jobq__dependent){task->index, flow->summary.callback_bytes[which]});
     } else if (task->type == JOBQ__TASK_NOTIFY) {
-        const jobq_slice successors = successors_of(pass->txn, task);
+        const jobq_slice dependents = dependents_of(pass->txn, task);
 
-        while ((size_t)task->end < successors.n / JOBQ__SUCCESSOR_SIZE &&
-               prefetch_node(pass, flow, jobq__successor_at(successors, task->end)))
+        while ((size_t)task->end < dependents.n / JOBQ__DEPENDENT_SIZE &&
+               prefetch_node(pass, flow, jobq__dependent_at(dependents, task->end)))
             task->end++;
     }
 }
 
 /* The functions that run a task return false if it must continue in the next round. */
 
-static bool notify_successors(jobq__flow_pass *pass, jobq__task *task)
+static bool notify_dependents(jobq__flow_pass *pass, jobq__task *task)
 {
     jobq__live_flow *flow = task->flow;
-    const jobq_slice successors = successors_of(pass->txn, task);
+    const jobq_slice dependents = dependents_of(pass->txn, task);
 
-    for (; (size_t)task->position < successors.n / JOBQ__SUCCESSOR_SIZE; task->position++) {
-        const int64_t index = jobq__successor_at(successors, task->position).index;
+    for (; (size_t)task->position < dependents.n / JOBQ__DEPENDENT_SIZE; task->position++) {
+        const int64_t index = jobq__dependent_at(dependents, task->position).index;
 
         if (task->position >= task->end || !jobq__txn_has_room(pass->txn))
             return false;
         if (meet_dependency(pass, flow, index))
             flow->summary.started += enqueue_node(pass, flow, index);
     }
-    if (successors.n == 0 && jobq__node_get(pass->txn, flow->id, task->index).is_damaged)
+    if (dependents.n == 0 && jobq__node_get(pass->txn, flow->id, task->index).is_damaged)
         jobq__pass_set_aside(pass, flow, task->index);
     else
         jobq__node_put(pass->txn, flow->id, task->index, (jobq__node){0});
@@ -247,7 +247,7 @@ static bool run_task(jobq__flow_pass *pass, jobq__task *task)
         return false;
     switch (task->type) {
     case JOBQ__TASK_NOTIFY:
-        return notify_successors(pass, task);
+        return notify_dependents(pass, task);
     case JOBQ__TASK_CALLBACK:
         return enqueue_callback(pass, task);
     case JOBQ__TASK_STOP:
@@ -272,7 +272,7 @@ void jobq__tasks_run(jobq__flow_pass *pass)
 
         pass->tasks = NULL;
         pass->tasks_end = &pass->tasks;
-        /* One read fetches the lists of successors, and another one the successors. */
+        /* One read fetches the lists of dependents, and another one the dependents. */
         for (const jobq__task *task = first; task; task = task->next)
             if (task->type == JOBQ__TASK_NOTIFY)
                 jobq__txn_prefetch(txn, jobq__member_node_key(txn, task->flow->id, task->index));

@@ -304,7 +304,7 @@ static void test_invalid_flows_store_nothing(void **state)
 }
 
 /* Rule V2. */
-static void test_capacity_refuses_producers_but_not_successors(void **state)
+static void test_capacity_refuses_producers_but_not_dependents(void **state)
 {
     const char *const members[] = {"x", "x@a"};
 
@@ -1105,7 +1105,7 @@ int main(void)
         TEST(test_member_waits_for_all_dependencies),
         TEST(test_wide_graph_takes_several_rounds),
         TEST(test_invalid_flows_store_nothing),
-        TEST(test_capacity_refuses_producers_but_not_successors),
+        TEST(test_capacity_refuses_producers_but_not_dependents),
         TEST(test_missing_result_is_not_nil),
         TEST(test_empty_batch_succeeds),
         TEST(test_retry_resumes_a_failed_flow),
