@@ -11,7 +11,7 @@ from typing import Any
 
 from serving import PROGRAM, Server
 
-# The slots of SQLite's table of metrics. RUNS and WAITS are the first buckets of the histograms.
+# Counters in SQLite's metrics table. RUNS and WAITS are the first buckets of the histograms.
 DONE, FAILED, RUN_SUM, RUNS, WAITS = 1, 2, 7, 16, 40
 
 
@@ -50,13 +50,13 @@ def work(dsn: str, queue: str, command: str = "true") -> None:
     subprocess.run([PROGRAM, "work", *options, "--stop-when-empty"], check=True, timeout=120)
 
 
-def set_metrics(dsn: str, queue: str, minute: int, slots: dict[int, int]) -> None:
+def set_metrics(dsn: str, queue: str, minute: int, counters: dict[int, int]) -> None:
     """Writes to a SQLite store directly, because the API cannot record metrics in the past."""
     path = dsn.removeprefix("sqlite://").partition("?")[0]
     with closing(sqlite3.connect(path, timeout=60)) as database, database:
         database.executemany(
             "REPLACE INTO jobqueue_metric SELECT ?, id, ?, ? FROM jobqueue_queue WHERE name = ?",
-            [(minute, slot, value, queue) for slot, value in slots.items()],
+            [(minute, counter, value, queue) for counter, value in counters.items()],
         )
 
 

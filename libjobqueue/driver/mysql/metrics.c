@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Per-minute metrics of each queue, stored as one row per nonzero value. A row's slot is the number
- * of the counter or histogram bucket (driver/output.h).
+ * Per-minute metrics of each queue, stored as one row per nonzero value. driver/output.h numbers
+ * the counters, which include the histogram buckets.
  */
 #include <stdlib.h>
 
@@ -11,7 +11,7 @@
 #include "util/alloc.h"
 
 enum { ROWS_PER_STATEMENT = 256, RETENTION_MINUTES = 24 * 60 };
-enum { QUEUE, MINUTE, SLOT, AMOUNT, ROW_SIZE };
+enum { QUEUE, MINUTE, COUNTER, AMOUNT, ROW_SIZE };
 
 typedef struct {
     mysql_arg rows[ROWS_PER_STATEMENT][ROW_SIZE];
@@ -45,13 +45,13 @@ static int write_metrics(mysql_store *store, void *context)
 
     writer->row_count = 0;
     for (size_t i = 0; i < writer->record_count; i++)
-        for (int slot = 0; slot < JOBQ__SQL_METRIC_SLOTS && rc == 0; slot++) {
+        for (int counter = 0; counter < JOBQ__SQL_METRIC_COUNTERS && rc == 0; counter++) {
             mysql_arg *row = writer->rows[writer->row_count];
 
             row[QUEUE] = bytes_arg(writer->records[i]->queue);
             row[MINUTE] = int_arg(writer->records[i]->minute);
-            row[SLOT] = int_arg(slot);
-            row[AMOUNT] = int_arg(jobq__sql_metric_slot(writer->records[i], slot));
+            row[COUNTER] = int_arg(counter);
+            row[AMOUNT] = int_arg(jobq__sql_metric_counter(writer->records[i], counter));
             if (row[AMOUNT].integer != 0 && ++writer->row_count == ROWS_PER_STATEMENT)
                 rc = flush_rows(store, writer);
         }

@@ -124,11 +124,12 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
  * counts pauses, restarts and cancel requests; the generation counts only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
-/* Each queue and minute has one numbered slot per counter and histogram bucket (see
- * driver/output.h). Returns the value of a slot, or 0 if the slot is not in use. */
-enum { JOBQ__SQL_METRIC_SLOTS = 16 /* slots for counters */ + JOBQ_METRIC_BUCKETS };
-int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot);
-/* The rows must be sorted by minute. Columns: minute, slot, value. Does not set params->now_ms. */
+/* Each queue and minute has numbered counters, which include the histogram buckets (see
+ * driver/output.h). Returns the value of a counter, or 0 if its number is not in use. */
+enum { JOBQ__SQL_METRIC_COUNTERS = 16 /* the first bucket */ + JOBQ_METRIC_BUCKETS };
+int64_t jobq__sql_metric_counter(const jobq_metrics_record *metrics, int counter);
+/* The rows must be sorted by minute. Columns: minute, counter, value. Does not set
+ * params->now_ms. */
 int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params);
 
 /* ---- audit.c --------------------------------------------------------------------------------- */

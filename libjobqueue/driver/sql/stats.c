@@ -2,8 +2,7 @@
  *
  * Converts result rows to queue names, job counts, worker records, pauses and metrics. The SQL
  * drivers share this code and supply the queries; sql.h documents each function. The control
- * version counts pauses, restarts and cancel requests; the generation counts only restarts. A
- * metric slot is the number under which a counter or histogram bucket is stored.
+ * version counts pauses, restarts and cancel requests; the generation counts only restarts.
  */
 #include "driver/output.h"
 #include "driver/sql/sql.h"
@@ -92,16 +91,16 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
     return rc;
 }
 
-int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot)
+int64_t jobq__sql_metric_counter(const jobq_metrics_record *metrics, int counter)
 {
-    if (slot >= JOBQ__METRIC_BUCKETS_OFFSET)
-        return metrics->buckets[slot - JOBQ__METRIC_BUCKETS_OFFSET];
-    return slot < JOBQ_METRIC_COUNTERS ? metrics->counts[slot] : 0;
+    if (counter >= JOBQ__METRIC_BUCKETS_OFFSET)
+        return metrics->buckets[counter - JOBQ__METRIC_BUCKETS_OFFSET];
+    return counter < JOBQ_METRIC_COUNTERS ? metrics->counts[counter] : 0;
 }
 
 int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params)
 {
-    enum { MINUTE, SLOT, VALUE };
+    enum { MINUTE, COUNTER, VALUE };
     jobq_metrics_record *last = NULL, **link = &params->records;
     int rc;
 
@@ -113,7 +112,7 @@ int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *param
             last = jobq__metrics_record_add(params, &link, minute);
         if (!last)
             return jobq__error_code();
-        jobq__metrics_record_set(last, rows->integer(rows, SLOT), rows->integer(rows, VALUE));
+        jobq__metrics_record_set(last, rows->integer(rows, COUNTER), rows->integer(rows, VALUE));
     }
     return rc;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Per-minute metrics of each queue, stored as one row per nonzero value. A row's slot is the number
- * of the counter or histogram bucket.
+ * Per-minute metrics of each queue, stored as one row per nonzero value. driver/output.h numbers
+ * the counters, which include the histogram buckets.
  */
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -11,13 +11,13 @@ static int add_record(sqlite_store *store, const jobq_metrics_record *record)
     int64_t queue;
     int rc = jobq__sqlite_queue_id(store, record->queue, /* create */ true, &queue);
 
-    for (int slot = 0; slot < JOBQ__SQL_METRIC_SLOTS && rc == 0; slot++) {
-        const int64_t value = jobq__sql_metric_slot(record, slot);
+    for (int counter = 0; counter < JOBQ__SQL_METRIC_COUNTERS && rc == 0; counter++) {
+        const int64_t value = jobq__sql_metric_counter(record, counter);
 
         if (value != 0)
             rc = jobq__sqlite_execute(
                 store, SQL_ADD_METRIC,
-                ARGS(INTEGER(record->minute), INTEGER(queue), INTEGER(slot), INTEGER(value)));
+                ARGS(INTEGER(record->minute), INTEGER(queue), INTEGER(counter), INTEGER(value)));
     }
     return rc;
 }

@@ -143,14 +143,14 @@ CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Per-minute metrics of the last day. `slot` numbers the values: 0 to 8 are counters, and the
+-- Per-minute metrics of the last day. Counters 0 to 8 are those of jobq_metrics_record, and the
 -- buckets of the histograms start at 16.
 CREATE TABLE IF NOT EXISTS jobqueue_metric (
-    queue  VARBINARY(129) NOT NULL,
-    minute BIGINT NOT NULL,
-    slot   TINYINT NOT NULL,
-    amount BIGINT NOT NULL,
-    PRIMARY KEY (queue, minute, slot),
+    queue   VARBINARY(129) NOT NULL,
+    minute  BIGINT NOT NULL,
+    counter TINYINT NOT NULL,
+    amount  BIGINT NOT NULL,
+    PRIMARY KEY (queue, minute, counter),
     KEY jobqueue_metric_age (minute)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 

@@ -193,9 +193,9 @@ CREATE TABLE jobqueue_metric(
     minute INTEGER NOT NULL,
     queue INTEGER NOT NULL,
     -- 0 to 6: the counters of jobq_metrics_record. 16 and above: its histogram buckets.
-    slot INTEGER NOT NULL,
+    counter INTEGER NOT NULL,
     value INTEGER NOT NULL,
-    PRIMARY KEY(minute, queue, slot)
+    PRIMARY KEY(minute, queue, counter)
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
 

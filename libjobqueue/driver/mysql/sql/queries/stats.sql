@@ -3,8 +3,7 @@
 -- Job counts, queue names and metrics (stats.c, metrics.c).
 --
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
--- job that waits for a reserved job to release its unique key. A metric's slot is the number of its
--- counter or histogram bucket.
+-- job that waits for a reserved job to release its unique key.
 -- The column state_or_worker holds a job's state or, for a reserved job, the primary key of its
 -- worker's row (FIRST_WORKER or higher). A ranking is 9 minus the priority. Names in braces are
 -- defined here or in common.sql.
@@ -74,15 +73,15 @@ ORDER BY queue LIMIT {limit}
 {queues_after(DISTINCT, 500)};
 
 -- name: metrics_add
--- params: queue, minute, slot, amount
-INSERT INTO jobqueue_metric (queue, minute, slot, amount)
-VALUES [(:queue, :minute, :slot, :amount),]
+-- params: queue, minute, counter, amount
+INSERT INTO jobqueue_metric (queue, minute, counter, amount)
+VALUES [(:queue, :minute, :counter, :amount),]
 ON DUPLICATE KEY UPDATE amount = amount + VALUES(amount);
 
 -- name: metrics_get
 -- params: queue, first_minute
-SELECT minute, slot, amount FROM jobqueue_metric
-WHERE queue = :queue AND minute >= :first_minute ORDER BY minute, slot;
+SELECT minute, counter, amount FROM jobqueue_metric
+WHERE queue = :queue AND minute >= :first_minute ORDER BY minute, counter;
 
 -- name: old_metrics_delete
 -- params: first_minute

@@ -108,8 +108,8 @@ SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now
 
 -- name: delete_old_metrics
 -- params: first_retained_minute, limit
-DELETE FROM jobqueue_metric WHERE (minute, queue, slot) IN (
-    SELECT minute, queue, slot FROM jobqueue_metric
+DELETE FROM jobqueue_metric WHERE (minute, queue, counter) IN (
+    SELECT minute, queue, counter FROM jobqueue_metric
     WHERE minute < :first_retained_minute ORDER BY minute LIMIT :limit);
 
 -- constant: QUEUE_UNUSED = -1

@@ -2,8 +2,7 @@
 --
 -- Queue names, job counts, capacities and metrics. Names in braces are defined in common.sql.
 -- Rescued jobs were recovered from workers whose lease expired. A successor is a job that waits for
--- a reserved job to release its unique key. A metric's slot is the number of its counter or
--- histogram bucket.
+-- a reserved job to release its unique key.
 
 -- name: list_queues
 SELECT name FROM jobqueue_queue ORDER BY name;
@@ -60,12 +59,13 @@ UPDATE jobqueue_queue SET remaining = :remaining WHERE id = :queue;
 SELECT size FROM jobqueue_size WHERE queue = :queue;
 
 -- name: add_metric
--- params: minute, queue, slot, value
-INSERT INTO jobqueue_metric (minute, queue, slot, value) VALUES (:minute, :queue, :slot, :value)
+-- params: minute, queue, counter, value
+INSERT INTO jobqueue_metric (minute, queue, counter, value)
+VALUES (:minute, :queue, :counter, :value)
 ON CONFLICT DO UPDATE SET value = value + excluded.value;
 
 -- name: get_metrics
 -- params: queue, from_minute
-SELECT minute, slot, value FROM jobqueue_metric
+SELECT minute, counter, value FROM jobqueue_metric
 WHERE queue = :queue AND minute >= :from_minute
 ORDER BY minute;
