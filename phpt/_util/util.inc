@@ -1,5 +1,5 @@
 <?php
-// Helpers for the phpt suite: private stores, a journal shared between processes, and exception output.
+// Helpers for the phpt suite: private stores, a ledger shared between processes, and exception output.
 
 use JobQueue\Queue;
 use JobQueue\Worker;
@@ -55,21 +55,21 @@ function test_dir(string $dsn, ?string $initial = null): string
     return $directories[$dsn] ??= $initial;
 }
 
-/** The journal is a file through which child processes report to the test. */
-function journal_path(string $dsn): string
+/** The ledger is a file through which child processes report to the test. */
+function ledger_path(string $dsn): string
 {
-    return test_dir($dsn) . '/journal';
+    return test_dir($dsn) . '/ledger';
 }
 
 function record(string $dsn, string $line): void
 {
-    file_put_contents(journal_path($dsn), "$line\n", FILE_APPEND | LOCK_EX);
+    file_put_contents(ledger_path($dsn), "$line\n", FILE_APPEND | LOCK_EX);
 }
 
 /** @return list<string> the lines written by record() */
-function journal(string $dsn): array
+function ledger(string $dsn): array
 {
-    return is_file(journal_path($dsn)) ? file(journal_path($dsn), FILE_IGNORE_NEW_LINES) : [];
+    return is_file(ledger_path($dsn)) ? file(ledger_path($dsn), FILE_IGNORE_NEW_LINES) : [];
 }
 
 /** Prints the class and message of the exception that $call throws. */

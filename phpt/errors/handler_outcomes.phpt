@@ -4,7 +4,7 @@ Outcomes of exceptions, exit, fatal errors and signals in a handler (rules D2 - 
 Each output line shows a job's state after one attempt, followed by its stored error. job_summary()
 prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. "gone"
 means that the job has succeeded and was deleted. work() runs a worker until its queues are empty;
-journal() returns the lines that any process has passed to record().
+ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -93,7 +93,7 @@ var_dump((bool) preg_match('/^.+handler_outcomes\.php:\d+$/', $error['location']
 $later = $queue->find($ids['later']);
 $due = $later->availableAt->getTimestamp(); // 120 s after the attempt, plus up to 10% jitter
 var_dump($due >= $started + 120 && $due <= time() + 133);
-echo implode("\n", array_filter(journal($dsn), fn ($n) => $n === 'forked' || $n === 'exception throws')), "\n";
+echo implode("\n", array_filter(ledger($dsn), fn ($n) => $n === 'forked' || $n === 'exception throws')), "\n";
 ?>
 --EXPECTF--
 %Aint(0)

@@ -4,7 +4,7 @@ A payload that exceeds memory_limit crashes its job rather than being "undecodab
 The two error lines come from the failure hook, the step in which the worker reports a dead job. The
 hook decodes the payload again, so it runs out of memory too. job_summary() prints NAME STATE REASON
 LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. work() runs a worker until its
-queues are empty; journal() returns the lines that any process has passed to record().
+queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --SKIPIF--
@@ -31,7 +31,7 @@ gc_mem_caches();
 ini_set('memory_limit', '64M');
 var_dump(work($worker));
 ini_set('memory_limit', '1G');
-echo implode("\n", journal($dsn)), "\n", job_summary($queue->find($large)), "\n";
+echo implode("\n", ledger($dsn)), "\n", job_summary($queue->find($large)), "\n";
 echo $queue->find($large)->lastError['message'], "\n";
 ?>
 --EXPECTF--

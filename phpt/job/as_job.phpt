@@ -2,7 +2,7 @@
 Job classes: pushed by their properties, rebuilt by named arguments with declared types (rules B2, A7)
 --DESCRIPTION--
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
-is dead. work() runs a worker until its queues are empty; journal() returns the lines that any
+is dead. work() runs a worker until its queues are empty; ledger() returns the lines that any
 process has passed to record().
 --EXTENSIONS--
 jobqueue
@@ -54,7 +54,7 @@ $ids = [
 $worker = new Worker($queue, processes: 1);
 $worker->register(SendMail::class, Plain::class, Both::class)->register('Strict');
 work($worker, 'mail,default');
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 foreach ($ids as $what => $id) {
     $info = $queue->find($id);
     echo "$what: ", $info ? job_summary($info) . ' | ' . $info->lastError['message'] : 'done', "\n";

@@ -1,7 +1,7 @@
 --TEST--
 Job classes: scalars are not coerced, maps convert to stdClass, and no payload means no arguments (rules A5, A7)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -32,7 +32,7 @@ foreach ([['i' => 1.5], ['i' => 1.0], ['i' => '5'], ['i' => true], ['b' => 1], [
     $ids[] = $queue->push('typed', $payload);
 }
 work($worker);
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 foreach ($ids as $id) {
     $info = $queue->find($id);
     echo json_encode($info->payload, JSON_PRESERVE_ZERO_FRACTION), ' ', $info->reason, ' ', $info->lastError['message'], "\n";

@@ -3,7 +3,7 @@ Calling release() or fail() after the handler has ended throws LogicException; t
 --DESCRIPTION--
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
 is dead. "gone" means that the job has succeeded and was deleted. work() runs a worker until its
-queues are empty; journal() returns the lines that any process has passed to record().
+queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -37,7 +37,7 @@ foreach (['cleanup', 'listener', 'manual'] as $name) {
     $ids[$name] = $queue->push($name);
 }
 work($worker);
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 foreach ($ids as $name => $id) {
     echo "$name: ", job_summary($queue->find($id)), "\n";
 }

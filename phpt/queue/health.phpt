@@ -1,7 +1,7 @@
 --TEST--
 Queue::workers lists live workers, doctor runs health checks, and forget deletes dead jobs (rules N4, N5, F4)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -31,7 +31,7 @@ foreach (range(1, 5) as $i) {
     $queue->push('fails', version: 2, queue: $i > 3 ? 'other' : 'default');
 }
 work($worker, 'default,other');
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 var_dump($queue->workers());
 
 echo "forget: ", $queue->forget(all: true, dryRun: true), ' ', $queue->forget(queue: 'other'), ' ', $queue->forget(reason: 'crashed'), ' ',

@@ -1,7 +1,7 @@
 --TEST--
 Unique keys: keep, replace with one successor, error, until_started; idempotent pushes (rules B5, B6)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -46,7 +46,7 @@ $worker->handle('scan', function ($job, $n) use ($dsn) {
 });
 $queue->push('scan', 1, unique: 'disk', uniqueScope: 'until_started');
 work($worker);
-echo implode(', ', journal($dsn)), "\n";
+echo implode(', ', ledger($dsn)), "\n";
 
 // An idempotent push can be repeated.
 $id = $queue->push('bill', 1, id: 'bill-7', idempotent: true);

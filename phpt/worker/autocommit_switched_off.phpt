@@ -1,7 +1,7 @@
 --TEST--
 A child is replaced after a job has turned off autocommit on a MySQL connection (rule D7)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 pdo_mysql
@@ -27,7 +27,7 @@ foreach (['on' => $db, 'unknown' => fn () => null, 'off' => $turn_off] as $at_st
     array_map($queue->push(...), ['turns off', 'inserts', 'inserts']);
     work($worker);
     printf("autocommit %s at the start: children: %d, rows: %d\n", $at_start,
-        count(array_keys(journal($dsn), $at_start)), pdo($dsn)->query('SELECT count(*) FROM app')->fetchColumn());
+        count(array_keys(ledger($dsn), $at_start)), pdo($dsn)->query('SELECT count(*) FROM app')->fetchColumn());
 }
 --EXPECT--
 autocommit on at the start: children: 2, rows: 2

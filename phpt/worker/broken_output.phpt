@@ -1,7 +1,7 @@
 --TEST--
 A handler keeps running when its output has no reader (case B149, rule D7)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -25,7 +25,7 @@ $worker->handle('prints', function () use ($dsn) {
 $queue->push('breaks');
 $queue->push('prints');
 echo work($worker), "\n";
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 var_dump(count($queue->dead()), ini_get('ignore_user_abort'));
 ?>
 --EXPECT--

@@ -1,7 +1,7 @@
 --TEST--
 Cancellation: isCancelled(), checkpoint(), hard cancel; returning completes a cancelled job and throwing makes it dead (rule L3)
 --DESCRIPTION--
-journal() returns the lines that any process has passed to record().
+ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 posix
@@ -53,13 +53,13 @@ if (!$pid) {
     exit($worker->run());
 }
 foreach (['returns' => false, 'checks' => false, 'throws' => false, 'sleeps' => true] as $name => $hard) {
-    @unlink(journal_path($dsn));
+    @unlink(ledger_path($dsn));
     $queue->push($name, id: $name);
-    wait_until(fn () => in_array('begin', journal($dsn)), "$name begins");
+    wait_until(fn () => in_array('begin', ledger($dsn)), "$name begins");
     $queue->cancel($name, $hard);
     wait_until(fn () => $queue->stats('default')->reserved === 0, "$name ends");
     $info = $queue->find($name);
-    echo "$name: ", implode(', ', journal($dsn)), '; ', $info ? $info->state->value . ' ' . $info->reason : 'gone', "\n";
+    echo "$name: ", implode(', ', ledger($dsn)), '; ', $info ? $info->state->value . ' ' . $info->reason : 'gone', "\n";
 }
 $queue->push('sleeps', id: 'waits', delay: 60);
 $queue->cancel('waits');

@@ -2,7 +2,7 @@
 Child exit: flushes Monolog and runs the child's shutdown functions and destructors, but not the master's (rule K7)
 --DESCRIPTION--
 The master is the process that forks the children, which run the jobs. work() runs a worker until
-its queues are empty; journal() returns the lines that any process has passed to record().
+its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 pdo_sqlite
@@ -27,7 +27,7 @@ class Cleanup
 }
 
 $queue = new Queue($dsn = store());
-$file = new StreamHandler(journal_path($dsn));
+$file = new StreamHandler(ledger_path($dsn));
 $file->setFormatter(new Monolog\Formatter\LineFormatter("%message%\n"));
 $log = new Monolog\Logger('app', [new BufferHandler($file)]);
 $log->info('record of the master');
@@ -56,7 +56,7 @@ foreach (['plain', 'slow', 'plain'] as $name) {
 work($worker);
 $log->close();
 $cleanup = null;
-$counts = array_count_values(journal($dsn));
+$counts = array_count_values(ledger($dsn));
 ksort($counts);
 foreach ($counts as $line => $count) {
     echo "$count $line\n";

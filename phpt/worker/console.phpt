@@ -1,7 +1,7 @@
 --TEST--
 Console::run with a given worker and with --bootstrap; exit codes (rules G2, J1)
 --DESCRIPTION--
-journal() returns the lines that any process has passed to record().
+ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -15,12 +15,12 @@ $queue->push('hello', 'world');
 $queue->push('hello', 'queue', queue: 'other');
 $worker = (new Worker($queue, output: 'quiet'))->handle('hello', fn ($job, $payload) => record($dsn, "$payload"));
 var_dump(Console::run(['app', 'work', '--stop-when-empty', '--queue=default,other', '--processes=1'], $worker));
-print_r(journal($dsn));
+print_r(ledger($dsn));
 file_put_contents($bootstrap = test_dir($dsn) . '/bootstrap.php', '<?php return (new JobQueue\Worker(new JobQueue\Queue(' . var_export($dsn, true)
     . '), output: "quiet"))->handle("hello", fn ($job, $payload) => record(' . var_export($dsn, true) . ', "bootstrap $payload"));');
 $queue->push('hello', 'again');
 var_dump(Console::run(['app', 'work', "--bootstrap=$bootstrap", '--once']));
-print_r(array_slice(journal($dsn), 2));
+print_r(array_slice(ledger($dsn), 2));
 var_dump(Console::run(['app', 'work', '--bootstrap=' . __DIR__, '--once']));
 print_exception(fn () => Console::run([5]));
 var_dump(Console::run(['app', 'ping', "--dsn=$dsn", '--quiet']));

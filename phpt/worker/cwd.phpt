@@ -2,7 +2,7 @@
 The working directory is restored after a job, including interrupted and inline jobs (rule D7, case B146)
 --DESCRIPTION--
 An inline worker runs jobs in the calling process instead of in child processes. work() runs a
-worker until its queues are empty; journal() returns the lines that any process has passed to
+worker until its queues are empty; ledger() returns the lines that any process has passed to
 record().
 --EXTENSIONS--
 jobqueue
@@ -33,7 +33,7 @@ foreach ([1, 0] as $processes) {
     }
     work($worker);
 }
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 chdir('/');
 echo getcwd(), "\n";
 ?>

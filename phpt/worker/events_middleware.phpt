@@ -2,7 +2,7 @@
 Middleware order, $next, defer, events and listeners that throw (rules D1, D2, D8, M1, M2; case B140)
 --DESCRIPTION--
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
-is dead. work() runs a worker until its queues are empty; journal() returns the lines that any
+is dead. work() runs a worker until its queues are empty; ledger() returns the lines that any
 process has passed to record().
 --EXTENSIONS--
 jobqueue
@@ -58,7 +58,7 @@ foreach (['plain', 'changed', 'skipped', 'vetoed', 'unwanted', 'released', 'defe
     $ids[] = $queue->push($name, ['n' => 1]);
 }
 work($worker, [], maxJobs: 8);
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 foreach ($ids as $id) {
     echo ($info = $queue->find($id)) ? job_summary($info) . ' ' . ($info->lastError['message'] ?? '') . "\n" : '';
 }

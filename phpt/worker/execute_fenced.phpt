@@ -3,7 +3,7 @@ executeFenced() runs a statement only under a valid lease; fingerprint() (rules 
 --DESCRIPTION--
 executeFenced() runs SQL (on Redis, Lua) atomically with a check that this attempt still owns the
 job. fingerprint() is a hash of the job's name, version and payload. work() runs a worker until its
-queues are empty; journal() returns the lines that any process has passed to record().
+queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -30,7 +30,7 @@ foreach ([0, 1] as $processes) {
     $queue->push('insert', 6);
     work($worker);
 }
-echo implode(' ', journal($dsn)), "\n";
+echo implode(' ', ledger($dsn)), "\n";
 
 // A lost lease and an invalid statement both throw.
 putenv('JOBQUEUE_TEST_SHORT_LEASE=1');

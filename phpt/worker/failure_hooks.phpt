@@ -1,7 +1,7 @@
 --TEST--
 The failure hook: all handler types and causes of death, its arguments, log line and event (rule F6, M1, M2)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -68,7 +68,7 @@ foreach (['throws', 'fails', 'crashes', 'fatal', 'slow', 'expired', 'cancelled',
 $queue->push(new Report(12), id: 'r12');
 $queue->cancel($ids['cancelled']);
 var_dump(work($worker), $worker->statistics()['failed'], $worker->statistics()['dead']);
-$all = journal($dsn);
+$all = ledger($dsn);
 sort($all);
 echo implode("\n", $all), "\n--\n";
 $log = array_filter(file(test_dir($dsn) . '/errors', FILE_IGNORE_NEW_LINES), fn ($line) => str_contains($line, 'permanently'));

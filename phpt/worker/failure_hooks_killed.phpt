@@ -1,7 +1,7 @@
 --TEST--
 A killed failure hook is retried; its third and last try does not receive the job's payload (rule F6)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -19,7 +19,7 @@ $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 1, tries: 1, output: test_dir($dsn) . '/output');
 $worker->handle('once', fn () => throw new DomainException('no'), failed: function (JobInfo $info) use ($dsn) {
     record($dsn, "once $info->reason " . json_encode($info->payload));
-    count(preg_grep('/^once/', journal($dsn))) > 1 || posix_kill(getmypid(), 9);
+    count(preg_grep('/^once/', ledger($dsn))) > 1 || posix_kill(getmypid(), 9);
 });
 $worker->handle('always', fn () => throw new DomainException('no'), failed: function (JobInfo $info) use ($dsn) {
     record($dsn, "always $info->reason " . json_encode($info->payload) . ' ' . ($info->payloadError ?? 'null'));
@@ -28,7 +28,7 @@ $worker->handle('always', fn () => throw new DomainException('no'), failed: func
 $queue->push('once', ['invoice' => 7]);
 $queue->push('always', ['invoice' => 8]);
 var_dump(work($worker));
-$all = journal($dsn);
+$all = ledger($dsn);
 echo implode("\n", preg_grep('/^once/', $all)), "\n", implode("\n", preg_grep('/^always/', $all)), "\n";
 var_dump(count($queue->dead()));
 ?>

@@ -2,7 +2,7 @@
 Fork: phpredis reconnects in each child, and the master keeps its connection (rule K5)
 --DESCRIPTION--
 The master is the process that forks the children, which run the jobs. work() runs a worker until
-its queues are empty; journal() returns the lines that any process has passed to record().
+its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 redis
@@ -23,7 +23,7 @@ $worker->handle('id', fn () => record($dsn, $redis->rawCommand('CLIENT', 'ID')))
 $queue->push('id');
 $queue->push('id');
 work($worker);
-var_dump(count(array_unique([$master, ...journal($dsn)])), $redis->rawCommand('CLIENT', 'ID') === $master);
+var_dump(count(array_unique([$master, ...ledger($dsn)])), $redis->rawCommand('CLIENT', 'ID') === $master);
 --EXPECTF--
 warning: connections opened before the fork are closed in each child: %s
 int(3)

@@ -3,7 +3,7 @@ An inline worker (processes: 0) fires events and records timeouts, exit() and fa
 --DESCRIPTION--
 The exit code 13 means that a job was interrupted. An inline worker runs jobs in the calling process
 instead of in child processes. job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters.
-REASON is "-" unless the job is dead. journal() returns the lines that any process has passed to
+REASON is "-" unless the job is dead. ledger() returns the lines that any process has passed to
 record().
 --EXTENSIONS--
 jobqueue
@@ -33,12 +33,12 @@ foreach (['dirty', 'throws', 'extends', 'stops', 'ok', 'slow'] as $i => $name) {
     $queue->push($name, null, id: "$name$i");
 }
 var_dump($make()->run());
-echo implode(' | ', journal($dsn)), "\n";
+echo implode(' | ', ledger($dsn)), "\n";
 foreach (['throws1', 'ok4'] as $id) {
     echo job_summary($queue->find($id)), "\n";
 }
 echo job_summary($queue->find('dirty0')), "\n";
-unlink(journal_path($dsn));
+unlink(ledger_path($dsn));
 var_dump($make()->run(stopWhenEmpty: true), $queue->stats('default')->ready);
 echo job_summary($queue->find('slow5')), "\n";
 

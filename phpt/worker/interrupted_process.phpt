@@ -2,7 +2,7 @@
 A process is not reused after a timeout, even a swallowed one (rules I2, I4, I5)
 --DESCRIPTION--
 executeFenced() runs a statement only while this attempt still owns the job. work() runs a worker
-until its queues are empty; journal() returns the lines that any process has passed to record().
+until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -32,7 +32,7 @@ $queue->push('next');
 foreach ([1, 2] as $call) {
     try { $worker->runNext(); } catch (QueueException $e) { record($dsn, $e->errorCode); }
 }
-echo implode("\n", journal($dsn));
+echo implode("\n", ledger($dsn));
 ?>
 --EXPECT--
 int(0)

@@ -1,7 +1,7 @@
 --TEST--
 Memory of a child stays flat over many jobs of every kind (case B144; tests/bench/leak.php runs a million)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -40,7 +40,7 @@ $queue->pushMany($make(3000, 'warm'), fn () => null);
 $queue->pushMany($make(6000, 'run'), fn () => null);
 work($worker, 'warm,run');
 // Each line is: phase, bytes used by PHP's allocator, resident KB.
-[$warm, $run] = array_map(fn ($line) => explode(' ', $line), journal($dsn));
+[$warm, $run] = array_map(fn ($line) => explode(' ', $line), ledger($dsn));
 echo $run[1] - $warm[1] < 6000 ? "zend flat\n" : 'grew by ' . ($run[1] - $warm[1]) . "\n", $run[2] - $warm[2] < 600 ? "rss flat\n" : "rss grew by " . ($run[2] - $warm[2]) . " KB\n";
 ?>
 --EXPECT--

@@ -3,7 +3,7 @@ The looping and idle events, vetoing from looping, and the queue.paused and queu
 --DESCRIPTION--
 The looping event fires before each job. A listener that returns false vetoes it: no job starts. An
 inline worker runs jobs in the calling process instead of in child processes. work() runs a worker
-until its queues are empty; journal() returns the lines that any process has passed to record().
+until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -25,25 +25,25 @@ $worker->on('looping', fn () => throw new Exception('an exception is not a veto'
 ini_set('error_log', '/dev/null');
 // This part needs an idle event. With stopWhenEmpty, the worker could stop before its child fires
 // one, so the idle listener stops the worker instead.
-$worker->on('idle', fn () => in_array('run three', journal($dsn), true) && $worker->stop());
+$worker->on('idle', fn () => in_array('run three', ledger($dsn), true) && $worker->stop());
 var_dump($worker->run(output: 'quiet', maxTime: 20));
-$lines = journal($dsn);
+$lines = ledger($dsn);
 foreach (['one', 'two', 'three'] as $id) {
     echo array_search("run $id", $lines) > 0 && str_starts_with($lines[array_search("run $id", $lines) - 1], 'looping') ? "looping before $id\n" : "no looping before $id\n";
 }
 var_dump(in_array('idle NULL []', $lines, true), count(preg_grep('/^looping NULL \[\]$/', $lines)) + count(preg_grep('/^(idle|run)/', $lines)) === count($lines));
 echo "-- vetoed until the file exists\n";
 
-unlink(journal_path($dsn));
+unlink(ledger_path($dsn));
 $queue->push('record', id: 'four');
 $open = test_dir($dsn) . '/open';
 $worker = new Worker($queue, processes: 2, sleep: 0.02);
 $worker->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
 $worker->on('looping', fn () => is_file($open) ?: record($dsn, 'closed') ?? false);
 var_dump($worker->run(stopWhenEmpty: true, stopWhenEmptyFor: 0.5)); // allows time for both children to start and veto
-var_dump(in_array('run four', journal($dsn), true), count(journal($dsn)) >= 2, $queue->find('four')?->state->value, $queue->find('four')?->deliveries <= 3);
+var_dump(in_array('run four', ledger($dsn), true), count(ledger($dsn)) >= 2, $queue->find('four')?->state->value, $queue->find('four')?->deliveries <= 3);
 touch($open);
-var_dump(work($worker), journal($dsn)[array_key_last(journal($dsn))]);
+var_dump(work($worker), ledger($dsn)[array_key_last(ledger($dsn))]);
 unlink($open);
 echo "-- inline\n";
 $queue->push('record', id: 'five');
@@ -53,9 +53,9 @@ $inline->on('looping', fn () => is_file($open));
 $inline->on('idle', fn () => record($dsn, 'idle'));
 var_dump(work($inline), $queue->find('five')->state->value);
 touch($open);
-var_dump(work($inline), $queue->find('five')?->state->value, array_slice(journal($dsn), -2));
+var_dump(work($inline), $queue->find('five')?->state->value, array_slice(ledger($dsn), -2));
 echo "-- paused and resumed, in order and once\n";
-unlink(journal_path($dsn));
+unlink(ledger_path($dsn));
 $queue->pause('mail');
 $worker = new Worker($queue, processes: 1);
 $worker->handle('stop', fn () => $worker->stop());
@@ -70,7 +70,7 @@ foreach (['queue.paused', 'queue.resumed'] as $name) {
     });
 }
 var_dump($worker->run(['mail', 'sms'], output: 'quiet', maxTime: 20));
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 ?>
 --EXPECTF--
 int(0)

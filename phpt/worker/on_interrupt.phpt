@@ -1,7 +1,7 @@
 --TEST--
 Job::onInterrupt() runs before the stack unwinds and may kill the child
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 posix
@@ -31,7 +31,7 @@ foreach ([false, true] as $kill) {
     work($worker);
     record($dsn, $queue->find($id)->reason);
 }
-echo implode("\n", journal($dsn));
+echo implode("\n", ledger($dsn));
 ?>
 --EXPECTF--
 callback true

@@ -2,7 +2,7 @@
 The worker rolls back what any user code leaves open, but not an earlier transaction (rule D7)
 --DESCRIPTION--
 tests/interop/test_misbehaving_jobs.py has the common cases.
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters, or "gone" for a job that is done.
 --EXTENSIONS--
 jobqueue
@@ -51,7 +51,7 @@ foreach ([1, 0] as $processes) {
     // Since PHP 8.4, PDO rolls this transaction back when the object is destroyed.
     echo 'persistent: ', $queue->find($persistent) || PHP_VERSION_ID >= 80400 ? 'rolled back' : 'open', "\n";
 }
-echo implode("\n", array_unique(preg_grep('/persistent/', journal($dsn), PREG_GREP_INVERT))), "\n";
+echo implode("\n", array_unique(preg_grep('/persistent/', ledger($dsn), PREG_GREP_INVERT))), "\n";
 echo 'rows: ', $rows(), "\n";
 echo $queue->find($ids[0])->lastError['message'], "\n";
 echo 'logged: ', json_encode(str_contains(file_get_contents($log), 'a listener of child.started: a transaction was left open')), "\n";

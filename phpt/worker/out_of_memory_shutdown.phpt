@@ -1,7 +1,7 @@
 --TEST--
 Shutdown functions can report that a child has exhausted its memory limit
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --SKIPIF--
@@ -23,7 +23,7 @@ $worker->handle('allocate', function (JobQueue\Job $job, int $bytes) use ($dsn) 
 });
 $queue->push('allocate', 1 << 30);
 work($worker);
-echo implode("\n", journal($dsn));
+echo implode("\n", ledger($dsn));
 ?>
 --EXPECTF--
 Allowed memory size of %d bytes exhausted%s

@@ -1,7 +1,7 @@
 --TEST--
 Output buffers are neither lost nor duplicated; children have separate state and random numbers (rule D7; cases B146, B149)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -45,7 +45,7 @@ $info = $queue->find('m');
 echo $info->state->value, ' ', abs($info->diedAt->getTimestamp() - time()) < 60 ? 'right time' : $info->diedAt->format('c'), "\n";
 ob_end_flush();
 work($worker, 'random');
-$lines = journal($dsn);
+$lines = ledger($dsn);
 echo implode(' | ', array_unique(array_filter($lines, fn ($n) => !str_starts_with($n, 'random')))), "\n";
 $random = preg_grep('/^random/', $lines);
 $numbers = array_map(fn ($n) => explode(' ', $n)[1], $random);

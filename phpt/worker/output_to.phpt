@@ -19,7 +19,7 @@ $normalize = fn (string $text) => preg_replace(['/^\[.*?\] /m', '/^Worker \S+/m'
 $oneLine = fn (string $text) => implode(' | ', explode("\n", trim($normalize($text))));
 
 // A stream works even if the application closes it after the start, in a pool and inline.
-$path = journal_path($dsn);
+$path = ledger_path($dsn);
 foreach ([1, 0] as $processes) {
     $file = fopen($path, 'w');
     fwrite($file, "before\n");

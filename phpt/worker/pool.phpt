@@ -1,7 +1,7 @@
 --TEST--
 A pool runs every job exactly once; options, queues, counters, exit code (rules B1, C1, G2, G3, J1; case B151)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -23,7 +23,7 @@ $same = $worker->handle('count', function (JobQueue\Job $job, int $n) use ($dsn)
     record($dsn, "$job->id $n $job->attempt $job->deliveries " . getmypid());
 });
 var_dump($same === $worker, work($worker, 'high,low'));
-$seen = array_map(fn ($line) => explode(' ', $line), journal($dsn));
+$seen = array_map(fn ($line) => explode(' ', $line), ledger($dsn));
 var_dump(count($seen), count(array_unique(array_column($seen, 0))), array_diff($ids, array_column($seen, 0)), array_unique(array_column($seen, 2)));
 var_dump(in_array((string) getmypid(), array_column($seen, 4), true), $queue->stats('low')->delayed, $queue->stats('low')->backlog);
 echo $worker->statistics()['done'], ' ', preg_match('/^[^:]+:\d+:\w+$/', $worker->id()), ' ', var_export($worker->ready(), true), "\n";

@@ -2,7 +2,7 @@
 Tracked jobs: progress(), results and wait(); results that cannot be stored (rules N7, D1)
 --DESCRIPTION--
 A job pushed with track: true keeps its progress and result after it ends. work() runs a worker
-until its queues are empty; journal() returns the lines that any process has passed to record().
+until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -40,7 +40,7 @@ foreach (['report', 'untracked'] as $name) {
     }
 }
 var_dump(work($worker));
-echo implode("\n", journal($dsn)), "\n";
+echo implode("\n", ledger($dsn)), "\n";
 $result = $queue->wait($ids['report'], 5);
 echo $result['rows'], ' ', bin2hex($result['raw']), ' ', strlen($queue->wait($ids['big'], 5)), ' ', json_encode($queue->wait($ids['nothing'], 5)), "\n";
 print_exception(fn () => $queue->wait($ids['unserializable'], 5));

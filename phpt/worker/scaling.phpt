@@ -1,7 +1,7 @@
 --TEST--
 The options weights and maxProcesses (rules W1, W3)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -19,14 +19,14 @@ for ($i = 0; $i < 20; $i++) {
     $queue->push('note', queue: 'low');
 }
 work($worker, ['high', 'low'], weights: [3, 1], prefetch: 0, maxJobs: 16);
-$counts = array_count_values(journal($dsn));
+$counts = array_count_values(ledger($dsn));
 echo "high {$counts['high']}, low {$counts['low']}\n";
 
 // Each of these jobs ends only when the other has started, which needs a second child.
 $worker = new Worker($queue);
 $worker->handle('meet', function () use ($dsn) {
     record($dsn, 'met');
-    wait_until(fn () => count(array_keys(journal($dsn), 'met')) === 2, 'the other job');
+    wait_until(fn () => count(array_keys(ledger($dsn), 'met')) === 2, 'the other job');
 });
 $queue->push('meet');
 $queue->push('meet');

@@ -3,7 +3,7 @@ SIGTERM is visible to the job and lets it finish; a second SIGTERM throws JobSto
 --DESCRIPTION--
 Each line starts with the worker's exit code, which is 13 if a job was interrupted. job_summary()
 prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. "gone"
-means that the job has succeeded and was deleted. journal() returns the lines that any process has
+means that the job has succeeded and was deleted. ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -40,13 +40,13 @@ $worker->handle('thrower', function () use ($dsn) {
     }
 });
 foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals) {
-    @unlink(journal_path($dsn));
+    @unlink(ledger_path($dsn));
     $queue->push($name, id: $name);
     $pid = pcntl_fork();
     if (!$pid) {
         exit($worker->run());
     }
-    wait_until(fn () => in_array('begin', journal($dsn)), "$name begins");
+    wait_until(fn () => in_array('begin', ledger($dsn)), "$name begins");
     posix_kill($pid, SIGTERM);
     if ($signals > 1) {
         // Without a pause, the kernel could merge the two signals into one.
@@ -54,7 +54,7 @@ foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals)
         posix_kill($pid, SIGTERM);
     }
     pcntl_waitpid($pid, $status);
-    echo pcntl_wexitstatus($status), ' ', implode(' ', journal($dsn)), ' ', job_summary($queue->find($name)), "\n";
+    echo pcntl_wexitstatus($status), ' ', implode(' ', ledger($dsn)), ' ', job_summary($queue->find($name)), "\n";
     $queue->find($name) && $queue->reserve()?->delete();
 }
 ?>

@@ -3,7 +3,7 @@ Timeouts interrupt sleeps and loops with an exception; the child is killed if it
 --DESCRIPTION--
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
 is dead. "gone" means that the job has succeeded and was deleted. work() runs a worker until its
-queues are empty; journal() returns the lines that any process has passed to record().
+queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -36,7 +36,7 @@ var_dump(work($worker));
 foreach ($ids as $name => $id) {
     echo str_pad($name, 12), job_summary($queue->find($id)), "\n";
 }
-$lines = journal($dsn);
+$lines = ledger($dsn);
 sort($lines);
 echo implode("\n", $lines), "\n";
 ?>

@@ -1,7 +1,7 @@
 --TEST--
 Timeouts interrupt JIT-compiled loops and never affect the next job (case B070)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -32,7 +32,7 @@ foreach (range(1, 40) as $i) {
     $queue->push($i % 2 ? 'hot' : 'generator');
     $queue->push('quick');
 }
-var_dump(work($worker), count(journal($dsn)));
+var_dump(work($worker), count(ledger($dsn)));
 $reasons = array_count_values(array_map(fn ($info) => "$info->reason $info->crashes", $queue->dead(limit: 100)));
 var_dump($reasons);
 ?>

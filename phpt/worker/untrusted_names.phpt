@@ -1,7 +1,7 @@
 --TEST--
 Security: a job's name or payload cannot reach unregistered classes, functions or files (rule P1); extend() works in a child process (rule O1)
 --DESCRIPTION--
-work() runs a worker until its queues are empty; journal() returns the lines that any process has
+work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().
 --EXTENSIONS--
 jobqueue
@@ -26,7 +26,7 @@ $dsn = store();
 function report(string $event): void { record($GLOBALS['dsn'], $event); }
 spl_autoload_register(fn (string $class) => report("autoload $class"));
 
-file_put_contents($file = dirname(journal_path($dsn)) . '/evil.php', '<?php report("included");');
+file_put_contents($file = dirname(ledger_path($dsn)) . '/evil.php', '<?php report("included");');
 $queue = new Queue($dsn);
 $worker = (new Worker($queue, processes: 1))->register(Good::class);
 $names = ['Evil', '\\Evil', 'Evil::run', 'Evil@handle', 'Evil::class', 'evil', 'report', 'Good', 'Missing', $file, "file://$file", 'php://input', 'O:4:"Evil":0:{}'];
@@ -37,7 +37,7 @@ foreach ($names as $i => $name) {
 foreach ([['class' => 'Evil', '__class' => 'Evil', "\0Evil\0x" => 1], 'O:4:"Evil":1:{s:1:"x";N;}', ['$object' => 'Evil'], 'Evil::run'] as $value) {
     $queue->push('good', ['value' => $value]);
 }
-echo work($worker), "\n", implode("\n", journal($dsn)), "\n";
+echo work($worker), "\n", implode("\n", ledger($dsn)), "\n";
 $states = array_map(function (int $i) use ($queue): string {
     $info = $queue->find("job-$i");
     return "{$info->state->value}, counted " . $info->failures + $info->crashes;

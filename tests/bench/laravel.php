@@ -93,9 +93,9 @@ final class Laravel extends Benchmark
      * Laravel's own workers would otherwise compete for SQLite's lock. */
     private function memory(string $connection, array $commands): void
     {
-        /* Each job writes a line to the file "journal" and then waits until the file "gate"
+        /* Each job writes a line to the file "ledger" and then waits until the file "gate"
          * exists. */
-        @unlink($this->ledger = "$this->storage/journal");
+        @unlink($this->ledger = "$this->storage/ledger");
         @unlink("$this->storage/gate");
         $this->evaluate("Queue::connection('$connection')->bulk(array_fill(0, " . self::PROCESSES . ", job('a', fn () => wait_for_gate())));");
         $workers = [];

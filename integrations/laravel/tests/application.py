@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Runs artisan in a fresh Laravel application, with private storage, databases and queues.
 
-The PHP code reports to the test through a journal file, which holds notes (values passed to
+The PHP code reports to the test through a ledger file, which holds notes (values passed to
 record()), queue events and reported exceptions.
 """
 import json
@@ -77,7 +77,7 @@ class Application:
         for directory in "logs", "framework/cache", "framework/views":
             (storage / directory).mkdir(parents=True)
         (skeleton / "opcache").mkdir(exist_ok=True)
-        (storage / "journal").touch()
+        (storage / "ledger").touch()
         for database in "app.db", "stock.db":
             shutil.copy(skeleton / "database/database.sqlite", storage / database)
         self.query("CREATE TABLE entries (value TEXT)")
@@ -186,15 +186,15 @@ class Application:
         """Unblocks the jobs that are in wait_for_gate()."""
         (self.storage / "gate").touch()
 
-    def _journal(self):
-        complete_lines = (self.storage / "journal").read_text().split("\n")[:-1]
+    def _ledger(self):
+        complete_lines = (self.storage / "ledger").read_text().split("\n")[:-1]
         return [json.loads(line) for line in complete_lines]
 
     def notes(self):
-        return [value for kind, value in self._journal() if kind == "note"]
+        return [value for kind, value in self._ledger() if kind == "note"]
 
     def events(self):
-        return [value for kind, value in self._journal() if kind == "event"]
+        return [value for kind, value in self._ledger() if kind == "event"]
 
     def wait_for(self, note):
         wait_until(lambda: note in self.notes(), repr(note))
@@ -225,5 +225,5 @@ class Application:
         of dispatching because stock drivers disagree on whether bulk() raises them.
         """
         ignored = ("Looping", "JobPopping", "Worker", "JobQueue", "Queue")
-        journal = [e for e in self._journal() if not (e[0] == "event" and e[1].startswith(ignored))]
-        return {"journal": journal, "failed_jobs": self.failed_jobs(), "entries": self.entries()}
+        ledger = [e for e in self._ledger() if not (e[0] == "event" and e[1].startswith(ignored))]
+        return {"ledger": ledger, "failed_jobs": self.failed_jobs(), "entries": self.entries()}

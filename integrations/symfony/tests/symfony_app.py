@@ -2,7 +2,7 @@
 """Runs bin/console of the test application, with private databases and queues.
 
 Messages carry the PHP code of their handler (app/src/Script.php). That code and Messenger's events
-are reported to the test through a journal file (app/src/Journal.php).
+are reported to the test through a ledger file (app/src/Ledger.php).
 """
 import json
 import os
@@ -31,7 +31,7 @@ def differential(scenario):
     def test(make_app):
         def observe(worker):
             with make_app(worker) as app:
-                return scenario(app), app.journal("note", "event")
+                return scenario(app), app.ledger("note", "event")
 
         expected = observe(STOCK)
         for worker in TRANSPORT, POOL:
@@ -180,13 +180,13 @@ class Application:
         """Unblocks the handlers that have called await()."""
         (self.directory / "proceed").touch()
 
-    def journal(self, *kinds):
-        path = self.directory / "journal"
+    def ledger(self, *kinds):
+        path = self.directory / "ledger"
         lines = path.read_text().split("\n")[:-1] if path.exists() else []
         return [value for kind, value in map(json.loads, lines) if kind in kinds]
 
     def notes(self):
-        return self.journal("note")
+        return self.ledger("note")
 
     def events(self, name):
-        return [event[1:] for event in self.journal("event") if event[0] == name]
+        return [event[1:] for event in self.ledger("event") if event[0] == name]

@@ -77,7 +77,7 @@ def test_services_are_reset_between_messages(app):
 @differential
 def test_stop_workers_stops_an_idle_worker(app):
     worker = app.work("async")
-    wait_until(lambda: app.journal("idle"))
+    wait_until(lambda: app.ledger("idle"))
     app.console("messenger:stop-workers").output()
     worker.output()
 

@@ -32,7 +32,7 @@ final class BatchHandler implements BatchHandlerInterface
                 $this->db->beginTransaction();
                 $this->db->insert('entries', ['id' => $message->note, 'label' => $message->note]);
             }
-            Journal::write('note', $message->note);
+            Ledger::write('note', $message->note);
             $ack->ack();
         }
     }

@@ -65,7 +65,7 @@ final class Script implements ResetInterface
 
     private function note(mixed $value): void
     {
-        Journal::write('note', $value);
+        Ledger::write('note', $value);
     }
 
     /** Returns true only the first time that any process of the test calls it. */

@@ -28,7 +28,7 @@ final class Steps implements MiddlewareInterface
     #[AsMessageHandler]
     public function __invoke(Misbehaving $job): void
     {
-        Journal::write('note', $job->label);
+        Ledger::write('note', $job->label);
         $this->run($job, 'steps');
     }
 

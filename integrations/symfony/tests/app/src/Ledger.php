@@ -9,11 +9,11 @@ use Symfony\Component\Messenger\Event;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /** Reports notes and Messenger's events to the test, through a file with one JSON array per line. */
-final class Journal
+final class Ledger
 {
     public static function write(string $kind, mixed $value): void
     {
-        file_put_contents(getenv('TEST_DIRECTORY').'/journal', json_encode([$kind, $value])."\n", FILE_APPEND | LOCK_EX);
+        file_put_contents(getenv('TEST_DIRECTORY').'/ledger', json_encode([$kind, $value])."\n", FILE_APPEND | LOCK_EX);
     }
 
     #[AsEventListener(Event\WorkerStartedEvent::class)]
