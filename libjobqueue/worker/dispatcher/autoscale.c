@@ -36,7 +36,7 @@ static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
     jobq__event_queue_add(scheduler, "worker.scaled", jobq__slice(NULL, 0), data, 2);
     atomic_store(&scheduler->control_block->processes, (uint32_t)size);
     jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
-    scheduler->input.renew_at_ms = scheduler->now_ms; /* the renewal publishes the size */
+    scheduler->input.deadlines.renew_at_ms = scheduler->now_ms; /* the renewal publishes the size */
 }
 
 /* ---- growing --------------------------------------------------------------------------------- */
@@ -48,12 +48,12 @@ static bool are_all_busy(const jobq__scheduler *scheduler)
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         working += scheduler->children[i].open || scheduler->children[i].stuck;
-    return scheduler->input.idle_children == 0 && working >= pool_size(scheduler);
+    return scheduler->input.fetch.idle_children == 0 && working >= pool_size(scheduler);
 }
 
 static bool has_prefetched_jobs(const jobq__scheduler *scheduler)
 {
-    size_t count = (size_t)scheduler->input.prefetched;
+    size_t count = (size_t)scheduler->input.jobs.prefetched;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         count += jobq__demand_queued(&scheduler->children[i]);
@@ -101,11 +101,11 @@ static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
     const int64_t size = pool_size(scheduler), max = scheduler->settings->max_processes;
-    const bool child_lacks_job = input->idle_children > 0 && input->store_empty &&
-                                 !input->may_have_jobs && !input->round_pending;
+    const bool child_lacks_job = input->fetch.idle_children > 0 && input->fetch.store_empty &&
+                                 !input->fetch.may_have_jobs && !input->fetch.round_pending;
     const bool waited_before = state->jobs_waited;
 
-    if (size >= max || child_lacks_job || input->vetoed || !jobq__policy_may_fetch(input) ||
+    if (size >= max || child_lacks_job || input->fetch.vetoed || !jobq__policy_may_fetch(input) ||
         !jobq__scheduler_is_connected(scheduler)) {
         state->jobs_waited = false;
         return;
@@ -160,7 +160,7 @@ static void retire_idle_child(jobq__scheduler *scheduler, jobq__child_state *chi
 
 static void shrink(jobq__scheduler *scheduler)
 {
-    int64_t *poll_at_ms = &scheduler->input.poll_at_ms;
+    int64_t *poll_at_ms = &scheduler->input.deadlines.children_at_ms;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
@@ -183,7 +183,7 @@ static void shrink(jobq__scheduler *scheduler)
 void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
     if (scheduler->settings->max_processes <= scheduler->settings->processes ||
-        scheduler->input.stop != JOBQ__SHUTDOWN_NONE)
+        scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
     shrink(scheduler);
     grow(state, scheduler);

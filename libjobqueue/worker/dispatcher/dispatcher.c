@@ -112,7 +112,7 @@ static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
     jobq__logger_relay(scheduler->logger, log_pipes);
     scheduler->control->silent = restarted;
     /* Make due delayed jobs ready before the first fetch. */
-    scheduler->input.maintain_at_ms = scheduler->now_ms;
+    scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
     if (restarted)
         jobq__results_recover(scheduler);
     return scheduler;
@@ -152,13 +152,14 @@ static bool is_overdue(const dispatcher_state *dispatcher)
 
 static bool is_active(const jobq__policy_input *input)
 {
-    return input->stop == JOBQ__SHUTDOWN_NONE && !input->restart && !input->paused;
+    return input->control.stop == JOBQ__SHUTDOWN_NONE && !input->control.restart &&
+           !input->control.paused;
 }
 
 /* Failure hooks (the `failed` callbacks of dead jobs) still run while all queues are paused. */
 static bool is_assigning(const jobq__policy_input *input)
 {
-    return is_active(input) && (!input->all_paused || input->hooks_unfinished > 0);
+    return is_active(input) && (!input->control.all_paused || input->hooks.unfinished > 0);
 }
 
 static void refresh_state(dispatcher_state *dispatcher)
@@ -175,7 +176,7 @@ static void refresh_state(dispatcher_state *dispatcher)
     jobq__demand_refresh(scheduler);
     jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
     jobq__write_ahead_clear_requests(scheduler);
-    scheduler->input.poll_at_ms = 0;
+    scheduler->input.deadlines.children_at_ms = 0;
     if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
         jobq__assign_jobs(scheduler);
         jobq__demand_refresh(scheduler);
@@ -188,13 +189,14 @@ static void refresh_state(dispatcher_state *dispatcher)
     if (scheduler->jobs->running_list_is_stale ||
         (scheduler->jobs->running_list_changed &&
          scheduler->now_ms - scheduler->heartbeat->sent_ms >= 1000))
-        scheduler->input.renew_at_ms = scheduler->now_ms;
+        scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;
 }
 
 static void publish_state(const jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler),
-               ready = is_active(&scheduler->input) && !scheduler->input.all_paused && connected;
+               ready = is_active(&scheduler->input) && !scheduler->input.control.all_paused &&
+                       connected;
     const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
 
     if (newly_registered)
@@ -211,7 +213,8 @@ static void publish_state(const jobq__scheduler *scheduler)
  * that other rescued jobs are not caught in a second crash while they wait here. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
-    int64_t count = scheduler->input.idle_children > 1 ? scheduler->input.idle_children : 1;
+    int64_t count =
+        scheduler->input.fetch.idle_children > 1 ? scheduler->input.fetch.idle_children : 1;
 
     for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)

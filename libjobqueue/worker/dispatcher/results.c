@@ -361,7 +361,7 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
         return;
     jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
     scheduler->jobs->hooks += inflight->delivery->is_hook_job;
-    scheduler->input.hooks_unfinished += inflight->delivery->is_hook_job;
+    scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
     inflight->delay_ms = inflight->ran_us = -1;
     inflight->maybe_settled = true; /* the previous dispatcher may have sent its outcome */
     if (state == JOBQ__DELIVERY_ASSIGNED) {

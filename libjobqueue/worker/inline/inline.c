@@ -108,12 +108,12 @@ static void refresh_state(struct jobq__inline *state)
     check_memory(state);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
-    input->vetoed = scheduler->worker->loop.vetoed;
-    input->demand = input->idle_children = !input->vetoed;
+    input->fetch.vetoed = scheduler->worker->loop.vetoed;
+    input->fetch.demand = input->fetch.idle_children = !input->fetch.vetoed;
     if (jobq__scheduler_is_connected(scheduler))
         atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, input->stop == JOBQ__SHUTDOWN_NONE && !input->paused &&
-                                           !input->all_paused &&
+    jobq__ready_set(scheduler->worker, input->control.stop == JOBQ__SHUTDOWN_NONE &&
+                                           !input->control.paused && !input->control.all_paused &&
                                            jobq__scheduler_is_connected(scheduler));
     state->notify_at_ms =
         jobq__notify_tick(&state->notifier, scheduler->control_block, scheduler->now_ms);
@@ -138,7 +138,7 @@ static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
     jobq__scheduler *scheduler = state->scheduler;
 
     jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-    if (scheduler->input.may_have_jobs || scheduler->control->change_reported)
+    if (scheduler->input.fetch.may_have_jobs || scheduler->control->change_reported)
         return;
     wait_without_handle(state, wait_ms);
     jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
@@ -185,7 +185,7 @@ static bool may_start(const struct jobq__inline *state)
 
     return scheduler->jobs->prefetched.count > 0 &&
            atomic_load(&scheduler->control_block->stop) == JOBQ__SHUTDOWN_NONE &&
-           !scheduler->input.restart && !atomic_load(&scheduler->control_block->paused) &&
+           !scheduler->input.control.restart && !atomic_load(&scheduler->control_block->paused) &&
            !jobq__outage_is_backing_off(scheduler);
 }
 
@@ -199,8 +199,8 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 
     if (rc == 0)
         rc = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
-    if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 && input->store_empty &&
-        !input->may_have_jobs && input->stop == JOBQ__SHUTDOWN_NONE)
+    if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 && input->fetch.store_empty &&
+        !input->fetch.may_have_jobs && input->control.stop == JOBQ__SHUTDOWN_NONE)
         rc = jobq__loop_idle(worker, &state->event, event_out);
     return rc;
 }
@@ -264,7 +264,7 @@ static int create_scheduler(jobq_worker *worker, bool single_job)
         state->scheduler->control->single_job = single_job;
     if (rc == 0 && !single_job) {
         /* Make due delayed jobs ready before the first fetch. */
-        state->scheduler->input.maintain_at_ms = state->scheduler->now_ms;
+        state->scheduler->input.deadlines.maintain_at_ms = state->scheduler->now_ms;
         rc = jobq__logger_new(worker, &state->scheduler->logger);
     }
     return rc;
@@ -345,7 +345,7 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
         return jobq__inline_restart_error(scheduler->worker);
-    if (code == 0 || scheduler->input.store_failures == 0)
+    if (code == 0 || scheduler->input.outage.failures == 0)
         return code;
     jobq__error_restore(&scheduler->outage->last_error);
     return scheduler->outage->last_error.code;

@@ -188,9 +188,10 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     if (jobq__outcome_was_started(outcome)) {
         inflight->ran_us = jobq__clock_mono_us() - state->started_us;
         jobq__jobs_count_run(scheduler, inflight);
-        scheduler->input.rest_until_ms = scheduler->settings->rest_ms > 0 && inflight->ran
-                                             ? scheduler->now_ms + scheduler->settings->rest_ms
-                                             : 0;
+        scheduler->input.fetch.rest_until_ms =
+            scheduler->settings->rest_ms > 0 && inflight->ran
+                ? scheduler->now_ms + scheduler->settings->rest_ms
+                : 0;
     }
     jobq__jobs_end(scheduler, inflight, outcome);
 }

@@ -21,8 +21,9 @@ enum { DRAIN_MS = 1000 };
 
 static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
 {
-    if (scheduler->input.poll_at_ms == 0 || at_ms < scheduler->input.poll_at_ms)
-        scheduler->input.poll_at_ms = at_ms;
+    if (scheduler->input.deadlines.children_at_ms == 0 ||
+        at_ms < scheduler->input.deadlines.children_at_ms)
+        scheduler->input.deadlines.children_at_ms = at_ms;
 }
 
 /* ---- assigning ------------------------------------------------------------------------------- */
@@ -309,7 +310,7 @@ static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
 void jobq__assign_jobs(jobq__scheduler *scheduler)
 {
     revoke_from_blocked_children(scheduler);
-    if (scheduler->jobs->prefetched.count == 0 && scheduler->input.idle_children > 0)
+    if (scheduler->jobs->prefetched.count == 0 && scheduler->input.fetch.idle_children > 0)
         steal(scheduler);
     assign_prefetched(scheduler);
     for (size_t i = 0; i < scheduler->child_count; i++)

@@ -30,17 +30,18 @@ enum {
 static void update_served_queues(jobq__scheduler *scheduler)
 {
     jobq__control *control = scheduler->control;
-    const bool served = !scheduler->input.all_paused;
+    const bool served = !scheduler->input.control.all_paused;
 
     control->served_count = 0;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         if (!control->paused[i])
             control->served_queues[control->served_count++] = scheduler->queues[i];
-    scheduler->input.all_paused = control->served_count == 0 && scheduler->worker->queue_count > 0;
+    scheduler->input.control.all_paused =
+        control->served_count == 0 && scheduler->worker->queue_count > 0;
     /* Fetches normally report when maintenance is due. With the last queue paused there are no more
      * fetches, so run maintenance now, which also schedules its next run. */
-    if (scheduler->input.all_paused && served)
-        scheduler->input.maintain_at_ms = scheduler->now_ms;
+    if (scheduler->input.control.all_paused && served)
+        scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms;
 }
 
 int jobq__control_init(jobq__scheduler *scheduler)
@@ -97,8 +98,8 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
 
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
-    scheduler->input.control_changed_at_ms = next_read_ms(scheduler);
-    scheduler->input.control_at_ms =
+    scheduler->input.control.changed_at_ms = next_read_ms(scheduler);
+    scheduler->input.control.poll_at_ms =
         scheduler->control->seen_ms ? scheduler->control->seen_ms + VERSION_POLL_MS : 0;
 }
 
@@ -173,18 +174,20 @@ static void apply_pauses(jobq__scheduler *scheduler)
                begun = update_paused_queues(scheduler, /* paused */ true);
 
     scheduler->control->silent = false;
-    scheduler->input.pause_end_ms = next_pause_end_ms(scheduler);
+    scheduler->input.control.pause_end_ms = next_pause_end_ms(scheduler);
     if (!ended && !begun)
         return;
     update_served_queues(scheduler);
-    scheduler->input.may_have_jobs = true; /* store_empty referred to a different set of queues */
+    scheduler->input.fetch.may_have_jobs =
+        true; /* store_empty referred to a different set of queues */
     if (begun)
         requeue_paused_jobs(scheduler);
 }
 
 void jobq__control_tick(jobq__scheduler *scheduler)
 {
-    if (scheduler->input.pause_end_ms && scheduler->now_ms >= scheduler->input.pause_end_ms)
+    if (scheduler->input.control.pause_end_ms &&
+        scheduler->now_ms >= scheduler->input.control.pause_end_ms)
         apply_pauses(scheduler);
 }
 
@@ -210,7 +213,7 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
     jobq__buf text = {0};
     size_t n = list_queues(scheduler, &text, " (paused: ", true);
 
-    if (scheduler->input.vetoed)
+    if (scheduler->input.fetch.vetoed)
         n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", false);
     if (n && !text.failed && text.n + 2 > size) {
         text.n = jobq__utf8_truncate(text.p, text.n, size - sizeof("...)"));
@@ -255,7 +258,7 @@ static int check_restart(jobq__scheduler *scheduler, const jobq_control *current
         return (int)selected;
     scheduler->control->selected_restart = selected;
     if (current->generation > mark.generation || selected > mark.control_version)
-        scheduler->input.restart = true;
+        scheduler->input.control.restart = true;
     mark.generation = current->generation;
     mark.control_version = selected > mark.control_version ? selected : mark.control_version;
     jobq__shared_mark_set(&scheduler->control_block->seen_mark, mark);

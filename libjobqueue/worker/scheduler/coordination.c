@@ -72,8 +72,8 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
 /* A worker that will not fetch from the queue must not have jobs admitted. */
 static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
 {
-    const bool fetches = scheduler->input.stop == JOBQ__SHUTDOWN_NONE && !scheduler->input.paused &&
-                         !scheduler->control->paused[i];
+    const bool fetches = scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
+                         !scheduler->input.control.paused && !scheduler->control->paused[i];
 
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
@@ -112,7 +112,7 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
 
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
 {
-    return scheduler->children && scheduler->input.stop == JOBQ__SHUTDOWN_NONE &&
+    return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
            scheduler->jobs->prefetched.count > 0;
 }
 
@@ -121,8 +121,8 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
     const int64_t now_ms = jobq__scheduler_store_now(scheduler);
 
-    input->round_at_ms = input->status_at_ms = 0;
-    input->round_pending = false;
+    input->deadlines.round_at_ms = input->deadlines.status_at_ms = 0;
+    input->fetch.round_pending = false;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
         const int64_t at_ms = next_round_at(scheduler, i, now_ms);
@@ -132,10 +132,11 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
         if (at_mono_ms < earliest_ms && jobq__coordination_yields_to_jobs(scheduler))
             at_mono_ms = earliest_ms;
         if (at_ms > 0)
-            jobq__keep_earliest(&input->round_at_ms, at_mono_ms);
+            jobq__keep_earliest(&input->deadlines.round_at_ms, at_mono_ms);
         if (!scheduler->control->paused[i])
-            jobq__keep_earliest(&input->status_at_ms, queue->reported_ms + STATUS_POLL_MS);
-        input->round_pending |=
+            jobq__keep_earliest(&input->deadlines.status_at_ms,
+                                queue->reported_ms + STATUS_POLL_MS);
+        input->fetch.round_pending |=
             queue->failures <= MAX_AWAITED_FAILURES &&
             jobq__round_has_work(&queue->status, current_demand(scheduler, i), now_ms);
     }
@@ -164,13 +165,13 @@ static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
-    const int64_t poll_at_ms = scheduler->input.status_at_ms;
+    const int64_t poll_at_ms = scheduler->input.deadlines.status_at_ms;
 
     /* A fetch that the first queues satisfy does not report the later ones. If a status is still
      * too old after a fetch, this exchange therefore fetches nothing and reports all queues. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
         exchange->want = 0;
-    if (exchange->want > 0 && !scheduler->input.fetched_hooks) {
+    if (exchange->want > 0 && !scheduler->input.hooks.fetched) {
         state->last_fetch_ms = scheduler->now_ms;
         exchange->status = state->reports;
         state->omitted_queues = false;
@@ -279,7 +280,7 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
     queue->retry_at_ms = scheduler->now_ms + round->backoff_ms;
     if (!round->is_backoff_shared && state->poll_until_ms < queue->retry_at_ms)
         state->poll_until_ms = queue->retry_at_ms;
-    scheduler->input.may_have_jobs = true; /* fetches may have omitted the later queues */
+    scheduler->input.fetch.may_have_jobs = true; /* fetches may have omitted the later queues */
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     jobq__error_clear();
 }
@@ -288,7 +289,8 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
 static bool run_round(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-    const bool is_outage = scheduler->input.store_failures > 0; /* it has its own log and backoff */
+    const bool is_outage =
+        scheduler->input.outage.failures > 0; /* it has its own log and backoff */
     jobq__round_params round = {.queue = scheduler->queues[i],
                                 .demand = current_demand(scheduler, i),
                                 .duration_ms = queue->round_duration_ms,
@@ -316,7 +318,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
      * the queues after this one, which were omitted from fetches, may have jobs. */
     if (round.added > 0 || (queue->status.flags | round.status.flags) & JOBQ_QUEUE_HAS_RUNNABLE)
-        scheduler->input.may_have_jobs = true;
+        scheduler->input.fetch.may_have_jobs = true;
     if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
         queue->demand = 0; /* the next fetch measures it again */
     queue->status = round.status;

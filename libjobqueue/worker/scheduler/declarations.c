@@ -40,7 +40,7 @@ static bool store_schedule(jobq__scheduler *scheduler, size_t i)
                           rc == JOBQ_SCHEDULE_CREATED
                               ? "it was missing from the store"
                               : "no live worker declares the stored definition");
-    scheduler->input.may_have_jobs = true; /* the next fetch reports the schedule's timer */
+    scheduler->input.fetch.may_have_jobs = true; /* the next fetch reports the schedule's timer */
     return true;
 }
 
@@ -51,13 +51,13 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
     const int64_t renewal_ms = scheduler->input.lease_ms / 3;
 
     /* After a restart request, the new code may have stored other declarations already. */
-    if (scheduler->input.store_failures > 0 || scheduler->now_ms < state->pass_at_ms ||
+    if (scheduler->input.outage.failures > 0 || scheduler->now_ms < state->pass_at_ms ||
         atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART ||
-        (state->has_stored && scheduler->input.stop != JOBQ__SHUTDOWN_NONE))
+        (state->has_stored && scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE))
         return;
     for (bool is_reachable = true; is_reachable && state->next < count; state->next++) {
         /* Many schedules on a slow store must not delay the renewal of the worker's lease. */
-        if (jobq__clock_mono_ms() >= scheduler->input.renew_at_ms)
+        if (jobq__clock_mono_ms() >= scheduler->input.deadlines.renew_at_ms)
             return;
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         is_reachable = store_schedule(scheduler, state->next);

@@ -200,8 +200,8 @@ static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *chi
     jobq__policy_input *input = &scheduler->input;
 
     if (child->rest_until_ms > scheduler->now_ms &&
-        (input->rest_until_ms == 0 || child->rest_until_ms < input->rest_until_ms))
-        input->rest_until_ms = child->rest_until_ms;
+        (input->fetch.rest_until_ms == 0 || child->rest_until_ms < input->fetch.rest_until_ms))
+        input->fetch.rest_until_ms = child->rest_until_ms;
 }
 
 /* Returns how many jobs to fetch for the child's free slots: at most one more than the child
@@ -225,7 +225,7 @@ static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t prefetc
 
     if (scheduler->write_ahead->pending == 0)
         return stock->first && stock->first->delivery->write_ahead;
-    return (int64_t)stock->count > scheduler->input.demand + prefetch_left / 2;
+    return (int64_t)stock->count > scheduler->input.fetch.demand + prefetch_left / 2;
 }
 
 /* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
@@ -235,7 +235,7 @@ static void compute_demand(jobq__scheduler *scheduler)
     int64_t prefetch_left = scheduler->demand->prefetch_count;
     bool any_fast = false;
 
-    input->demand = input->idle_children = 0;
+    input->fetch.demand = input->fetch.idle_children = 0;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
@@ -243,14 +243,14 @@ static void compute_demand(jobq__scheduler *scheduler)
         if (!is_available(scheduler, child) ||
             (child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms))
             continue;
-        input->demand += (int64_t)slots_to_fill(child);
-        input->idle_children += slots_to_fill(child) > 0;
+        input->fetch.demand += (int64_t)slots_to_fill(child);
+        input->fetch.idle_children += slots_to_fill(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
     if (any_fast && prefetch_left > 0 &&
         scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES &&
         !postpones_prefetch(scheduler, prefetch_left))
-        input->demand += prefetch_left;
+        input->fetch.demand += prefetch_left;
 }
 
 static bool is_vetoed(const jobq__scheduler *scheduler)
@@ -274,8 +274,8 @@ void jobq__demand_refresh(jobq__scheduler *scheduler)
         refresh_child(scheduler, &scheduler->children[i]);
     set_standbys(scheduler);
     compute_demand(scheduler);
-    input->vetoed = is_vetoed(scheduler);
-    input->rest_until_ms = 0;
-    for (size_t i = 0; input->demand == 0 && i < scheduler->child_count; i++)
+    input->fetch.vetoed = is_vetoed(scheduler);
+    input->fetch.rest_until_ms = 0;
+    for (size_t i = 0; input->fetch.demand == 0 && i < scheduler->child_count; i++)
         record_rest(scheduler, &scheduler->children[i]);
 }

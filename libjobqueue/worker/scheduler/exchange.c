@@ -96,7 +96,7 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 }
 
 /* Fetches up to `want` jobs, of which `want_rescued` may have been requeued after their worker
- * died. input.fetched_hooks selects the hook queues instead of the ordinary ones. */
+ * died. input.hooks.fetched selects the hook queues instead of the ordinary ones. */
 static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
                     int64_t want_rescued)
 {
@@ -109,18 +109,19 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
     if (exchange->settle_count == scheduler->jobs->ended.count)
         jobq__write_ahead_attach(scheduler, exchange);
     exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
-    if (want <= 0 || (!scheduler->input.fetched_hooks && scheduler->control->served_count == 0))
+    if (want <= 0 || (!scheduler->input.hooks.fetched && scheduler->control->served_count == 0))
         return;
-    exchange->queues = scheduler->input.fetched_hooks ? scheduler->hooks->queues
+    exchange->queues = scheduler->input.hooks.fetched ? scheduler->hooks->queues
                                                       : scheduler->control->served_queues;
-    exchange->queue_count = scheduler->input.fetched_hooks ? scheduler->worker->queue_count
+    exchange->queue_count = scheduler->input.hooks.fetched ? scheduler->worker->queue_count
                                                            : scheduler->control->served_count;
     exchange->want = (size_t)want < max ? (size_t)want : max;
     exchange->want_rescued = want_rescued > 0 ? (size_t)want_rescued : 0;
     exchange->want_bytes = JOBQ__PREFETCH_BYTES;
     exchange->want_skipped_locked =
-        scheduler->input.stop_when_empty || scheduler->input.stop_when_empty_for_ms > 0 ||
-        (scheduler->input.fetched_hooks && scheduler->input.hooks_pending);
+        scheduler->input.limits.stop_when_empty ||
+        scheduler->input.limits.stop_when_empty_for_ms > 0 ||
+        (scheduler->input.hooks.fetched && scheduler->input.hooks.pending);
 }
 
 static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
@@ -156,10 +157,10 @@ static int fail_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange,
  * happens when a delayed job comes due unnoticed, for example while every child is busy. */
 static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
-    const bool expected =
-        scheduler->input.maintain_at_ms > 0 && scheduler->input.maintain_at_ms <= scheduler->now_ms;
+    const bool expected = scheduler->input.deadlines.maintain_at_ms > 0 &&
+                          scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
 
-    return !scheduler->input.fetched_hooks && !expected &&
+    return !scheduler->input.hooks.fetched && !expected &&
            scheduler->now_ms >= scheduler->maintenance->not_before_ms &&
            jobq__exchange_is_overdue(exchange);
 }
@@ -198,22 +199,22 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     jobq__write_ahead_complete(scheduler, &exchange);
     /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
     if (exchange.settle_count > 0)
-        scheduler->input.store_empty = false;
-    if (exchange.want > 0 && scheduler->input.fetched_hooks) {
+        scheduler->input.fetch.store_empty = false;
+    if (exchange.want > 0 && scheduler->input.hooks.fetched) {
         jobq__hooks_record_poll(scheduler, &exchange, fetched);
         jobq__hooks_load_dead_jobs(scheduler);
     } else if (exchange.want > 0) {
         /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
-        scheduler->input.poll_hooks |=
-            fetched == 0 && (scheduler->input.may_have_jobs || !scheduler->hooks->polled);
-        scheduler->input.store_empty = fetched == 0 || exchange.exhausted;
-        scheduler->input.skipped_locked = exchange.skipped_locked;
-        scheduler->input.may_have_jobs = more_queues;
+        scheduler->input.hooks.poll |=
+            fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled);
+        scheduler->input.fetch.store_empty = fetched == 0 || exchange.exhausted;
+        scheduler->input.fetch.skipped_locked = exchange.skipped_locked;
+        scheduler->input.fetch.may_have_jobs = more_queues;
         jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
         jobq__reconcile_request_if_idle(scheduler);
     }
     if (requeued) /* requeued jobs are ready again */
-        scheduler->input.store_empty = false;
+        scheduler->input.fetch.store_empty = false;
     if (fetched > 0 && reveals_overdue_jobs(scheduler, &exchange))
         promote_before_starting(scheduler);
     else

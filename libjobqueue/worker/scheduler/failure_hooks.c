@@ -88,7 +88,7 @@ static bool may_be_stored(const jobq__inflight *inflight)
 void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (may_be_stored(inflight) && jobq__hooks_is_needed(scheduler, inflight))
-        scheduler->input.poll_hooks = scheduler->input.hooks_pending = true;
+        scheduler->input.hooks.poll = scheduler->input.hooks.pending = true;
 }
 
 /* ---- running hooks --------------------------------------------------------------------------- */
@@ -152,7 +152,7 @@ static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
 /* The previous dispatcher's timers are lost, so assume that a retry is pending. */
 void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
-    scheduler->input.poll_hooks = scheduler->input.hooks_pending = true;
+    scheduler->input.hooks.poll = scheduler->input.hooks.pending = true;
     expect_retry(scheduler, SECOND_RETRY_MS);
 }
 
@@ -175,7 +175,7 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
     const bool promotion_due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
 
     scheduler->hooks->polled = true;
-    scheduler->input.poll_hooks = fetched >= exchange->want; /* there may be more */
+    scheduler->input.hooks.poll = fetched >= exchange->want; /* there may be more */
     if (exchange->skipped_locked)
         scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
     else if (scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0)
@@ -208,7 +208,7 @@ static bool expects_hook(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
 
-    if ((!input->once && !input->max_jobs) || input->store_failures > 0)
+    if ((!input->limits.once && !input->limits.max_jobs) || input->outage.failures > 0)
         return false;
     for (jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
          inflight = inflight->next)
@@ -226,21 +226,21 @@ static bool consume_timer(const jobq__scheduler *scheduler, int64_t *at_ms)
     return due;
 }
 
-/* Triggers the polls that are due. Also clears hooks_pending once no hook is in flight and no poll
+/* Triggers the polls that are due. Also clears hooks.pending once no hook is in flight and no poll
  * is scheduled: the hooks that this worker inserted have then run, or other workers have them. */
 void jobq__hooks_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
 
-    input->hooks_expected = expects_hook(scheduler);
+    input->hooks.expected = expects_hook(scheduler);
     if (consume_timer(scheduler, &scheduler->hooks->poll_again_ms))
-        input->poll_hooks = true;
+        input->hooks.poll = true;
     if (consume_timer(scheduler, &scheduler->hooks->retry_due_ms))
-        input->poll_hooks = true;
-    input->hooks_at_ms = scheduler->hooks->poll_again_ms ? scheduler->hooks->poll_again_ms
-                                                         : scheduler->hooks->retry_due_ms;
-    if (!input->poll_hooks && scheduler->jobs->hooks == 0 && input->hooks_at_ms == 0)
-        input->hooks_pending = false;
+        input->hooks.poll = true;
+    input->hooks.poll_at_ms = scheduler->hooks->poll_again_ms ? scheduler->hooks->poll_again_ms
+                                                              : scheduler->hooks->retry_due_ms;
+    if (!input->hooks.poll && scheduler->jobs->hooks == 0 && input->hooks.poll_at_ms == 0)
+        input->hooks.pending = false;
 }
 
 /* The disposition is what the retry policy decided. A hook that would become a dead job is
@@ -318,7 +318,7 @@ static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *infli
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_REQUEUE)
-        scheduler->input.poll_hooks = true;
+        scheduler->input.hooks.poll = true;
     else if (inflight->disposition.op == JOBQ_OP_RETRY)
         record_retry(scheduler, inflight);
     else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)

@@ -135,11 +135,11 @@ static void lose_all(jobq__scheduler *scheduler)
 static int fail_renewal(jobq__scheduler *scheduler, int rc)
 {
     const bool renewals_only =
-        scheduler->input.store_failures == 0 || scheduler->outage->renewals_only;
+        scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only;
 
     jobq__outage_record_failure(scheduler, rc);
     scheduler->outage->renewals_only = renewals_only;
-    scheduler->input.renewable = false;
+    scheduler->input.outage.renewable = false;
     return rc;
 }
 
@@ -147,12 +147,12 @@ static int fail_renewal(jobq__scheduler *scheduler, int rc)
  * backoff continues for the other calls, and `renewable` exempts further renewals from it. */
 static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
-    if (scheduler->input.store_failures == 0 || scheduler->outage->renewals_only) {
+    if (scheduler->input.outage.failures == 0 || scheduler->outage->renewals_only) {
         jobq__outage_record_success(scheduler, store_ms);
         return;
     }
     jobq__scheduler_set_clock(scheduler, store_ms);
-    scheduler->input.renewable = true;
+    scheduler->input.outage.renewable = true;
 }
 
 int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
@@ -183,7 +183,7 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     scheduler->jobs->running_list_changed = scheduler->jobs->running_list_is_stale = false;
     scheduler->heartbeat->sent_ms = scheduler->now_ms;
     if (!current)
-        scheduler->input.renew_at_ms =
+        scheduler->input.deadlines.renew_at_ms =
             scheduler->now_ms +
             (scheduler->input.lease_ms / 3 > 0 ? scheduler->input.lease_ms / 3 : 1);
     if (rc == JOBQ_ELEASE && !first)

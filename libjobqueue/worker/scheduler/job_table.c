@@ -91,7 +91,7 @@ void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     scheduler->jobs->hooks += inflight->delivery->is_hook_job;
-    scheduler->input.hooks_unfinished += inflight->delivery->is_hook_job;
+    scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
     if (inflight->delivery->is_hook_job) /* hooks are rare and run first */
         jobq__inflight_list_prepend(&scheduler->jobs->prefetched, inflight);
     else
@@ -154,7 +154,7 @@ static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight
     }
     if (inflight->delivery->is_hook_job && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
                                             inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
-        scheduler->input.hooks_unfinished--;
+        scheduler->input.hooks.unfinished--;
     if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
         scheduler->children[inflight->delivery->slot].unsettled--;
 }
@@ -180,7 +180,7 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__child_state *child = child_of(scheduler, inflight);
 
     inflight->lost = true;
-    scheduler->input.poll_hooks |= inflight->delivery->is_hook_job; /* it may be ready again */
+    scheduler->input.hooks.poll |= inflight->delivery->is_hook_job; /* it may be ready again */
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
         jobq__jobs_drop(scheduler, inflight);
     } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {

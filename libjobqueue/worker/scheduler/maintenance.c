@@ -26,7 +26,9 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 
     if (at < scheduler->maintenance->not_before_ms)
         at = scheduler->maintenance->not_before_ms;
-    scheduler->input.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at; /* 0 = unset */
+    scheduler->input.deadlines.maintain_at_ms = at > latest ? latest
+                                                : at < 1    ? 1
+                                                            : at; /* 0 = unset */
 }
 
 /* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. The
@@ -34,14 +36,14 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
  * deferred. An incomplete report may bring maintenance forward, but must not postpone it. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
-    const int64_t before_ms = scheduler->input.maintain_at_ms;
+    const int64_t before_ms = scheduler->input.deadlines.maintain_at_ms;
 
     schedule(scheduler, exchange->next_due_ms);
-    if ((scheduler->input.fetched_hooks || exchange->want == 0 ||
+    if ((scheduler->input.hooks.fetched || exchange->want == 0 ||
          exchange->queue_count < scheduler->control->served_count ||
-         scheduler->input.rescue_deferred) &&
-        before_ms && before_ms < scheduler->input.maintain_at_ms)
-        scheduler->input.maintain_at_ms = before_ms;
+         scheduler->input.outage.rescue_deferred) &&
+        before_ms && before_ms < scheduler->input.deadlines.maintain_at_ms)
+        scheduler->input.deadlines.maintain_at_ms = before_ms;
 }
 
 /* Sets *allowed if this maintenance run may rescue jobs. The store's clock is read first, which
@@ -61,8 +63,8 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
     jobq__outage_record_contact(scheduler, store_ms);
     rc = jobq__rescue_check(&scheduler->worker->queue->rescue, scheduler->store, store_ms,
                             scheduler->queues, scheduler->worker->queue_count, &decision);
-    scheduler->input.rescue_deferred = decision.deferred;
-    scheduler->input.rescue_delays_exit = decision.wait_ms > 0;
+    scheduler->input.outage.rescue_deferred = decision.deferred;
+    scheduler->input.limits.rescue_delays_exit = decision.wait_ms > 0;
     *allowed = decision.allowed;
     return rc;
 }
@@ -90,15 +92,15 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     }
     jobq__scheduler_set_clock(scheduler, params.now_ms);
     if (params.handled > 0) {
-        scheduler->input.may_have_jobs = true;
+        scheduler->input.fetch.may_have_jobs = true;
         /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
-        scheduler->input.poll_hooks |= scheduler->hooks->retry_pending;
+        scheduler->input.hooks.poll |= scheduler->hooks->retry_pending;
     }
     scheduler->maintenance->not_before_ms =
         params.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;
     schedule(scheduler, params.more ? params.now_ms : params.next_due_ms);
-    if (scheduler->input.rescue_deferred &&
-        scheduler->input.maintain_at_ms > scheduler->now_ms + JOBQ__RESCUE_POLL_MS)
-        scheduler->input.maintain_at_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;
+    if (scheduler->input.outage.rescue_deferred &&
+        scheduler->input.deadlines.maintain_at_ms > scheduler->now_ms + JOBQ__RESCUE_POLL_MS)
+        scheduler->input.deadlines.maintain_at_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;
     return params.handled;
 }

@@ -19,7 +19,7 @@ static void detect_configuration_error(jobq__scheduler *scheduler)
     if (scheduler->outage->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
         return;
     scheduler->outage->exit_code = 2;
-    scheduler->input.max_reserve_failures = scheduler->input.store_failures;
+    scheduler->input.limits.max_reserve_failures = scheduler->input.outage.failures;
 }
 
 static void emit_store_error(jobq__scheduler *scheduler)
@@ -27,10 +27,10 @@ static void emit_store_error(jobq__scheduler *scheduler)
     const jobq__policy_input *input = &scheduler->input;
     const jobq__event_field data[] = {
         {.key = "message", .text = jobq_error_message(jobq_error_last())},
-        {.key = "failures", .number = (double)input->store_failures},
-        {.key = "retry", .number = (double)(input->retry_at_ms - scheduler->now_ms) / 1000}};
+        {.key = "failures", .number = (double)input->outage.failures},
+        {.key = "retry", .number = (double)(input->outage.retry_at_ms - scheduler->now_ms) / 1000}};
 
-    if (input->store_failures == 1)
+    if (input->outage.failures == 1)
         scheduler->outage->since_ms = scheduler->now_ms;
     jobq__event_queue_add(scheduler, "store.error", jobq__slice(NULL, 0), data, 3);
 }
@@ -41,7 +41,7 @@ static void log_failure(jobq__scheduler *scheduler)
     const char *message = jobq_error_message(jobq_error_last());
 
     if (jobq__scheduler_should_log(scheduler, "store", jobq__slice_text(message)) ||
-        (scheduler->input.store_failures > 1 && !scheduler->outage->logged) ||
+        (scheduler->input.outage.failures > 1 && !scheduler->outage->logged) ||
         scheduler->outage->exit_code == 2) {
         jobq__logger_error(scheduler->logger, "store call failed: %s", message);
         scheduler->outage->logged = true;
@@ -51,11 +51,11 @@ static void log_failure(jobq__scheduler *scheduler)
 static void report_recovery(jobq__scheduler *scheduler)
 {
     const jobq__event_field data[] = {
-        {.key = "failures", .number = (double)scheduler->input.store_failures},
+        {.key = "failures", .number = (double)scheduler->input.outage.failures},
         {.key = "downtime",
          .number = (double)(scheduler->now_ms - scheduler->outage->since_ms) / 1000}};
 
-    if (scheduler->input.store_failures > 0)
+    if (scheduler->input.outage.failures > 0)
         jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
     if (scheduler->outage->logged)
         jobq__logger_info(scheduler->logger, "The store is available again after %.1f s",
@@ -68,7 +68,7 @@ static void report_recovery(jobq__scheduler *scheduler)
  * other workers take over its jobs (core/rescue.h). */
 static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
 {
-    int64_t delay_ms = jobq__outage_backoff_ms(input->store_failures, jobq__rng_unit());
+    int64_t delay_ms = jobq__outage_backoff_ms(input->outage.failures, jobq__rng_unit());
 
     if (delay_ms > input->lease_ms / 3)
         delay_ms = input->lease_ms / 3;
@@ -81,14 +81,14 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     jobq__policy_input *input = &scheduler->input;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    input->store_failures++;
-    input->retry_at_ms =
+    input->outage.failures++;
+    input->outage.retry_at_ms =
         scheduler->now_ms + retry_delay_ms(input, scheduler->now_ms - call_started_ms);
     jobq__rescue_record_failure(&scheduler->worker->queue->rescue, input->lease_ms);
-    input->rescue_deferred = input->rescue_delays_exit = false;
+    input->outage.rescue_deferred = input->limits.rescue_delays_exit = false;
     scheduler->outage->last_failure_ms = scheduler->now_ms;
     scheduler->outage->renewals_only = false;
-    input->may_have_jobs = true; /* store_empty is no longer reliable */
+    input->fetch.may_have_jobs = true; /* store_empty is no longer reliable */
     jobq__error_save(&scheduler->outage->last_error);
     detect_configuration_error(scheduler);
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
@@ -119,14 +119,15 @@ void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms)
 {
     jobq__outage_record_contact(scheduler, store_ms);
     report_recovery(scheduler);
-    scheduler->input.store_failures = 0;
-    scheduler->input.renewable = false;
+    scheduler->input.outage.failures = 0;
+    scheduler->input.outage.renewable = false;
     scheduler->outage->ever_connected = true;
     scheduler->outage->exit_code = 1;
-    scheduler->input.max_reserve_failures = scheduler->settings->max_reserve_failures;
+    scheduler->input.limits.max_reserve_failures = scheduler->settings->max_reserve_failures;
 }
 
 bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler)
 {
-    return scheduler->input.store_failures > 0 && scheduler->now_ms < scheduler->input.retry_at_ms;
+    return scheduler->input.outage.failures > 0 &&
+           scheduler->now_ms < scheduler->input.outage.retry_at_ms;
 }

@@ -59,12 +59,12 @@ void jobq__peers_record_fetch(jobq__scheduler *scheduler, size_t fetched, bool i
 
     if (fetched > 0) {
         scheduler->peers->checked = false;
-        input->confirm_empty_at_ms = 0;
+        input->limits.confirm_empty_at_ms = 0;
     }
-    if (!input->stop_when_empty || input->once || scheduler->peers->checked || !idle)
+    if (!input->limits.stop_when_empty || input->limits.once || scheduler->peers->checked || !idle)
         return;
     scheduler->peers->checked = true;
     if (peer_may_return_jobs(scheduler))
-        input->confirm_empty_at_ms =
+        input->limits.confirm_empty_at_ms =
             scheduler->now_ms + 2 * jobq__prefetch_timeout_ms(&scheduler->prefetch);
 }

@@ -22,12 +22,12 @@ enum {
 
 static bool is_stopping(const jobq__policy_input *input)
 {
-    return input->stop != JOBQ__SHUTDOWN_NONE;
+    return input->control.stop != JOBQ__SHUTDOWN_NONE;
 }
 
 static bool is_backing_off(const jobq__policy_input *input)
 {
-    return input->store_failures > 0 && input->now_ms < input->retry_at_ms;
+    return input->outage.failures > 0 && input->now_ms < input->outage.retry_at_ms;
 }
 
 /* An at_ms of 0 means not scheduled. */
@@ -38,57 +38,61 @@ static bool is_due(const jobq__policy_input *input, int64_t at_ms)
 
 static bool has_no_jobs(const jobq__policy_input *input)
 {
-    return input->jobs_assigned == 0 && input->prefetched == 0 && input->unsettled == 0;
+    return input->jobs.assigned == 0 && input->jobs.prefetched == 0 && input->jobs.unsettled == 0;
 }
 
 /* Whether no job is ready or in flight. Due delayed jobs count as ready; paused queues do not. */
 static bool is_empty(const jobq__policy_input *input)
 {
     const bool none_ready =
-        input->vetoed || (!input->poll_hooks &&
-                          (input->all_paused || (input->store_empty && !input->may_have_jobs)));
+        input->fetch.vetoed ||
+        (!input->hooks.poll &&
+         (input->control.all_paused || (input->fetch.store_empty && !input->fetch.may_have_jobs)));
 
-    return none_ready && input->control_changed_at_ms == 0 && !input->paused &&
-           input->store_failures == 0 && has_no_jobs(input) && !input->round_pending &&
-           !is_due(input, input->maintain_at_ms);
+    return none_ready && input->control.changed_at_ms == 0 && !input->control.paused &&
+           input->outage.failures == 0 && has_no_jobs(input) && !input->fetch.round_pending &&
+           !is_due(input, input->deadlines.maintain_at_ms);
 }
 
 /* A worker that has reached its job limit (the option `once` or `max_jobs`) first handles the
  * failure hooks and events of its jobs. It does not wait for them during a store outage. */
 static bool waits_for_hooks(const jobq__policy_input *input)
 {
-    return input->store_failures == 0 &&
-           (input->hooks_pending || input->hooks_expected || input->events_pending);
+    return input->outage.failures == 0 &&
+           (input->hooks.pending || input->hooks.expected || input->hooks.events_pending);
 }
 
 /* ---- stop conditions ------------------------------------------------------------------------- */
 
 static bool over_max_jobs(const jobq__policy_input *input)
 {
-    return input->max_jobs > 0 && input->jobs_run >= input->max_jobs && !waits_for_hooks(input);
+    return input->limits.max_jobs > 0 && input->jobs.run >= input->limits.max_jobs &&
+           !waits_for_hooks(input);
 }
 
 static bool over_max_time(const jobq__policy_input *input)
 {
-    return input->max_time_ms > 0 && input->now_ms - input->started_ms >= input->max_time_ms;
+    return input->limits.max_time_ms > 0 &&
+           input->now_ms - input->limits.started_ms >= input->limits.max_time_ms;
 }
 
 static bool ran_out_of_jobs(const jobq__policy_input *input)
 {
-    if (input->events_pending || (input->hooks_pending && !input->vetoed))
+    if (input->hooks.events_pending || (input->hooks.pending && !input->fetch.vetoed))
         return false;
-    if (input->once && input->jobs_run == 0 && is_empty(input))
-        return true;                        /* a single-job run does not wait for a job */
-    if (input->stop_when_empty_for_ms == 0) /* no idle period is required */
-        return input->stop_when_empty && is_empty(input) && !input->skipped_locked &&
-               input->confirm_empty_at_ms == 0;
-    return input->empty_since_ms > 0 && is_empty(input) &&
-           input->now_ms - input->empty_since_ms >= input->stop_when_empty_for_ms;
+    if (input->limits.once && input->jobs.run == 0 && is_empty(input))
+        return true;                               /* a single-job run does not wait for a job */
+    if (input->limits.stop_when_empty_for_ms == 0) /* no idle period is required */
+        return input->limits.stop_when_empty && is_empty(input) && !input->fetch.skipped_locked &&
+               input->limits.confirm_empty_at_ms == 0;
+    return input->limits.empty_since_ms > 0 && is_empty(input) &&
+           input->now_ms - input->limits.empty_since_ms >= input->limits.stop_when_empty_for_ms;
 }
 
 static bool over_max_failures(const jobq__policy_input *input)
 {
-    return input->max_reserve_failures > 0 && input->store_failures >= input->max_reserve_failures;
+    return input->limits.max_reserve_failures > 0 &&
+           input->outage.failures >= input->limits.max_reserve_failures;
 }
 
 /* The conditions are tested in order of precedence. */
@@ -97,23 +101,23 @@ static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
     /* Another worker's expired lease is acted on only after this worker has been connected for a
      * grace period (core/rescue.h). Until then, only a restart request stops this worker here.
      * Otherwise short-lived workers would each exit too early, and none would rescue the jobs. */
-    if (is_stopping(input) || (input->rescue_delays_exit && !input->restart))
+    if (is_stopping(input) || (input->limits.rescue_delays_exit && !input->control.restart))
         return;
-    if (input->restart) {
+    if (input->control.restart) {
         out->stop_reason = JOBQ__STOP_RESTART;
     } else if (over_max_jobs(input)) {
         out->stop_reason = JOBQ__STOP_MAX_JOBS;
-        out->stop_number = input->jobs_run;
+        out->stop_number = input->jobs.run;
     } else if (over_max_time(input)) {
         out->stop_reason = JOBQ__STOP_MAX_TIME;
-        out->stop_number = (input->now_ms - input->started_ms) / 1000;
+        out->stop_number = (input->now_ms - input->limits.started_ms) / 1000;
     } else if (ran_out_of_jobs(input)) {
         out->stop_reason = JOBQ__STOP_EMPTY;
-    } else if (input->once && input->jobs_run >= 1 && !waits_for_hooks(input)) {
+    } else if (input->limits.once && input->jobs.run >= 1 && !waits_for_hooks(input)) {
         out->stop_reason = JOBQ__STOP_ONCE;
     } else if (over_max_failures(input)) {
         out->stop_reason = JOBQ__STOP_STORE_FAILURES;
-        out->stop_number = input->store_failures;
+        out->stop_number = input->outage.failures;
         out->exit_code = 1;
     }
 }
@@ -124,21 +128,26 @@ static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
  * with the option `once`, and otherwise the value of the option `max_jobs`. */
 static int64_t remaining_jobs(const jobq__policy_input *input)
 {
-    int64_t max = input->once ? 1 : input->max_jobs > 0 ? input->max_jobs : INT64_MAX;
+    int64_t max = input->limits.once           ? 1
+                  : input->limits.max_jobs > 0 ? input->limits.max_jobs
+                                               : INT64_MAX;
     int64_t used =
-        input->jobs_run + input->jobs_assigned + input->prefetched - input->hooks_unfinished;
+        input->jobs.run + input->jobs.assigned + input->jobs.prefetched - input->hooks.unfinished;
 
     return max > used ? max - used : 0;
 }
 
 static int64_t unmet_demand(const jobq__policy_input *input)
 {
-    return input->demand > input->prefetched ? input->demand - input->prefetched : 0;
+    return input->fetch.demand > input->jobs.prefetched
+               ? input->fetch.demand - input->jobs.prefetched
+               : 0;
 }
 
 bool jobq__policy_may_fetch(const jobq__policy_input *input)
 {
-    return !is_stopping(input) && !input->paused && !input->all_paused && remaining_jobs(input) > 0;
+    return !is_stopping(input) && !input->control.paused && !input->control.all_paused &&
+           remaining_jobs(input) > 0;
 }
 
 static int64_t jobs_to_fetch(const jobq__policy_input *input)
@@ -146,7 +155,7 @@ static int64_t jobs_to_fetch(const jobq__policy_input *input)
     int64_t max = remaining_jobs(input);
     int64_t want = unmet_demand(input);
 
-    if (!jobq__policy_may_fetch(input) || input->now_ms < input->rest_until_ms)
+    if (!jobq__policy_may_fetch(input) || input->now_ms < input->fetch.rest_until_ms)
         return 0;
     return want < max ? want : max;
 }
@@ -155,7 +164,7 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
 {
     int64_t want = unmet_demand(input);
 
-    if (!input->poll_hooks || is_stopping(input) || input->paused)
+    if (!input->hooks.poll || is_stopping(input) || input->control.paused)
         return 0;
     return want < HOOKS_PER_FETCH ? want : HOOKS_PER_FETCH;
 }
@@ -163,17 +172,17 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
 static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 {
     int64_t want = jobs_to_fetch(input), hooks = hooks_to_fetch(input);
-    bool fetch = want > 0 && (!input->store_empty || input->may_have_jobs);
-    bool settle = input->unsettled > 0;
+    bool fetch = want > 0 && (!input->fetch.store_empty || input->fetch.may_have_jobs);
+    bool settle = input->jobs.unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
-    bool probe = input->store_failures > 0 && !is_stopping(input);
+    bool probe = input->outage.failures > 0 && !is_stopping(input);
 
     if (is_backing_off(input))
         return;
     out->hooks =
-        hooks > 0 && !(fetch && input->fetched_hooks); /* alternate with ordinary fetches */
-    out->exchange = fetch || settle || probe || out->hooks || input->pending_starts > 0 ||
-                    is_due(input, input->progress_at_ms);
+        hooks > 0 && !(fetch && input->hooks.fetched); /* alternate with ordinary fetches */
+    out->exchange = fetch || settle || probe || out->hooks || input->jobs.pending_starts > 0 ||
+                    is_due(input, input->deadlines.progress_at_ms);
     out->want = out->hooks ? hooks : out->exchange ? want : 0;
 }
 
@@ -183,15 +192,15 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
  * busy, the next result triggers the next fetch instead. */
 static bool waits_on_store(const jobq__policy_input *input)
 {
-    return input->store_empty && !input->may_have_jobs && input->store_failures == 0 &&
-           input->unsettled == 0 && input->idle_children > 0 && jobs_to_fetch(input) > 0;
+    return input->fetch.store_empty && !input->fetch.may_have_jobs && input->outage.failures == 0 &&
+           input->jobs.unsettled == 0 && input->fetch.idle_children > 0 && jobs_to_fetch(input) > 0;
 }
 
 /* Polling is unnecessary in an idle worker that is stopping or waiting on the store, since that
  * wait reports control changes. */
 static bool must_poll_control(const jobq__policy_input *input)
 {
-    return input->jobs_assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
+    return input->jobs.assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
 }
 
 /* A wait on the store ends when the coordinator has work. A worker that neither waits nor fetches
@@ -205,17 +214,17 @@ static void decide_coordination(const jobq__policy_input *input, jobq__actions *
 {
     if (is_backing_off(input))
         return;
-    out->exchange |= must_poll_status(input) && is_due(input, input->status_at_ms);
-    out->coordinate = !is_stopping(input) && is_due(input, input->round_at_ms);
+    out->exchange |= must_poll_status(input) && is_due(input, input->deadlines.status_at_ms);
+    out->coordinate = !is_stopping(input) && is_due(input, input->deadlines.round_at_ms);
 }
 
 static void decide_control(const jobq__policy_input *input, jobq__actions *out)
 {
-    bool changed = is_due(input, input->control_changed_at_ms);
-    bool due = is_due(input, input->control_at_ms) && !out->renew && !out->exchange &&
+    bool changed = is_due(input, input->control.changed_at_ms);
+    bool due = is_due(input, input->control.poll_at_ms) && !out->renew && !out->exchange &&
                must_poll_control(input);
 
-    if (is_backing_off(input) || (is_stopping(input) && input->jobs_assigned == 0))
+    if (is_backing_off(input) || (is_stopping(input) && input->jobs.assigned == 0))
         return;
     out->control = changed || due;
 }
@@ -225,7 +234,7 @@ static void decide_control(const jobq__policy_input *input, jobq__actions *out)
  * anyway when its lease expires. */
 static bool has_reservations(const jobq__policy_input *input)
 {
-    return input->prefetched > 0 || input->unsettled > 0 || input->in_doubt;
+    return input->jobs.prefetched > 0 || input->jobs.unsettled > 0 || input->outage.in_doubt;
 }
 
 /* Whether a stopping worker may exit during an outage without having stored its job outcomes. It
@@ -233,25 +242,26 @@ static bool has_reservations(const jobq__policy_input *input)
  * another reason, such as max_jobs or max_time, waits until the store is back. */
 static bool may_abandon_results(const jobq__policy_input *input)
 {
-    return input->stop_requested || input->max_reserve_failures > 0;
+    return input->control.stop_requested || input->limits.max_reserve_failures > 0;
 }
 
 /* Decides whether a stopping worker can exit. During an outage it keeps trying to store its job
  * results for at least one lease period. */
 static void decide_end(const jobq__policy_input *input, jobq__actions *out)
 {
-    bool outage = input->store_failures > 0;
-    int64_t idle_ms = input->idle_since_ms > 0 ? input->now_ms - input->idle_since_ms : 0;
+    bool outage = input->outage.failures > 0;
+    int64_t idle_ms =
+        input->control.idle_since_ms > 0 ? input->now_ms - input->control.idle_since_ms : 0;
 
-    if (!is_stopping(input) || input->jobs_assigned > 0)
+    if (!is_stopping(input) || input->jobs.assigned > 0)
         return;
-    if (outage && input->results > 0)
+    if (outage && input->jobs.results > 0)
         out->give_up = may_abandon_results(input) && idle_ms >= input->lease_ms;
     else if (outage)
         out->finished =
             over_max_failures(input) || idle_ms >= REQUEUE_TIMEOUT_MS || !has_reservations(input);
     else
-        out->finished = input->unsettled == 0 && input->prefetched == 0;
+        out->finished = input->jobs.unsettled == 0 && input->jobs.prefetched == 0;
     if (out->give_up)
         out->exit_code = 1;
 }
@@ -273,34 +283,35 @@ static bool has_action(const jobq__actions *out)
 static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_backing_off(input))
-        wake_by(wait, input, input->retry_at_ms);
-    if (!is_backing_off(input) || input->renewable)
-        wake_by(wait, input, input->renew_at_ms);
+        wake_by(wait, input, input->outage.retry_at_ms);
+    if (!is_backing_off(input) || input->outage.renewable)
+        wake_by(wait, input, input->deadlines.renew_at_ms);
     if (is_backing_off(input))
         return;
     if (!is_stopping(input)) {
-        wake_by(wait, input, input->maintain_at_ms);
-        wake_by(wait, input, input->hooks_at_ms);
-        wake_by(wait, input, input->round_at_ms);
+        wake_by(wait, input, input->deadlines.maintain_at_ms);
+        wake_by(wait, input, input->hooks.poll_at_ms);
+        wake_by(wait, input, input->deadlines.round_at_ms);
     }
-    if (!is_stopping(input) || input->jobs_assigned > 0)
-        wake_by(wait, input, input->control_changed_at_ms);
+    if (!is_stopping(input) || input->jobs.assigned > 0)
+        wake_by(wait, input, input->control.changed_at_ms);
     if (must_poll_status(input))
-        wake_by(wait, input, input->status_at_ms);
+        wake_by(wait, input, input->deadlines.status_at_ms);
     if (must_poll_control(input))
-        wake_by(wait, input, input->control_at_ms);
-    wake_by(wait, input, input->progress_at_ms);
-    wake_by(wait, input, input->metrics_at_ms);
+        wake_by(wait, input, input->control.poll_at_ms);
+    wake_by(wait, input, input->deadlines.progress_at_ms);
+    wake_by(wait, input, input->deadlines.metrics_at_ms);
 }
 
 /* Limits the wait to the time when a stopping worker gives up on the store. */
 static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
 {
-    if (input->results > 0 && !may_abandon_results(input))
+    if (input->jobs.results > 0 && !may_abandon_results(input))
         return;
-    if (is_stopping(input) && input->store_failures > 0 && input->idle_since_ms > 0)
+    if (is_stopping(input) && input->outage.failures > 0 && input->control.idle_since_ms > 0)
         wake_by(wait, input,
-                input->idle_since_ms + (input->results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
+                input->control.idle_since_ms +
+                    (input->jobs.results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
 }
 
 /* Limits the wait to the next time-based stop condition or the end of a pause. */
@@ -308,26 +319,26 @@ static void wait_for_limits(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_stopping(input))
         return;
-    wake_by(wait, input, input->pause_end_ms);
-    wake_by(wait, input, input->confirm_empty_at_ms);
-    if (input->rescue_delays_exit)
+    wake_by(wait, input, input->control.pause_end_ms);
+    wake_by(wait, input, input->limits.confirm_empty_at_ms);
+    if (input->limits.rescue_delays_exit)
         return;
-    if (input->max_time_ms > 0)
-        wake_by(wait, input, input->started_ms + input->max_time_ms);
-    if (input->stop_when_empty_for_ms > 0 && input->empty_since_ms > 0)
-        wake_by(wait, input, input->empty_since_ms + input->stop_when_empty_for_ms);
+    if (input->limits.max_time_ms > 0)
+        wake_by(wait, input, input->limits.started_ms + input->limits.max_time_ms);
+    if (input->limits.stop_when_empty_for_ms > 0 && input->limits.empty_since_ms > 0)
+        wake_by(wait, input, input->limits.empty_since_ms + input->limits.stop_when_empty_for_ms);
 }
 
 static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
 {
-    int64_t wait =
-        input->jobs_assigned > 0 || input->prefetched > 0 ? MAX_ACTIVE_WAIT_MS : MAX_IDLE_WAIT_MS;
-    bool requeuing = out->requeue && input->prefetched > 0; /* settled in the next round */
+    int64_t wait = input->jobs.assigned > 0 || input->jobs.prefetched > 0 ? MAX_ACTIVE_WAIT_MS
+                                                                          : MAX_IDLE_WAIT_MS;
+    bool requeuing = out->requeue && input->jobs.prefetched > 0; /* settled in the next round */
 
     out->wait_store = waits_on_store(input);
-    if (input->rest_until_ms > input->now_ms)
-        wake_by(&wait, input, input->rest_until_ms);
-    wake_by(&wait, input, input->poll_at_ms);
+    if (input->fetch.rest_until_ms > input->now_ms)
+        wake_by(&wait, input, input->fetch.rest_until_ms);
+    wake_by(&wait, input, input->deadlines.children_at_ms);
     wait_for_calls(input, &wait);
     wait_for_limits(input, &wait);
     wait_for_end(input, &wait);
@@ -339,11 +350,13 @@ void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions 
     const bool backing_off = is_backing_off(input);
 
     *out = (jobq__actions){0};
-    out->renew = input->now_ms >= input->renew_at_ms && (!backing_off || input->renewable);
-    out->maintain = !is_stopping(input) && is_due(input, input->maintain_at_ms) && !backing_off;
-    out->flush_metrics = is_due(input, input->metrics_at_ms) && !backing_off;
-    out->requeue = (is_stopping(input) || input->paused) &&
-                   (input->prefetched > 0 || input->jobs_assigned > 0);
+    out->renew =
+        input->now_ms >= input->deadlines.renew_at_ms && (!backing_off || input->outage.renewable);
+    out->maintain =
+        !is_stopping(input) && is_due(input, input->deadlines.maintain_at_ms) && !backing_off;
+    out->flush_metrics = is_due(input, input->deadlines.metrics_at_ms) && !backing_off;
+    out->requeue = (is_stopping(input) || input->control.paused) &&
+                   (input->jobs.prefetched > 0 || input->jobs.assigned > 0);
     decide_limits(input, out);
     decide_exchange(input, out);
     decide_coordination(input, out);

@@ -13,55 +13,80 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Times are monotonic milliseconds. */
+/* Times are monotonic milliseconds, and 0 means none. */
 typedef struct {
-    int64_t now_ms, started_ms;
-    uint32_t stop;       /* JOBQ__SHUTDOWN_NONE, JOBQ__SHUTDOWN_DRAIN or JOBQ__SHUTDOWN_HARD */
-    bool stop_requested; /* by a signal or by stop(), as opposed to a time or job limit */
-    bool paused, once, stop_when_empty;
-    bool all_paused; /* every queue is paused */
-    bool restart;    /* a restart was requested */
-    /* When to read a known control change, when to poll for changes, and when the next pause
-     * expires. 0 = not scheduled. */
-    int64_t control_changed_at_ms, control_at_ms, pause_end_ms;
-    int64_t max_jobs, max_time_ms, stop_when_empty_for_ms, max_reserve_failures, lease_ms,
-        rest_until_ms;
-    int64_t jobs_run, jobs_assigned; /* jobs_assigned includes unstarted jobs in children */
-    int64_t unsettled;               /* ended jobs that the store has not confirmed */
-    int64_t results;                 /* `unsettled` without the unstarted jobs */
-    int64_t prefetched;              /* reserved, but not sent to a child */
-    int64_t demand;                  /* jobs that the children could accept now */
-    int64_t idle_children;
-    bool store_empty;            /* the last fetch exhausted the queues */
-    bool skipped_locked;         /* the last fetch skipped locked jobs */
-    int64_t confirm_empty_at_ms; /* when to recheck empty queues before exiting; 0 = never */
-    int64_t empty_since_ms;      /* start of the idle period, or 0 */
-    int64_t store_failures, retry_at_ms; /* consecutive failed calls; end of the backoff */
-    bool in_doubt;  /* the store may have reservations that this worker does not know */
-    bool renewable; /* renewals succeed despite the outage */
-    int64_t renew_at_ms, maintain_at_ms; /* maintain_at_ms is 0 if unknown */
-    bool may_have_jobs;                  /* jobs may have become ready since the last fetch */
-    int64_t idle_since_ms;               /* when the children became empty during shutdown, or 0 */
-    bool vetoed;                         /* listeners have vetoed new jobs in every child */
-    bool events_pending;                 /* listeners have yet to be sent an event */
-    bool rescue_deferred;    /* another worker's expired lease may yet be renewed (core/rescue.h) */
-    bool rescue_delays_exit; /* that worker may hold jobs of our queues, so stop limits wait */
-    /* failure hooks (jobs that run a dead job's `failed` callback), which do not count towards job
-     * limits */
-    bool poll_hooks;          /* the hook queues may contain jobs */
-    bool hooks_pending;       /* this worker inserted a hook that may not have run yet */
-    bool hooks_expected;      /* an unsettled job will insert a hook */
-    bool fetched_hooks;       /* the last exchange fetched from the hook queues */
-    int64_t hooks_unfinished; /* hooks included in jobs_assigned and prefetched */
-    int64_t hooks_at_ms;      /* when to poll for a retried hook, or 0 */
-    int64_t pending_starts;   /* jobs that wait for a store write (write_ahead.h) */
-    /* When to write progress and metrics; 0 = nothing to write. */
-    int64_t progress_at_ms, metrics_at_ms;
-    /* The coordinator (coordination.h): when to run its next round, and when to ask the store
-     * whether one is due. 0 = not scheduled. */
-    int64_t round_at_ms, status_at_ms;
-    bool round_pending; /* a round that is due may yet make jobs ready */
-    int64_t poll_at_ms; /* an additional time to check the children, or 0 */
+    int64_t now_ms, lease_ms;
+
+    /* When the worker stops by itself. */
+    struct {
+        bool once, stop_when_empty;
+        int64_t max_jobs, max_time_ms, stop_when_empty_for_ms, max_reserve_failures;
+        int64_t started_ms;
+        int64_t empty_since_ms;      /* start of the idle period */
+        int64_t confirm_empty_at_ms; /* when to recheck empty queues before exiting */
+        bool rescue_delays_exit;     /* a deferred rescue may concern our queues, so limits wait */
+    } limits;
+
+    /* This worker's jobs, counted by scheduler.c before each decision. */
+    struct {
+        int64_t prefetched;     /* reserved, but not sent to a child */
+        int64_t pending_starts; /* waiting for a store write (write_ahead.h) */
+        int64_t assigned;       /* includes unstarted jobs in children */
+        int64_t run;
+        int64_t unsettled; /* ended, but not confirmed by the store */
+        int64_t results;   /* `unsettled` without the unstarted jobs */
+    } jobs;
+
+    /* Whether to fetch: what the children can accept, and what is known about the queues. */
+    struct {
+        int64_t demand; /* jobs that the children could accept now */
+        int64_t idle_children, rest_until_ms;
+        bool vetoed;         /* listeners have vetoed new jobs in every child */
+        bool round_pending;  /* a coordinator round that is due may yet make jobs ready */
+        bool store_empty;    /* the last fetch exhausted the queues */
+        bool skipped_locked; /* the last fetch skipped locked jobs */
+        bool may_have_jobs;  /* jobs may have become ready since the last fetch */
+    } fetch;
+
+    /* Failed store calls (outage.h) and their consequences. */
+    struct {
+        int64_t failures, retry_at_ms; /* consecutive failed calls; end of the backoff */
+        bool in_doubt;        /* the store may have reservations that this worker does not know */
+        bool renewable;       /* renewals succeed despite the outage */
+        bool rescue_deferred; /* another worker's expired lease may be renewed (core/rescue.h) */
+    } outage;
+
+    /* Failure hooks (failure_hooks.h) and events. They do not count towards job limits. */
+    struct {
+        bool poll;           /* the hook queues may contain jobs */
+        bool pending;        /* this worker inserted a hook that may not have run yet */
+        bool expected;       /* an unsettled job will insert a hook */
+        bool fetched;        /* the last exchange fetched from the hook queues */
+        bool events_pending; /* listeners have yet to be sent an event */
+        int64_t unfinished;  /* hooks included in jobs.assigned and jobs.prefetched */
+        int64_t poll_at_ms;  /* when to poll for a retried hook */
+    } hooks;
+
+    /* Stop, pause and restart requests (control.h). */
+    struct {
+        uint32_t stop;         /* JOBQ__SHUTDOWN_* */
+        bool stop_requested;   /* by a signal or by stop(), as opposed to a time or job limit */
+        int64_t idle_since_ms; /* when the children became empty during shutdown */
+        bool paused;           /* the worker itself */
+        bool all_paused;       /* every queue */
+        bool restart;
+        int64_t changed_at_ms; /* when to read a known control change */
+        int64_t poll_at_ms;    /* when to poll for changes */
+        int64_t pause_end_ms;  /* when the next pause expires */
+    } control;
+
+    /* When periodic work is due. */
+    struct {
+        int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms;
+        int64_t round_at_ms;    /* the coordinator's next round (coordination.h) */
+        int64_t status_at_ms;   /* when to ask the store whether a round is due */
+        int64_t children_at_ms; /* an additional time to check the children */
+    } deadlines;
 } jobq__policy_input;
 
 /* The actions to execute now. Several may be set. */

@@ -162,7 +162,7 @@ void jobq__progress_update_input(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
     const int64_t next_ms = scheduler->progress->stored_ms + PROGRESS_INTERVAL_MS;
 
-    input->progress_at_ms = scheduler->jobs->progress_dirty_count == 0 ? 0
-                            : next_ms > 0                              ? next_ms
-                                                                       : 1;
+    input->deadlines.progress_at_ms = scheduler->jobs->progress_dirty_count == 0 ? 0
+                                      : next_ms > 0                              ? next_ms
+                                                                                 : 1;
 }

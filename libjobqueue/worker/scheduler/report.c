@@ -133,7 +133,7 @@ void jobq__report_flush_metrics(jobq__scheduler *scheduler)
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if (jobq__metrics_buffer_flush(scheduler->metrics, scheduler->store) == 0)
         return;
-    if (scheduler->input.store_failures == 0 &&
+    if (scheduler->input.outage.failures == 0 &&
         jobq__scheduler_should_log(scheduler, "metrics", jobq__slice("", 0)))
         jobq__logger_error(scheduler->logger, "cannot write queue metrics: %s",
                            jobq_error_message(jobq_error_last()));

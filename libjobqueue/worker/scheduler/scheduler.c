@@ -87,14 +87,14 @@ static void set_limits(jobq__scheduler *scheduler)
     const jobq__settings *settings = scheduler->settings;
     jobq__policy_input *input = &scheduler->input;
 
-    input->once = settings->once;
-    input->stop_when_empty = settings->stop_when_empty;
-    input->stop_when_empty_for_ms = settings->stop_when_empty_for_ms;
-    input->max_jobs = settings->max_jobs;
-    input->max_time_ms = settings->max_time_ms;
-    input->max_reserve_failures = settings->max_reserve_failures;
+    input->limits.once = settings->once;
+    input->limits.stop_when_empty = settings->stop_when_empty;
+    input->limits.stop_when_empty_for_ms = settings->stop_when_empty_for_ms;
+    input->limits.max_jobs = settings->max_jobs;
+    input->limits.max_time_ms = settings->max_time_ms;
+    input->limits.max_reserve_failures = settings->max_reserve_failures;
     input->lease_ms = settings->lease_ms;
-    input->started_ms = scheduler->worker->started_mono_ms;
+    input->limits.started_ms = scheduler->worker->started_mono_ms;
 }
 
 static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n)
@@ -172,7 +172,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
 
 bool jobq__scheduler_is_connected(const jobq__scheduler *scheduler)
 {
-    return scheduler->registered && scheduler->input.store_failures == 0;
+    return scheduler->registered && scheduler->input.outage.failures == 0;
 }
 
 void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
@@ -189,11 +189,12 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 /* Paused queues, and queues vetoed by a `looping` listener, count as empty. */
 static bool is_idle(const jobq__policy_input *input)
 {
-    const bool none_ready = input->vetoed || input->all_paused ||
-                            (input->store_empty && !input->skipped_locked && !input->may_have_jobs);
+    const bool none_ready =
+        input->fetch.vetoed || input->control.all_paused ||
+        (input->fetch.store_empty && !input->fetch.skipped_locked && !input->fetch.may_have_jobs);
 
-    return none_ready && input->jobs_assigned == 0 && input->prefetched == 0 &&
-           input->unsettled == 0 && !input->round_pending;
+    return none_ready && input->jobs.assigned == 0 && input->jobs.prefetched == 0 &&
+           input->jobs.unsettled == 0 && !input->fetch.round_pending;
 }
 
 static int64_t count_results(const jobq__scheduler *scheduler)
@@ -211,34 +212,37 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
 
     input->now_ms = scheduler->now_ms;
-    if (input->confirm_empty_at_ms > 0 && input->now_ms >= input->confirm_empty_at_ms) {
-        input->confirm_empty_at_ms = 0;
-        input->may_have_jobs = true;
+    if (input->limits.confirm_empty_at_ms > 0 &&
+        input->now_ms >= input->limits.confirm_empty_at_ms) {
+        input->limits.confirm_empty_at_ms = 0;
+        input->fetch.may_have_jobs = true;
     }
     jobq__hooks_update_input(scheduler);
-    input->stop = atomic_load(&scheduler->control_block->stop);
-    input->stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
-    input->paused = atomic_load(&scheduler->control_block->paused) != 0;
-    input->jobs_run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
-    input->jobs_assigned = (int64_t)scheduler->jobs->assigned;
-    input->prefetched = (int64_t)scheduler->jobs->prefetched.count;
-    input->events_pending = jobq__event_queue_pending(scheduler);
-    input->in_doubt = scheduler->reconcile->needed;
+    input->control.stop = atomic_load(&scheduler->control_block->stop);
+    input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
+    input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
+    input->jobs.run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
+    input->jobs.assigned = (int64_t)scheduler->jobs->assigned;
+    input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
+    input->hooks.events_pending = jobq__event_queue_pending(scheduler);
+    input->outage.in_doubt = scheduler->reconcile->needed;
     jobq__control_update_input(scheduler);
     jobq__coordination_update_input(scheduler);
     jobq__progress_update_input(scheduler);
-    input->pending_starts = (int64_t)scheduler->write_ahead->pending;
-    input->metrics_at_ms = jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
-    input->unsettled = (int64_t)scheduler->jobs->ended.count;
-    input->results = input->store_failures > 0 ? count_results(scheduler) : input->unsettled;
+    input->jobs.pending_starts = (int64_t)scheduler->write_ahead->pending;
+    input->deadlines.metrics_at_ms =
+        jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
+    input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
+    input->jobs.results =
+        input->outage.failures > 0 ? count_results(scheduler) : input->jobs.unsettled;
     if (!is_idle(input))
-        input->empty_since_ms = 0;
-    else if (input->empty_since_ms == 0)
-        input->empty_since_ms = input->now_ms;
-    if (input->stop == JOBQ__SHUTDOWN_NONE || input->jobs_assigned > 0)
-        input->idle_since_ms = 0;
-    else if (input->idle_since_ms == 0)
-        input->idle_since_ms = input->now_ms;
+        input->limits.empty_since_ms = 0;
+    else if (input->limits.empty_since_ms == 0)
+        input->limits.empty_since_ms = input->now_ms;
+    if (input->control.stop == JOBQ__SHUTDOWN_NONE || input->jobs.assigned > 0)
+        input->control.idle_since_ms = 0;
+    else if (input->control.idle_since_ms == 0)
+        input->control.idle_since_ms = input->now_ms;
 }
 
 /* ---- actions --------------------------------------------------------------------------------- */
@@ -263,7 +267,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
 
         jobq__fd_wait(wake_fd, timeout_ms < ms ? timeout_ms : ms);
-        scheduler->input.may_have_jobs = true;
+        scheduler->input.fetch.may_have_jobs = true;
         return;
     }
     params.queues =
@@ -273,7 +277,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
     rc = jobq__store_wait(scheduler->store, &params);
     if (rc == JOBQ_WAIT_JOBS)
-        scheduler->input.may_have_jobs = true;
+        scheduler->input.fetch.may_have_jobs = true;
     else if (rc == JOBQ_WAIT_CONTROL)
         scheduler->control->change_reported = true;
     else if (rc < 0 && rc != JOBQ_EINTR)
@@ -286,13 +290,13 @@ static void renew(jobq__scheduler *scheduler)
     const bool registered = scheduler->registered;
 
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
-        scheduler->input.poll_hooks |= registered;
+        scheduler->input.hooks.poll |= registered;
 }
 
 static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued)
 {
-    scheduler->input.fetched_hooks = actions->hooks;
+    scheduler->input.hooks.fetched = actions->hooks;
     jobq__exchange_run(scheduler, actions->want, want_rescued);
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
     if (jobq__control_is_due(scheduler) && !jobq__outage_is_backing_off(scheduler))

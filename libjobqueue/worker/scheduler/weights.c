@@ -24,7 +24,7 @@ static int64_t cost_of_job(const jobq__scheduler *scheduler, size_t i)
 static bool is_weighted_fetch(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     return scheduler->settings->weights.count > 0 && exchange->want > 0 &&
-           !scheduler->input.fetched_hooks;
+           !scheduler->input.hooks.fetched;
 }
 
 /* The queue that begins is drawn by weight. Workers that each run a single job would otherwise all

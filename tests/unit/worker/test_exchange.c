@@ -116,7 +116,7 @@ static void skip_backoff(fixture *f)
 {
     jobq__clock_shift(40000, 40000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    f->scheduler->input.renew_at_ms = f->scheduler->now_ms;
+    f->scheduler->input.deadlines.renew_at_ms = f->scheduler->now_ms;
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
 }
 
@@ -169,7 +169,7 @@ static void test_fetch_executed_after_reconciliation(void **state)
     call_store(f, /* want */ 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
     call_store(f, /* want */ 2);
-    assert_true(f->scheduler->input.may_have_jobs);
+    assert_true(f->scheduler->input.fetch.may_have_jobs);
     call_store(f, /* want */ 2);
     assert_job_counts(f, 2, 0, 0, 2);
 }
@@ -432,10 +432,10 @@ static void test_failed_call_counts_towards_the_backoff(void **state)
 
     jobq__clock_shift(5000, 5000);
     jobq__outage_record_failure(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
-    assert_in_range(scheduler->input.retry_at_ms - scheduler->now_ms, 1, 50);
+    assert_in_range(scheduler->input.outage.retry_at_ms - scheduler->now_ms, 1, 50);
     scheduler->input.lease_ms = 900;
     jobq__outage_record_failure(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
-    assert_in_range(scheduler->input.retry_at_ms - scheduler->now_ms, 1, 300);
+    assert_in_range(scheduler->input.outage.retry_at_ms - scheduler->now_ms, 1, 300);
 }
 
 /* Rule C5: a failure of any call suspends rescues. */
@@ -461,11 +461,11 @@ static void test_any_failed_call_suspends_rescue(void **state)
         default:
             jobq__maintenance_run(f->scheduler);
         }
-        assert_int_equal(f->scheduler->input.store_failures, 1);
+        assert_int_equal(f->scheduler->input.outage.failures, 1);
         jobq__maintenance_run(f->scheduler);
         assert_false(scripted_rescue_allowed());
         assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0));
-        assert_int_equal(f->scheduler->input.store_failures, 0);
+        assert_int_equal(f->scheduler->input.outage.failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
         f->scheduler->now_ms = jobq__clock_mono_ms();
         assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
@@ -528,7 +528,7 @@ static void test_lost_renewal_reply_is_harmless(void **state)
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ETIMEOUT);
     skip_backoff(f);
-    assert_int_equal(f->scheduler->input.store_failures, 0);
+    assert_int_equal(f->scheduler->input.outage.failures, 0);
     finish_prefetched(f, 2);
     call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
@@ -571,7 +571,7 @@ static void test_interrupted_wait_is_no_failure(void **state)
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
     jobq__scheduler_wait_store(f->scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-    assert_int_equal(f->scheduler->input.store_failures, 0);
+    assert_int_equal(f->scheduler->input.outage.failures, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 
@@ -584,7 +584,7 @@ static void test_retries_indefinitely_by_default(void **state)
     scripted_outage(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
         jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0);
-        assert_in_range(f->scheduler->input.retry_at_ms - f->scheduler->now_ms, 500, 2000);
+        assert_in_range(f->scheduler->input.outage.retry_at_ms - f->scheduler->now_ms, 500, 2000);
         assert_true(jobq__outage_is_backing_off(f->scheduler));
     }
     jobq__scheduler_update_input(f->scheduler);
@@ -712,7 +712,7 @@ static void test_rejected_settlement_with_done_statement(void **state)
         rejected += cases[i].rejected;
         assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), done);
         assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
-        f->scheduler->input.renew_at_ms = f->scheduler->now_ms;
+        f->scheduler->input.deadlines.renew_at_ms = f->scheduler->now_ms;
         jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
     }
     assert_int_equal(get_counter(f, JOBQ__COUNT_FAILED) + get_counter(f, JOBQ__COUNT_CRASHED), 0);

@@ -21,13 +21,10 @@ enum { NOW = 10000 };
 
 static const jobq__policy_input idle_worker = {
     .now_ms = NOW,
-    .started_ms = 1000,
     .lease_ms = 30000,
-    .demand = 2,
-    .idle_children = 2,
-    .max_reserve_failures = 5,
-    .renew_at_ms = NOW + 8000,
-    .store_empty = true,
+    .limits = {.started_ms = 1000, .max_reserve_failures = 5},
+    .fetch = {.demand = 2, .idle_children = 2, .store_empty = true},
+    .deadlines = {.renew_at_ms = NOW + 8000},
 };
 
 typedef struct {
@@ -44,164 +41,177 @@ typedef struct {
     }
 
 CHANGE(unchanged, (void)input)
-CHANGE(woken, input->may_have_jobs = true)
-CHANGE(store_not_empty, input->store_empty = false)
-CHANGE(prefetch, input->store_empty = false; input->demand = 200; input->prefetched = 50)
-CHANGE(full, input->store_empty = false; input->demand = 0; input->idle_children = 0;
-       input->jobs_assigned = 2)
-CHANGE(prefetch_demand_only, input->demand = 5; input->idle_children = 0; input->jobs_assigned = 2)
-CHANGE(results, input->unsettled = 3; input->jobs_assigned = 1)
-CHANGE(lease_due, input->renew_at_ms = NOW)
-CHANGE(due_soon, input->maintain_at_ms = NOW + 120)
-CHANGE(due_now, input->maintain_at_ms = NOW - 1)
-CHANGE(resting, input->store_empty = false; input->rest_until_ms = NOW + 70)
+CHANGE(woken, input->fetch.may_have_jobs = true)
+CHANGE(store_not_empty, input->fetch.store_empty = false)
+CHANGE(prefetch, input->fetch.store_empty = false; input->fetch.demand = 200;
+       input->jobs.prefetched = 50)
+CHANGE(full, input->fetch.store_empty = false; input->fetch.demand = 0;
+       input->fetch.idle_children = 0; input->jobs.assigned = 2)
+CHANGE(prefetch_demand_only, input->fetch.demand = 5; input->fetch.idle_children = 0;
+       input->jobs.assigned = 2)
+CHANGE(results, input->jobs.unsettled = 3; input->jobs.assigned = 1)
+CHANGE(lease_due, input->deadlines.renew_at_ms = NOW)
+CHANGE(due_soon, input->deadlines.maintain_at_ms = NOW + 120)
+CHANGE(due_now, input->deadlines.maintain_at_ms = NOW - 1)
+CHANGE(resting, input->fetch.store_empty = false; input->fetch.rest_until_ms = NOW + 70)
 
-CHANGE(once_fresh, input->once = true; input->store_empty = false)
-CHANGE(once_running, input->once = true; input->store_empty = false; input->jobs_assigned = 1;
-       input->idle_children = 1; input->demand = 1)
-CHANGE(once_ran, input->once = true; input->jobs_run = 1)
-CHANGE(once_none, input->once = true)
-CHANGE(max_near, input->max_jobs = 10; input->jobs_run = 7; input->jobs_assigned = 2;
-       input->store_empty = false; input->demand = 100)
-CHANGE(max_prefetched, input->max_jobs = 10; input->jobs_run = 7; input->jobs_assigned = 2;
-       input->prefetched = 1; input->store_empty = false; input->demand = 100)
-CHANGE(max_reached, input->max_jobs = 10; input->jobs_run = 10)
-CHANGE(time_up, input->max_time_ms = 9000)
-CHANGE(time_near, input->max_time_ms = 9040)
-CHANGE(time_up_in_outage, input->max_time_ms = 9000; input->store_failures = 2;
-       input->retry_at_ms = NOW + 3000)
-CHANGE(both_limits, input->max_time_ms = 9000; input->max_jobs = 3; input->jobs_run = 3)
-CHANGE(empty, input->stop_when_empty = true)
-CHANGE(empty_but_running, input->stop_when_empty = true; input->jobs_assigned = 1;
-       input->demand = input->idle_children = 1)
-CHANGE(empty_but_unsettled, input->stop_when_empty = true; input->unsettled = 1)
-CHANGE(empty_but_due, input->stop_when_empty = true; input->maintain_at_ms = NOW)
-CHANGE(empty_but_not_fetched, input->stop_when_empty = true; input->store_empty = false)
-CHANGE(empty_but_locked, input->stop_when_empty = true; input->skipped_locked = true)
-CHANGE(empty_in_outage, input->stop_when_empty = true; input->store_failures = 1;
-       input->retry_at_ms = NOW + 500)
-CHANGE(empty_for_not_yet, input->stop_when_empty_for_ms = 3000; input->empty_since_ms = NOW - 2900)
-CHANGE(empty_for_both, input->stop_when_empty = true; input->stop_when_empty_for_ms = 3000;
-       input->empty_since_ms = NOW - 2900)
-CHANGE(empty_for, input->stop_when_empty_for_ms = 3000; input->empty_since_ms = NOW - 3000)
+CHANGE(once_fresh, input->limits.once = true; input->fetch.store_empty = false)
+CHANGE(once_running, input->limits.once = true; input->fetch.store_empty = false;
+       input->jobs.assigned = 1; input->fetch.idle_children = 1; input->fetch.demand = 1)
+CHANGE(once_ran, input->limits.once = true; input->jobs.run = 1)
+CHANGE(once_none, input->limits.once = true)
+CHANGE(max_near, input->limits.max_jobs = 10; input->jobs.run = 7; input->jobs.assigned = 2;
+       input->fetch.store_empty = false; input->fetch.demand = 100)
+CHANGE(max_prefetched, input->limits.max_jobs = 10; input->jobs.run = 7; input->jobs.assigned = 2;
+       input->jobs.prefetched = 1; input->fetch.store_empty = false; input->fetch.demand = 100)
+CHANGE(max_reached, input->limits.max_jobs = 10; input->jobs.run = 10)
+CHANGE(time_up, input->limits.max_time_ms = 9000)
+CHANGE(time_near, input->limits.max_time_ms = 9040)
+CHANGE(time_up_in_outage, input->limits.max_time_ms = 9000; input->outage.failures = 2;
+       input->outage.retry_at_ms = NOW + 3000)
+CHANGE(both_limits, input->limits.max_time_ms = 9000; input->limits.max_jobs = 3;
+       input->jobs.run = 3)
+CHANGE(empty, input->limits.stop_when_empty = true)
+CHANGE(empty_but_running, input->limits.stop_when_empty = true; input->jobs.assigned = 1;
+       input->fetch.demand = input->fetch.idle_children = 1)
+CHANGE(empty_but_unsettled, input->limits.stop_when_empty = true; input->jobs.unsettled = 1)
+CHANGE(empty_but_due, input->limits.stop_when_empty = true; input->deadlines.maintain_at_ms = NOW)
+CHANGE(empty_but_not_fetched, input->limits.stop_when_empty = true;
+       input->fetch.store_empty = false)
+CHANGE(empty_but_locked, input->limits.stop_when_empty = true; input->fetch.skipped_locked = true)
+CHANGE(empty_in_outage, input->limits.stop_when_empty = true; input->outage.failures = 1;
+       input->outage.retry_at_ms = NOW + 500)
+CHANGE(empty_for_not_yet, input->limits.stop_when_empty_for_ms = 3000;
+       input->limits.empty_since_ms = NOW - 2900)
+CHANGE(empty_for_both, input->limits.stop_when_empty = true;
+       input->limits.stop_when_empty_for_ms = 3000; input->limits.empty_since_ms = NOW - 2900)
+CHANGE(empty_for, input->limits.stop_when_empty_for_ms = 3000;
+       input->limits.empty_since_ms = NOW - 3000)
 
-CHANGE(term_idle, input->stop = JOBQ__SHUTDOWN_DRAIN)
-CHANGE(term_running, input->stop = JOBQ__SHUTDOWN_DRAIN; input->jobs_assigned = 2;
-       input->demand = input->idle_children = 0; input->store_empty = false)
-CHANGE(term_prefetched, input->stop = JOBQ__SHUTDOWN_DRAIN; input->prefetched = 4)
-CHANGE(prefetched_only, input->prefetched = 3; input->demand = input->idle_children = 0)
-CHANGE(term_results, input->stop = JOBQ__SHUTDOWN_DRAIN; input->unsettled = 4)
-CHANGE(term_twice, input->stop = JOBQ__SHUTDOWN_HARD; input->jobs_assigned = 1)
-CHANGE(term_no_maintenance, input->stop = JOBQ__SHUTDOWN_DRAIN; input->jobs_assigned = 1;
-       input->maintain_at_ms = NOW - 5)
-CHANGE(term_limits, input->stop = JOBQ__SHUTDOWN_DRAIN; input->jobs_assigned = 1;
-       input->max_time_ms = 1; input->stop_when_empty = true)
-CHANGE(paused_idle, input->paused = true; input->store_empty = false)
-CHANGE(paused_prefetched, input->paused = true; input->prefetched = 3; input->jobs_assigned = 1)
-CHANGE(paused_empty, input->paused = true; input->stop_when_empty = true)
+CHANGE(term_idle, input->control.stop = JOBQ__SHUTDOWN_DRAIN)
+CHANGE(term_running, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 2;
+       input->fetch.demand = input->fetch.idle_children = 0; input->fetch.store_empty = false)
+CHANGE(term_prefetched, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.prefetched = 4)
+CHANGE(prefetched_only, input->jobs.prefetched = 3;
+       input->fetch.demand = input->fetch.idle_children = 0)
+CHANGE(term_results, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.unsettled = 4)
+CHANGE(term_twice, input->control.stop = JOBQ__SHUTDOWN_HARD; input->jobs.assigned = 1)
+CHANGE(term_no_maintenance, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 1;
+       input->deadlines.maintain_at_ms = NOW - 5)
+CHANGE(term_limits, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 1;
+       input->limits.max_time_ms = 1; input->limits.stop_when_empty = true)
+CHANGE(paused_idle, input->control.paused = true; input->fetch.store_empty = false)
+CHANGE(paused_prefetched, input->control.paused = true; input->jobs.prefetched = 3;
+       input->jobs.assigned = 1)
+CHANGE(paused_empty, input->control.paused = true; input->limits.stop_when_empty = true)
 
-CHANGE(all_paused, input->all_paused = true; input->store_empty = false;
-       input->control_at_ms = NOW + 300)
-CHANGE(all_paused_poll_due, input->all_paused = true; input->control_at_ms = NOW)
-CHANGE(all_paused_empty, input->all_paused = true; input->store_empty = false;
-       input->stop_when_empty = true)
-CHANGE(control_changed_and_empty, input->control_changed_at_ms = 1; input->stop_when_empty = true)
-CHANGE(pause_ends, input->all_paused = true; input->pause_end_ms = NOW + 30)
-CHANGE(control_changed, input->control_changed_at_ms = 1)
-CHANGE(control_changed_again, input->control_changed_at_ms = NOW + 60)
-CHANGE(control_changed_in_outage, input->control_changed_at_ms = 1; input->store_failures = 1;
-       input->retry_at_ms = NOW + 700)
-CHANGE(busy_poll_due, input->jobs_assigned = 2; input->demand = input->idle_children = 0;
-       input->control_at_ms = NOW - 1)
-CHANGE(busy_poll_soon, input->jobs_assigned = 2; input->demand = input->idle_children = 0;
-       input->control_at_ms = NOW + 20)
-CHANGE(busy_and_exchange, input->jobs_assigned = 2; input->unsettled = 2;
-       input->control_at_ms = NOW - 1)
-CHANGE(idle_poll_due, input->control_at_ms = NOW - 1)
-CHANGE(draining_poll_due, input->stop = JOBQ__SHUTDOWN_DRAIN; input->jobs_assigned = 1;
-       input->control_at_ms = NOW - 1)
-CHANGE(drained, input->stop = JOBQ__SHUTDOWN_DRAIN; input->unsettled = 1;
-       input->control_at_ms = NOW - 1; input->control_changed_at_ms = 1)
-CHANGE(restart, input->restart = true; input->max_jobs = 1; input->jobs_run = 1;
-       input->jobs_assigned = 1)
+CHANGE(all_paused, input->control.all_paused = true; input->fetch.store_empty = false;
+       input->control.poll_at_ms = NOW + 300)
+CHANGE(all_paused_poll_due, input->control.all_paused = true; input->control.poll_at_ms = NOW)
+CHANGE(all_paused_empty, input->control.all_paused = true; input->fetch.store_empty = false;
+       input->limits.stop_when_empty = true)
+CHANGE(control_changed_and_empty, input->control.changed_at_ms = 1;
+       input->limits.stop_when_empty = true)
+CHANGE(pause_ends, input->control.all_paused = true; input->control.pause_end_ms = NOW + 30)
+CHANGE(control_changed, input->control.changed_at_ms = 1)
+CHANGE(control_changed_again, input->control.changed_at_ms = NOW + 60)
+CHANGE(control_changed_in_outage, input->control.changed_at_ms = 1; input->outage.failures = 1;
+       input->outage.retry_at_ms = NOW + 700)
+CHANGE(busy_poll_due, input->jobs.assigned = 2;
+       input->fetch.demand = input->fetch.idle_children = 0; input->control.poll_at_ms = NOW - 1)
+CHANGE(busy_poll_soon, input->jobs.assigned = 2;
+       input->fetch.demand = input->fetch.idle_children = 0; input->control.poll_at_ms = NOW + 20)
+CHANGE(busy_and_exchange, input->jobs.assigned = 2; input->jobs.unsettled = 2;
+       input->control.poll_at_ms = NOW - 1)
+CHANGE(idle_poll_due, input->control.poll_at_ms = NOW - 1)
+CHANGE(draining_poll_due, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.assigned = 1;
+       input->control.poll_at_ms = NOW - 1)
+CHANGE(drained, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->jobs.unsettled = 1;
+       input->control.poll_at_ms = NOW - 1; input->control.changed_at_ms = 1)
+CHANGE(restart, input->control.restart = true; input->limits.max_jobs = 1; input->jobs.run = 1;
+       input->jobs.assigned = 1)
 
-CHANGE(outage, input->store_failures = 1; input->retry_at_ms = NOW + 700;
-       input->store_empty = false)
-CHANGE(outage_results, input->store_failures = 1; input->retry_at_ms = NOW + 700;
-       input->unsettled = input->results = 2)
-CHANGE(outage_retry, input->store_failures = 1; input->retry_at_ms = NOW;
-       input->store_empty = false)
-CHANGE(outage_lease, input->store_failures = 1; input->retry_at_ms = NOW + 700;
-       input->renew_at_ms = NOW - 1)
-CHANGE(outage_renewable, input->store_failures = 1; input->retry_at_ms = NOW + 700;
-       input->renew_at_ms = NOW - 1; input->renewable = true)
-CHANGE(outage_renewable_soon, input->store_failures = 1; input->retry_at_ms = NOW + 700;
-       input->renew_at_ms = NOW + 300; input->renewable = true)
-CHANGE(outage_over, input->store_failures = 1; input->retry_at_ms = NOW - 700;
-       input->jobs_assigned = 2; input->demand = input->idle_children = 0;
-       input->may_have_jobs = true)
-CHANGE(outage_five_failures, input->store_failures = 5; input->retry_at_ms = NOW + 700)
-CHANGE(outage_no_failure_limit, input->store_failures = 500; input->max_reserve_failures = 0;
-       input->retry_at_ms = NOW + 700)
-CHANGE(stopped_in_outage, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 5;
-       input->retry_at_ms = NOW + 700; input->idle_since_ms = NOW)
-CHANGE(stopped_with_requeue, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 1;
-       input->retry_at_ms = NOW + 700; input->idle_since_ms = NOW - 100; input->unsettled = 1)
-CHANGE(stopped_long_wait, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 3;
-       input->retry_at_ms = NOW + 30000; input->idle_since_ms = NOW - 1000; input->in_doubt = true)
-CHANGE(stopped_idle, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 1;
-       input->retry_at_ms = NOW + 700; input->idle_since_ms = NOW)
-CHANGE(stopped_results, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 5;
-       input->retry_at_ms = NOW + 700; input->unsettled = input->results = 2;
-       input->idle_since_ms = 1)
-CHANGE(stopped_lost, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 9;
-       input->retry_at_ms = NOW + 700; input->unsettled = input->results = 2;
-       input->idle_since_ms = 1000; input->lease_ms = 9000)
-CHANGE(limit_in_outage, stopped_lost(input); input->max_reserve_failures = 0)
-CHANGE(signal_in_outage, limit_in_outage(input); input->stop_requested = true)
+CHANGE(outage, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
+       input->fetch.store_empty = false)
+CHANGE(outage_results, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
+       input->jobs.unsettled = input->jobs.results = 2)
+CHANGE(outage_retry, input->outage.failures = 1; input->outage.retry_at_ms = NOW;
+       input->fetch.store_empty = false)
+CHANGE(outage_lease, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
+       input->deadlines.renew_at_ms = NOW - 1)
+CHANGE(outage_renewable, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
+       input->deadlines.renew_at_ms = NOW - 1; input->outage.renewable = true)
+CHANGE(outage_renewable_soon, input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700;
+       input->deadlines.renew_at_ms = NOW + 300; input->outage.renewable = true)
+CHANGE(outage_over, input->outage.failures = 1; input->outage.retry_at_ms = NOW - 700;
+       input->jobs.assigned = 2; input->fetch.demand = input->fetch.idle_children = 0;
+       input->fetch.may_have_jobs = true)
+CHANGE(outage_five_failures, input->outage.failures = 5; input->outage.retry_at_ms = NOW + 700)
+CHANGE(outage_no_failure_limit, input->outage.failures = 500;
+       input->limits.max_reserve_failures = 0; input->outage.retry_at_ms = NOW + 700)
+CHANGE(stopped_in_outage, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 5;
+       input->outage.retry_at_ms = NOW + 700; input->control.idle_since_ms = NOW)
+CHANGE(stopped_with_requeue, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 1;
+       input->outage.retry_at_ms = NOW + 700; input->control.idle_since_ms = NOW - 100;
+       input->jobs.unsettled = 1)
+CHANGE(stopped_long_wait, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 3;
+       input->outage.retry_at_ms = NOW + 30000; input->control.idle_since_ms = NOW - 1000;
+       input->outage.in_doubt = true)
+CHANGE(stopped_idle, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 1;
+       input->outage.retry_at_ms = NOW + 700; input->control.idle_since_ms = NOW)
+CHANGE(stopped_results, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 5;
+       input->outage.retry_at_ms = NOW + 700; input->jobs.unsettled = input->jobs.results = 2;
+       input->control.idle_since_ms = 1)
+CHANGE(stopped_lost, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->outage.failures = 9;
+       input->outage.retry_at_ms = NOW + 700; input->jobs.unsettled = input->jobs.results = 2;
+       input->control.idle_since_ms = 1000; input->lease_ms = 9000)
+CHANGE(limit_in_outage, stopped_lost(input); input->limits.max_reserve_failures = 0)
+CHANGE(signal_in_outage, limit_in_outage(input); input->control.stop_requested = true)
 
-CHANGE(hooks_poll_due, input->poll_hooks = true)
-CHANGE(hooks_alternate, input->poll_hooks = input->fetched_hooks = true; input->store_empty = false)
-CHANGE(hooks_first, input->poll_hooks = true; input->store_empty = false)
-CHANGE(hooks_no_demand, input->poll_hooks = true; input->demand = input->idle_children = 0;
-       input->jobs_assigned = 2)
-CHANGE(hooks_stopped, input->stop = JOBQ__SHUTDOWN_DRAIN; input->poll_hooks = true)
-CHANGE(hooks_paused, input->paused = input->poll_hooks = true)
-CHANGE(hooks_all_paused, input->all_paused = input->poll_hooks = true)
-CHANGE(hooks_pending_once, input->once = input->hooks_pending = input->poll_hooks = true;
-       input->jobs_run = 1)
-CHANGE(hooks_pending_running, input->max_jobs = input->jobs_run = 3; input->hooks_pending = true;
-       input->jobs_assigned = input->hooks_unfinished = 1; input->idle_children = input->demand = 1)
-CHANGE(hooks_expected, input->max_jobs = input->jobs_run = 3; input->hooks_expected = true;
-       input->unsettled = 1)
-CHANGE(hooks_pending_empty, input->stop_when_empty = input->hooks_pending = true;
-       input->hooks_at_ms = NOW + 70)
-CHANGE(hooks_with_last_job, input->max_jobs = 3; input->jobs_run = 2;
-       input->jobs_assigned = input->hooks_unfinished = 1; input->idle_children = input->demand = 1;
-       input->store_empty = false)
-CHANGE(hooks_pending_in_outage, input->once = input->hooks_pending = true; input->jobs_run = 1;
-       input->store_failures = 1; input->retry_at_ms = NOW + 700)
-CHANGE(vetoed, input->vetoed = true; input->demand = input->idle_children = 0;
-       input->store_empty = false)
-CHANGE(vetoed_empty, input->vetoed = input->stop_when_empty = true;
-       input->demand = input->idle_children = 0; input->store_empty = false)
+CHANGE(hooks_poll_due, input->hooks.poll = true)
+CHANGE(hooks_alternate, input->hooks.poll = input->hooks.fetched = true;
+       input->fetch.store_empty = false)
+CHANGE(hooks_first, input->hooks.poll = true; input->fetch.store_empty = false)
+CHANGE(hooks_no_demand, input->hooks.poll = true;
+       input->fetch.demand = input->fetch.idle_children = 0; input->jobs.assigned = 2)
+CHANGE(hooks_stopped, input->control.stop = JOBQ__SHUTDOWN_DRAIN; input->hooks.poll = true)
+CHANGE(hooks_paused, input->control.paused = input->hooks.poll = true)
+CHANGE(hooks_all_paused, input->control.all_paused = input->hooks.poll = true)
+CHANGE(hooks_pending_once, input->limits.once = input->hooks.pending = input->hooks.poll = true;
+       input->jobs.run = 1)
+CHANGE(hooks_pending_running, input->limits.max_jobs = input->jobs.run = 3;
+       input->hooks.pending = true; input->jobs.assigned = input->hooks.unfinished = 1;
+       input->fetch.idle_children = input->fetch.demand = 1)
+CHANGE(hooks_expected, input->limits.max_jobs = input->jobs.run = 3; input->hooks.expected = true;
+       input->jobs.unsettled = 1)
+CHANGE(hooks_pending_empty, input->limits.stop_when_empty = input->hooks.pending = true;
+       input->hooks.poll_at_ms = NOW + 70)
+CHANGE(hooks_with_last_job, input->limits.max_jobs = 3; input->jobs.run = 2;
+       input->jobs.assigned = input->hooks.unfinished = 1;
+       input->fetch.idle_children = input->fetch.demand = 1; input->fetch.store_empty = false)
+CHANGE(hooks_pending_in_outage, input->limits.once = input->hooks.pending = true;
+       input->jobs.run = 1; input->outage.failures = 1; input->outage.retry_at_ms = NOW + 700)
+CHANGE(vetoed, input->fetch.vetoed = true; input->fetch.demand = input->fetch.idle_children = 0;
+       input->fetch.store_empty = false)
+CHANGE(vetoed_empty, input->fetch.vetoed = input->limits.stop_when_empty = true;
+       input->fetch.demand = input->fetch.idle_children = 0; input->fetch.store_empty = false)
 
-CHANGE(key_release, input->pending_starts = 1; input->prefetched = 1;
-       input->demand = input->idle_children = 1)
-CHANGE(key_release_in_outage, input->pending_starts = 1; input->prefetched = 1;
-       input->store_failures = 1; input->retry_at_ms = NOW + 30)
-CHANGE(progress_due, input->progress_at_ms = NOW - 5; input->jobs_assigned = 2;
-       input->demand = input->idle_children = 0)
-CHANGE(progress_due_soon, input->progress_at_ms = NOW + 20; input->jobs_assigned = 2;
-       input->demand = input->idle_children = 0)
-CHANGE(child_poll_soon, input->poll_at_ms = NOW + 7; input->jobs_assigned = 2;
-       input->demand = input->idle_children = 0)
-CHANGE(progress_due_draining, input->stop = JOBQ__SHUTDOWN_DRAIN; input->progress_at_ms = NOW;
-       input->jobs_assigned = 1)
-CHANGE(metrics_due, input->metrics_at_ms = NOW)
-CHANGE(metrics_due_soon, input->metrics_at_ms = NOW + 600)
-CHANGE(metrics_due_in_outage, input->metrics_at_ms = NOW; input->store_failures = 1;
-       input->retry_at_ms = NOW + 700)
+CHANGE(key_release, input->jobs.pending_starts = 1; input->jobs.prefetched = 1;
+       input->fetch.demand = input->fetch.idle_children = 1)
+CHANGE(key_release_in_outage, input->jobs.pending_starts = 1; input->jobs.prefetched = 1;
+       input->outage.failures = 1; input->outage.retry_at_ms = NOW + 30)
+CHANGE(progress_due, input->deadlines.progress_at_ms = NOW - 5; input->jobs.assigned = 2;
+       input->fetch.demand = input->fetch.idle_children = 0)
+CHANGE(progress_due_soon, input->deadlines.progress_at_ms = NOW + 20; input->jobs.assigned = 2;
+       input->fetch.demand = input->fetch.idle_children = 0)
+CHANGE(child_poll_soon, input->deadlines.children_at_ms = NOW + 7; input->jobs.assigned = 2;
+       input->fetch.demand = input->fetch.idle_children = 0)
+CHANGE(progress_due_draining, input->control.stop = JOBQ__SHUTDOWN_DRAIN;
+       input->deadlines.progress_at_ms = NOW; input->jobs.assigned = 1)
+CHANGE(metrics_due, input->deadlines.metrics_at_ms = NOW)
+CHANGE(metrics_due_soon, input->deadlines.metrics_at_ms = NOW + 600)
+CHANGE(metrics_due_in_outage, input->deadlines.metrics_at_ms = NOW; input->outage.failures = 1;
+       input->outage.retry_at_ms = NOW + 700)
 
 static const policy_case cases[] = {
     {"rule B6: a unique key is freed before its job starts", key_release, {.exchange = true}},

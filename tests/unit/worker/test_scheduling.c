@@ -296,11 +296,11 @@ static void test_prefetch_waits_for_the_next_write_ahead(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    assert_int_equal(f->scheduler->input.demand, 0);
+    assert_int_equal(f->scheduler->input.fetch.demand, 0);
     finish_job(f, start_job(f, 0));
     record_short_jobs(f, 100);
     assign(f);
-    assert_true(f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count);
+    assert_true(f->scheduler->input.fetch.demand > (int64_t)f->scheduler->jobs->prefetched.count);
 }
 
 /* Rule C5. */
@@ -460,13 +460,13 @@ static void test_allowance_follows_recent_jobs(void **state)
 
     jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 200);
     assign(f);
-    assert_int_equal(f->scheduler->input.demand, CHILDREN);
+    assert_int_equal(f->scheduler->input.fetch.demand, CHILDREN);
     record_short_jobs(f, 20);
     assign(f);
-    assert_int_equal(f->scheduler->input.demand, CHILDREN + 20);
+    assert_int_equal(f->scheduler->input.fetch.demand, CHILDREN + 20);
     advance_clock(100);
     assign(f);
-    assert_int_equal(f->scheduler->input.demand, CHILDREN);
+    assert_int_equal(f->scheduler->input.fetch.demand, CHILDREN);
 }
 
 /* Once a prefetched job has waited for 120 ms, all unstarted jobs go back to the store. Rule
@@ -488,7 +488,7 @@ static void test_timeout_returns_all_unstarted_jobs(void **state)
     advance_clock(1);
     assign(f);
     assert_int_equal(f->scheduler->jobs->ended.count, 28);
-    assert_int_equal(f->scheduler->input.demand, 0);
+    assert_int_equal(f->scheduler->input.fetch.demand, 0);
 }
 
 /* Rule C13. */
@@ -498,10 +498,11 @@ static void test_large_payloads_stop_prefetching(void **state)
 
     record_short_jobs(f, 400);
     push(f, "plain", 60, LARGE_BODY, NULL);
-    for (assign(f); f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count;
+    for (assign(f);
+         f->scheduler->input.fetch.demand > (int64_t)f->scheduler->jobs->prefetched.count;
          assign(f)) {
-        assert_ok(
-            jobq__exchange_run(f->scheduler, f->scheduler->input.demand, /* want_rescued */ 0));
+        assert_ok(jobq__exchange_run(f->scheduler, f->scheduler->input.fetch.demand,
+                                     /* want_rescued */ 0));
         assert_in_range(f->scheduler->jobs->prefetched.count * LARGE_BODY, 1,
                         2 * JOBQ__PREFETCH_BYTES + LARGE_BODY);
     }
@@ -546,15 +547,15 @@ static void test_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_ok(jobq__store_renew(f->queue->store, &peer));
     assert_ok(jobq__store_exchange(f->queue->store, &fetch));
     jobq__batch_free(&batch);
-    f->scheduler->input.stop_when_empty = true;
+    f->scheduler->input.limits.stop_when_empty = true;
     assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
-    assert_int_equal(f->scheduler->input.confirm_empty_at_ms, f->scheduler->now_ms + 240);
+    assert_int_equal(f->scheduler->input.limits.confirm_empty_at_ms, f->scheduler->now_ms + 240);
     advance_clock(240);
     assign(f);
     jobq__scheduler_update_input(f->scheduler);
-    assert_true(f->scheduler->input.may_have_jobs);
+    assert_true(f->scheduler->input.fetch.may_have_jobs);
     assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
-    assert_int_equal(f->scheduler->input.confirm_empty_at_ms, 0);
+    assert_int_equal(f->scheduler->input.limits.confirm_empty_at_ms, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

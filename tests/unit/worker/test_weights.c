@@ -311,7 +311,7 @@ static void test_waiting_for_a_short_claim_does_not_spin(void **state)
     started_ms = jobq__clock_mono_ms();
     jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 1000, /* wake_fd */ -1);
     assert_true(jobq__clock_mono_ms() - started_ms >= 5);
-    assert_true(scheduler->input.may_have_jobs);
+    assert_true(scheduler->input.fetch.may_have_jobs);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
