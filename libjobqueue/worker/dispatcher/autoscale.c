@@ -101,8 +101,9 @@ static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
     const int64_t size = pool_size(scheduler), max = scheduler->settings->max_processes;
-    const bool child_lacks_job = input->fetch.idle_children > 0 && input->fetch.store_empty &&
-                                 !input->fetch.may_have_jobs && !input->fetch.round_pending;
+    const bool child_lacks_job = input->fetch.idle_children > 0 &&
+                                 jobq__policy_queues_are_empty(input) &&
+                                 !input->fetch.round_pending;
     const bool waited_before = state->jobs_waited;
 
     if (size >= max || child_lacks_job || input->fetch.vetoed || !jobq__policy_may_fetch(input) ||

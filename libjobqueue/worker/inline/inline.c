@@ -199,8 +199,8 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 
     if (rc == 0)
         rc = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
-    if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 && input->fetch.store_empty &&
-        !input->fetch.may_have_jobs && input->control.stop == JOBQ__SHUTDOWN_NONE)
+    if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 &&
+        jobq__policy_queues_are_empty(input) && input->control.stop == JOBQ__SHUTDOWN_NONE)
         rc = jobq__loop_idle(worker, &state->event, event_out);
     return rc;
 }

@@ -178,8 +178,8 @@ static void apply_pauses(jobq__scheduler *scheduler)
     if (!ended && !begun)
         return;
     update_served_queues(scheduler);
-    scheduler->input.fetch.may_have_jobs =
-        true; /* store_empty referred to a different set of queues */
+    jobq__scheduler_request_fetch(
+        scheduler); /* store_empty referred to a different set of queues */
     if (begun)
         requeue_paused_jobs(scheduler);
 }

@@ -280,7 +280,7 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
     queue->retry_at_ms = scheduler->now_ms + round->backoff_ms;
     if (!round->is_backoff_shared && state->poll_until_ms < queue->retry_at_ms)
         state->poll_until_ms = queue->retry_at_ms;
-    scheduler->input.fetch.may_have_jobs = true; /* fetches may have omitted the later queues */
+    jobq__scheduler_request_fetch(scheduler); /* fetches may have omitted the later queues */
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     jobq__error_clear();
 }
@@ -318,7 +318,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
      * the queues after this one, which were omitted from fetches, may have jobs. */
     if (round.added > 0 || (queue->status.flags | round.status.flags) & JOBQ_QUEUE_HAS_RUNNABLE)
-        scheduler->input.fetch.may_have_jobs = true;
+        jobq__scheduler_request_fetch(scheduler);
     if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
         queue->demand = 0; /* the next fetch measures it again */
     queue->status = round.status;

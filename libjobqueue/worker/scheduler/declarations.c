@@ -40,7 +40,7 @@ static bool store_schedule(jobq__scheduler *scheduler, size_t i)
                           rc == JOBQ_SCHEDULE_CREATED
                               ? "it was missing from the store"
                               : "no live worker declares the stored definition");
-    scheduler->input.fetch.may_have_jobs = true; /* the next fetch reports the schedule's timer */
+    jobq__scheduler_request_fetch(scheduler); /* the next fetch reports the schedule's timer */
     return true;
 }
 

@@ -207,9 +207,10 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
         /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
         scheduler->input.hooks.poll |=
             fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled);
-        scheduler->input.fetch.store_empty = fetched == 0 || exchange.exhausted;
-        scheduler->input.fetch.skipped_locked = exchange.skipped_locked;
-        scheduler->input.fetch.may_have_jobs = more_queues;
+        jobq__scheduler_record_fetch(scheduler, fetched == 0 || exchange.exhausted,
+                                     exchange.skipped_locked);
+        if (more_queues)
+            jobq__scheduler_request_fetch(scheduler);
         jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
         jobq__reconcile_request_if_idle(scheduler);
     }

@@ -92,7 +92,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     }
     jobq__scheduler_set_clock(scheduler, params.now_ms);
     if (params.handled > 0) {
-        scheduler->input.fetch.may_have_jobs = true;
+        jobq__scheduler_request_fetch(scheduler);
         /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
         scheduler->input.hooks.poll |= scheduler->hooks->retry_pending;
     }

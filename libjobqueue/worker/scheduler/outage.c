@@ -88,7 +88,7 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     input->outage.rescue_deferred = input->limits.rescue_delays_exit = false;
     scheduler->outage->last_failure_ms = scheduler->now_ms;
     scheduler->outage->renewals_only = false;
-    input->fetch.may_have_jobs = true; /* store_empty is no longer reliable */
+    jobq__scheduler_request_fetch(scheduler); /* store_empty is no longer reliable */
     jobq__error_save(&scheduler->outage->last_error);
     detect_configuration_error(scheduler);
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);

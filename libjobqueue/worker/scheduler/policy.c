@@ -41,13 +41,17 @@ static bool has_no_jobs(const jobq__policy_input *input)
     return input->jobs.assigned == 0 && input->jobs.prefetched == 0 && input->jobs.unsettled == 0;
 }
 
+bool jobq__policy_queues_are_empty(const jobq__policy_input *input)
+{
+    return input->fetch.store_empty && !input->fetch.may_have_jobs;
+}
+
 /* Whether no job is ready or in flight. Due delayed jobs count as ready; paused queues do not. */
 static bool is_empty(const jobq__policy_input *input)
 {
     const bool none_ready =
         input->fetch.vetoed ||
-        (!input->hooks.poll &&
-         (input->control.all_paused || (input->fetch.store_empty && !input->fetch.may_have_jobs)));
+        (!input->hooks.poll && (input->control.all_paused || jobq__policy_queues_are_empty(input)));
 
     return none_ready && input->control.changed_at_ms == 0 && !input->control.paused &&
            input->outage.failures == 0 && has_no_jobs(input) && !input->fetch.round_pending &&
@@ -172,7 +176,7 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
 static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 {
     int64_t want = jobs_to_fetch(input), hooks = hooks_to_fetch(input);
-    bool fetch = want > 0 && (!input->fetch.store_empty || input->fetch.may_have_jobs);
+    bool fetch = want > 0 && !jobq__policy_queues_are_empty(input);
     bool settle = input->jobs.unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
     bool probe = input->outage.failures > 0 && !is_stopping(input);
@@ -192,7 +196,7 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
  * busy, the next result triggers the next fetch instead. */
 static bool waits_on_store(const jobq__policy_input *input)
 {
-    return input->fetch.store_empty && !input->fetch.may_have_jobs && input->outage.failures == 0 &&
+    return jobq__policy_queues_are_empty(input) && input->outage.failures == 0 &&
            input->jobs.unsettled == 0 && input->fetch.idle_children > 0 && jobs_to_fetch(input) > 0;
 }
 

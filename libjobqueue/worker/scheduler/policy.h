@@ -45,7 +45,7 @@ typedef struct {
         bool round_pending;  /* a coordinator round that is due may yet make jobs ready */
         bool store_empty;    /* the last fetch exhausted the queues */
         bool skipped_locked; /* the last fetch skipped locked jobs */
-        bool may_have_jobs;  /* jobs may have become ready since the last fetch */
+        bool may_have_jobs;  /* see jobq__scheduler_request_fetch (state.h) */
     } fetch;
 
     /* Failed store calls (outage.h) and their consequences. */
@@ -106,6 +106,8 @@ typedef struct {
 } jobq__actions;
 
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);
+/* Whether the last fetch exhausted the queues and no fetch has been requested since. */
+bool jobq__policy_queues_are_empty(const jobq__policy_input *input);
 /* Whether the worker would fetch a job if a child had room for it. */
 bool jobq__policy_may_fetch(const jobq__policy_input *input);
 /* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`

@@ -40,7 +40,8 @@ static int requeue_orphans(jobq__scheduler *scheduler)
     rc = jobq__store_exchange(scheduler->store, &exchange);
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
-    scheduler->input.fetch.may_have_jobs = scheduler->input.hooks.poll = true;
+    jobq__scheduler_request_fetch(scheduler);
+    scheduler->input.hooks.poll = true;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
     return exchange.settle_count == scheduler->settlements->max;
 }
@@ -104,5 +105,6 @@ void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
     if (!scheduler->reconcile->when_idle || jobq__jobs_count(scheduler) > 0)
         return;
     scheduler->reconcile->when_idle = false;
-    scheduler->reconcile->needed = scheduler->input.fetch.may_have_jobs = true;
+    scheduler->reconcile->needed = true;
+    jobq__scheduler_request_fetch(scheduler);
 }

@@ -189,9 +189,8 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 /* Paused queues, and queues vetoed by a `looping` listener, count as empty. */
 static bool is_idle(const jobq__policy_input *input)
 {
-    const bool none_ready =
-        input->fetch.vetoed || input->control.all_paused ||
-        (input->fetch.store_empty && !input->fetch.skipped_locked && !input->fetch.may_have_jobs);
+    const bool none_ready = input->fetch.vetoed || input->control.all_paused ||
+                            (jobq__policy_queues_are_empty(input) && !input->fetch.skipped_locked);
 
     return none_ready && input->jobs.assigned == 0 && input->jobs.prefetched == 0 &&
            input->jobs.unsettled == 0 && !input->fetch.round_pending;
@@ -215,7 +214,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     if (input->limits.confirm_empty_at_ms > 0 &&
         input->now_ms >= input->limits.confirm_empty_at_ms) {
         input->limits.confirm_empty_at_ms = 0;
-        input->fetch.may_have_jobs = true;
+        jobq__scheduler_request_fetch(scheduler);
     }
     jobq__hooks_update_input(scheduler);
     input->control.stop = atomic_load(&scheduler->control_block->stop);
@@ -267,7 +266,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         const int64_t ms = scheduler->coordination->omitted_queues ? POLL_MIN_MS : BACKOFF_POLL_MS;
 
         jobq__fd_wait(wake_fd, timeout_ms < ms ? timeout_ms : ms);
-        scheduler->input.fetch.may_have_jobs = true;
+        jobq__scheduler_request_fetch(scheduler);
         return;
     }
     params.queues =
@@ -277,7 +276,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
     rc = jobq__store_wait(scheduler->store, &params);
     if (rc == JOBQ_WAIT_JOBS)
-        scheduler->input.fetch.may_have_jobs = true;
+        jobq__scheduler_request_fetch(scheduler);
     else if (rc == JOBQ_WAIT_CONTROL)
         scheduler->control->change_reported = true;
     else if (rc < 0 && rc != JOBQ_EINTR)

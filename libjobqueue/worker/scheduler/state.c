@@ -39,6 +39,18 @@ void jobq__scheduler_count(jobq__scheduler *scheduler, int counter, int64_t n)
                               memory_order_relaxed);
 }
 
+void jobq__scheduler_request_fetch(jobq__scheduler *scheduler)
+{
+    scheduler->input.fetch.may_have_jobs = true;
+}
+
+void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted, bool skipped_locked)
+{
+    scheduler->input.fetch.store_empty = exhausted;
+    scheduler->input.fetch.skipped_locked = skipped_locked;
+    scheduler->input.fetch.may_have_jobs = false;
+}
+
 bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *topic, jobq_slice name)
 {
     size_t oldest = 0;

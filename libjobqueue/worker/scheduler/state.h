@@ -63,6 +63,11 @@ void jobq__scheduler_set_clock(jobq__scheduler *scheduler, int64_t store_ms);
  * blocking, or the supervising master process kills this process as hung. */
 void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t wait_ms);
 void jobq__scheduler_count(jobq__scheduler *scheduler, int counter, int64_t n); /* JOBQ__COUNT_* */
+/* Call when jobs may have become ready. The policy then fetches, even if the last fetch found the
+ * queues empty. */
+void jobq__scheduler_request_fetch(jobq__scheduler *scheduler);
+/* Records the result of a fetch from the ordinary queues, which satisfies earlier requests. */
+void jobq__scheduler_record_fetch(jobq__scheduler *scheduler, bool exhausted, bool skipped_locked);
 /* Returns true at most once a minute for each topic and name. */
 bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *topic, jobq_slice name);
 
