@@ -91,11 +91,6 @@ void jobq__queue_release_idle_lease(jobq_queue *queue);
 void jobq__queue_flush_due_metrics(jobq_queue *queue);
 void jobq__queue_flush_metrics(jobq_queue *queue);
 
-/* Calls `warn` for each name that is neither the default queue nor listed by the store. Invalid
- * names and store errors are ignored, because the caller's own operation reports them. */
-void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_t count,
-                              void (*warn)(void *user_data, const char *message), void *user_data);
-
 /* Returns true if an operation that failed with `rc` may still have taken effect. */
 bool jobq__queue_error_is_ambiguous(int rc);
 

@@ -3,11 +3,33 @@
 load ../helpers
 
 @test "sources.am lists every source file" { "$ROOT/tools/check-lists"; }
-@test "includes respect the layers" { "$ROOT/tools/check-includes"; }
+@test "includes and calls respect the layers" { "$ROOT/tools/check-includes" "$BUILD"; }
 @test "functions stay within the length and complexity limits" { "$ROOT/tools/check-budgets"; }
 @test "every copy of the version number agrees with version.h" { "$ROOT/tools/check-version"; }
 @test "the option and error references are up to date" { "$ROOT/tools/gen-docs" --check; }
 @test "the command reference is up to date" { "$ROOT/tools/gen-commands" --check; }
+
+@test "the layering check finds a cycle of calls that the includes do not show" {
+    cd "$BATS_TEST_TMPDIR"
+    mkdir -p tools {.,build}/libjobqueue/core/{admin,client}
+    cp "$ROOT/tools/check-includes" tools/
+    compile() { # DIRECTORY SOURCE
+        echo "$2" >"libjobqueue/core/$1/a.c"
+        cc -c "libjobqueue/core/$1/a.c" -o "build/libjobqueue/core/$1/core_la-a.o"
+    }
+    compile client 'void list(void); void push(void) { list(); }'
+    compile admin 'void list(void) {}'
+    tools/check-includes build
+
+    compile admin 'void push(void); void list(void) { push(); }'
+    run -1 tools/check-includes build
+    output_matches '^dependency cycle: .*core/admin/a.c uses push'
+    output_matches '^dependency cycle: .*core/client/a.c uses list'
+
+    rm build/libjobqueue/core/admin/core_la-a.o
+    run -1 tools/check-includes build
+    output_matches 'core/admin/a.c: has no object file'
+}
 
 @test "the arginfo headers and IDE stubs are up to date" {
     [[ $("$PHP_CONFIG" --version) == 8.2.* ]] || skip "these files are generated with PHP 8.2"

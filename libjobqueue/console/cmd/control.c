@@ -8,7 +8,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "core/queue.h"
+#include "core/admin/unknown_queues.h"
 #include "server/json.h"
 #include "util/str.h"
 

@@ -4,6 +4,7 @@
  */
 #include "core/config/validate.h"
 
+#include <jobqueue/flow.h>
 #include <string.h>
 
 #include "util/error.h"
@@ -80,6 +81,12 @@ int jobq__check_id(const char *p, size_t n)
     for (size_t i = 0; valid && i < n; i++)
         valid = is_id_char(p[i], i == 0);
     return valid ? 0 : fail_validation("id", JOBQ__ID_FORMAT, p, n);
+}
+
+bool jobq_id_is_flow(const char *id, size_t n)
+{
+    return id && n == JOBQ_FLOW_ID_SIZE - 1 &&
+           memcmp(id, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
 }
 
 int jobq__check_unique(const char *p, size_t n)

@@ -8,6 +8,8 @@
 
 #include <stddef.h>
 
+#define JOBQ__FLOW_ID_PREFIX "flow~" /* no job id contains "~" */
+
 #define JOBQ__QUEUE_FORMAT \
     "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"
 #define JOBQ__GROUP_FORMAT "1 to 128 bytes of UTF-8 without control characters or *"

@@ -17,13 +17,10 @@
 
 /* A flow id contains a generated job id with the tag (a hash) of the home queue. A member's id is
  * that job id with the tag of its own queue, and with its index added to the last 32 bits. */
-#define ID_PREFIX "flow~"
-enum { PREFIX_LENGTH = sizeof(ID_PREFIX) - 1, NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH };
-
-bool jobq_id_is_flow(const char *id, size_t n)
-{
-    return id && n == JOBQ_FLOW_ID_SIZE - 1 && memcmp(id, ID_PREFIX, PREFIX_LENGTH) == 0;
-}
+enum {
+    PREFIX_LENGTH = sizeof(JOBQ__FLOW_ID_PREFIX) - 1,
+    NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH
+};
 
 static const char *uuid_of(jobq_slice flow)
 {
@@ -41,7 +38,7 @@ static uint32_t number_of(const char *uuid)
 
 void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
 {
-    memcpy(out, ID_PREFIX, sizeof(ID_PREFIX));
+    memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
     jobq__id_new_job(out + PREFIX_LENGTH);
     jobq__queue_tag(home, out + PREFIX_LENGTH + JOBQ__TAG_OFFSET);
 }
@@ -103,7 +100,7 @@ bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
 {
     if (key.n != 1 + JOBQ__TAGGED_ID_LENGTH)
         return false;
-    memcpy(out, ID_PREFIX, sizeof(ID_PREFIX));
+    memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
     for (size_t i = 0; i < JOBQ__TAGGED_ID_LENGTH; i++)
         out[PREFIX_LENGTH + i] = (char)~((const unsigned char *)key.p)[1 + i];
     out[JOBQ_FLOW_ID_SIZE - 1] = '\0';

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/admin/unknown_queues.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
