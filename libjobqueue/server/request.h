@@ -7,8 +7,8 @@
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
 
-#include "server/json.h"
 #include "server/server.h"
+#include "util/json_writer.h"
 
 enum { JOBQ__REQUEST_MAX_PARAMS = 16 };
 

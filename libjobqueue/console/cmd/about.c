@@ -9,7 +9,7 @@
 #include "console/format/print.h"
 #include "console/help/generate.h"
 #include "console/options.h"
-#include "server/json.h"
+#include "util/json_writer.h"
 
 /* ---- config ---------------------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "core/admin/records.h"
-#include "server/json.h"
+#include "util/json_writer.h"
 #include "util/str.h"
 
 typedef struct {

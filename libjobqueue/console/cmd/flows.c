@@ -13,8 +13,8 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "server/json.h"
 #include "util/error.h"
+#include "util/json_writer.h"
 #include "util/str.h"
 
 /* ---- flow ------------------------------------------------------------------------------------ */

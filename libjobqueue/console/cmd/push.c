@@ -11,8 +11,8 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "core/config/settings.h"
-#include "server/json.h"
 #include "util/error.h"
+#include "util/json_writer.h"
 
 static int add_contexts(jobq__cli *cli, jobq_message *m)
 {

@@ -12,7 +12,7 @@
 #include "console/cmd/ndjson.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "server/json.h"
+#include "util/json_writer.h"
 
 enum { READ_SIZE = 65536, MAX_REUSED_BYTES = 65536 };
 #define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */

@@ -11,8 +11,8 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "core/config/settings.h"
-#include "server/json.h"
 #include "util/clock.h"
+#include "util/json_writer.h"
 
 enum { DEFAULT_RUNS = 5 };
 

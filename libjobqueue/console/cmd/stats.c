@@ -8,7 +8,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "server/json.h"
+#include "util/json_writer.h"
 
 typedef struct {
     const char *queue;

@@ -3,38 +3,18 @@
  * A streaming JSON writer. To keep the output safe on a terminal, it escapes all control
  * characters, including C1 (U+0080 to U+009F), and replaces invalid UTF-8 with U+FFFD.
  */
-#include "server/json.h"
+#include "util/json_writer.h"
 
 #include <math.h>
 #include <string.h>
 #include <time.h>
 
+#include "util/str.h"
+
 jobq__json jobq__json_begin(FILE *out)
 {
     fputc('{', out);
     return (jobq__json){.out = out, .depth = 1};
-}
-
-/* Returns the length of the well-formed UTF-8 sequence at p (RFC 3629), or 0 if there is none. */
-static size_t measure_character(const char *p, size_t n)
-{
-    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000}; /* for each length */
-    unsigned char first = (unsigned char)*p;
-    size_t length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-    uint32_t code = first & (0x7fU >> length);
-
-    if (first < 0x80)
-        return 1;
-    if (first < 0xc0 || first > 0xf4 || length > n)
-        return 0;
-    for (size_t i = 1; i < length; i++) {
-        if (((unsigned char)p[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | ((unsigned char)p[i] & 0x3f);
-    }
-    if (code < smallest[length] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
-        return 0;
-    return length;
 }
 
 static bool is_c1_control(const char *p, size_t length)
@@ -65,7 +45,7 @@ static void put_string(FILE *out, const char *p, size_t n)
 {
     fputc('"', out);
     for (size_t i = 0; i < n;) {
-        size_t length = measure_character(p + i, n - i);
+        size_t length = jobq__utf8_step(p + i, n - i);
 
         put_character(out, p + i, length);
         i += length ? length : 1;

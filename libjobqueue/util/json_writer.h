@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * A streaming JSON writer for the API's replies. The command line uses it for --json, so that both
- * format a record in the same way.
+ * A streaming JSON writer for the server's replies and the command line's --json.
  */
-#ifndef JOBQ_SERVER_JSON_H
-#define JOBQ_SERVER_JSON_H
+#ifndef JOBQ_UTIL_JSON_WRITER_H
+#define JOBQ_UTIL_JSON_WRITER_H
 
 #include <jobqueue/sys/fields.h>
 #include <stdio.h>
