@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "util/hash.h"
+
 static unsigned char to_lower(char c)
 {
     return (unsigned char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
@@ -89,21 +91,10 @@ bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *r
 
 /* ---- failure keys ---------------------------------------------------------------------------- */
 
-/* The parameters of the 64-bit FNV-1a hash. */
-#define HASH_START UINT64_C(0xcbf29ce484222325)
-#define HASH_PRIME UINT64_C(0x100000001b3)
-
-static uint64_t hash_bytes(uint64_t hash, const char *p, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        hash = (hash ^ (unsigned char)p[i]) * HASH_PRIME;
-    return hash;
-}
-
 /* Includes the NUL byte, which separates the string from the next one. */
 static uint64_t hash_string(uint64_t hash, const char *string)
 {
-    return string ? hash_bytes(hash, string, strlen(string) + 1) : hash_bytes(hash, "", 1);
+    return string ? jobq__hash64(hash, string, strlen(string) + 1) : jobq__hash64(hash, "", 1);
 }
 
 static bool is_digit(char c)
@@ -148,7 +139,7 @@ static uint64_t hash_message(uint64_t hash, const char *message)
         if (n > 0 && !has_digit)
             expects_status = introduces_status(message, n);
         n = n ? n : 1;
-        hash = has_digit ? hash_bytes(hash, "0", 1) : hash_bytes(hash, message, n);
+        hash = has_digit ? jobq__hash64(hash, "0", 1) : jobq__hash64(hash, message, n);
         message += n;
     }
     return hash;
@@ -158,7 +149,7 @@ void jobq__failure_key(const jobq_info *job, char key_out[JOBQ__FAILURE_KEY_SIZE
 {
     const char *name = jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL));
     const char *class_name, *message;
-    uint64_t hash = hash_string(HASH_START, name);
+    uint64_t hash = hash_string(JOBQ__HASH64_START, name);
 
     if (jobq_info_error(job, &class_name, &message, NULL, NULL))
         hash = hash_message(hash_string(hash, class_name), message ? message : "");

@@ -4,6 +4,8 @@
  */
 #include "core/txn/codec.h"
 
+#include "util/hash.h"
+
 enum { INT_SIZE = 8, ABSENT_LENGTH = -1 };
 
 void jobq__encode_int(jobq__buf *out, int64_t value)
@@ -119,14 +121,9 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* FNV-1a, 64 bits. */
 static int64_t checksum_of(const void *p, size_t n)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
-
-    for (size_t i = 0; i < n; i++)
-        hash = (hash ^ ((const unsigned char *)p)[i]) * UINT64_C(1099511628211);
-    return (int64_t)hash;
+    return (int64_t)jobq__hash64(JOBQ__HASH64_START, p, n);
 }
 
 void jobq__record_seal(jobq__buf *out, size_t start)

@@ -10,6 +10,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
+#include "util/hash.h"
 #include "util/rng.h"
 
 enum {
@@ -153,14 +154,9 @@ jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t l
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* FNV-1a, 32 bits. */
 static size_t bucket_of(jobq_slice key)
 {
-    uint32_t hash = 2166136261u;
-
-    for (size_t i = 0; i < key.n; i++)
-        hash = (hash ^ ((const unsigned char *)key.p)[i]) * 16777619u;
-    return hash % BUCKET_COUNT;
+    return jobq__hash32(key.p, key.n) % BUCKET_COUNT;
 }
 
 /* Finds the key in the cache, or adds it as unread. Returns NULL after an error. */

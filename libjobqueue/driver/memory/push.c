@@ -8,17 +8,13 @@
 #include "driver/retention_flags.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/hash.h"
 
 /* The values of jobq_push.result that are not errors. */
 
-/* An FNV-1a hash of the id. */
 static size_t bucket_of(jobq_slice id)
 {
-    uint32_t hash = 2166136261u;
-
-    for (size_t i = 0; i < id.n; i++)
-        hash = (hash ^ ((const unsigned char *)id.p)[i]) * 16777619u;
-    return hash % MEM_BUCKET_COUNT;
+    return jobq__hash32(id.p, id.n) % MEM_BUCKET_COUNT;
 }
 
 mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id)

@@ -11,6 +11,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 #include "util/clock.h"
+#include "util/hash.h"
 #include "util/platform.h"
 
 enum {
@@ -51,16 +52,18 @@ static int poll_once(mysql_store *store, void *context)
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-/* An FNV-1a hash of the names. The value 256 separates them. Internal queues (for `failed`
- * callbacks) are left out, because skipping their first poll is harmless. */
+/* Internal queues (for `failed` callbacks) are left out, because skipping their first poll is
+ * harmless. */
 static uint64_t hash_queues(const jobq_slice *queues, size_t count)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
+    uint64_t hash = JOBQ__HASH64_START;
 
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k <= queues[i].n && !jobq__queue_is_internal(queues[i]); k++)
-            hash = (hash ^ (k < queues[i].n ? ((const unsigned char *)queues[i].p)[k] : 256U)) *
-                   UINT64_C(1099511628211);
+    for (size_t i = 0; i < count; i++) {
+        if (jobq__queue_is_internal(queues[i]))
+            continue;
+        hash = jobq__hash64(hash, queues[i].p, queues[i].n);
+        hash = jobq__hash64(hash, "\xff", 1); /* no name has this byte */
+    }
     return hash;
 }
 

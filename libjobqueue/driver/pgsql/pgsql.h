@@ -196,10 +196,6 @@ void jobq__pgsql_add_array(pgsql_params *args, Oid element_type, size_t count);
 void jobq__pgsql_append_slice(pgsql_params *args, jobq_slice value); /* text or bytea */
 void jobq__pgsql_append_int(pgsql_params *args, int64_t value); /* of the array's integer type */
 
-/* 64-bit FNV-1a, for advisory lock keys and sets of queues. Start with PG_HASH_BEGIN. */
-#define PG_HASH_BEGIN UINT64_C(14695981039346656037)
-uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes);
-
 /* ---- client/rows.c: results in binary format ------------------------------------------------- */
 
 /* Reads an integer or boolean. NULL is returned as 0. */

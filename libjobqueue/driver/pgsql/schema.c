@@ -8,6 +8,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/schema.sql.inc"
+#include "util/hash.h"
 
 /* Each migration upgrades the schema by one version and records that version. */
 static const char *const migrations[] = {
@@ -138,7 +139,8 @@ static int migrate_locked(pgsql_store *store)
 
 int jobq__pgsql_migrate(pgsql_store *store)
 {
-    const uint64_t lock_key = jobq__pgsql_hash(PG_HASH_BEGIN, jobq__slice_text(store->schema));
+    const uint64_t lock_key =
+        jobq__hash64(JOBQ__HASH64_START, store->schema, strlen(store->schema));
     pgsql_params args = {0};
     int rc = jobq__pgsql_command(store, SQL_BEGIN_MIGRATION);
 

@@ -19,6 +19,7 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
+#include "util/hash.h"
 #include "util/platform.h"
 
 enum { JOB_PREFIX = '\x02' };    /* no queue name starts with this byte */
@@ -61,13 +62,13 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
  * do, so the hashes would otherwise differ. */
 static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_internal)
 {
-    uint64_t hash = PG_HASH_BEGIN;
+    uint64_t hash = JOBQ__HASH64_START;
 
     for (size_t i = 0; i < n; i++) {
         if (!include_internal && jobq__queue_is_internal(queues[i]))
             continue;
-        hash = jobq__pgsql_hash(hash, queues[i]);
-        hash = jobq__pgsql_hash(hash, jobq__slice("\xff", 1)); /* no name has this byte */
+        hash = jobq__hash64(hash, queues[i].p, queues[i].n);
+        hash = jobq__hash64(hash, "\xff", 1); /* no name has this byte */
     }
     return (int64_t)hash;
 }
@@ -407,7 +408,7 @@ int jobq__pgsql_wait(void *handle, const jobq_wait *params)
         return rc;
     set_awaited_job(&state);
     state.hash = hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
-                 (int64_t)jobq__pgsql_hash(0, jobq__slice_text(state.job));
+                 (int64_t)jobq__hash64(0, state.job, strlen(state.job));
     if (params->timeout_ms >= 0)
         state.end_us = jobq__clock_mono_us() +
                        (params->timeout_ms < MAX_WAIT_MS ? params->timeout_ms : MAX_WAIT_MS) * 1000;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/hash.h"
 
 static void add_encoded(jobq__buf *out, jobq_slice name)
 {
@@ -82,12 +83,7 @@ void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
     jobq__redis_add_buf(&store->conn, name);
 }
 
-/* FNV-1a */
 uint32_t jobq__redis_queue_hash(jobq_slice queue)
 {
-    uint32_t hash = 2166136261u;
-
-    for (size_t i = 0; i < queue.n; i++)
-        hash = (hash ^ ((const unsigned char *)queue.p)[i]) * 16777619u;
-    return hash;
+    return jobq__hash32(queue.p, queue.n);
 }

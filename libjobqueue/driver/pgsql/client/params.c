@@ -5,13 +5,6 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/platform.h"
 
-uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes)
-{
-    for (size_t i = 0; i < bytes.n; i++)
-        hash = (hash ^ ((const unsigned char *)bytes.p)[i]) * UINT64_C(1099511628211); /* FNV-1a */
-    return hash;
-}
-
 static void begin_param(pgsql_params *args, Oid type)
 {
     args->types[args->count] = type;
