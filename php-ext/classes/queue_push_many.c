@@ -84,9 +84,6 @@ static void flush(bulk *b)
     }
     int rc =
         b->message_count ? jobq_queue_push_many(b->queue->queue, b->messages, b->message_count) : 0;
-    if (rc == JOBQ_EINVAL && b->message_count == 1 && jobq_message_result(b->messages[0]) == rc) {
-        rc = 0; /* report the error as the item's result, as in a larger chunk */
-    }
     if (rc < 0) {
         php_jobq_throw_last();
         reset_chunk(b);

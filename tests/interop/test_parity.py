@@ -20,6 +20,7 @@ from typing import Any
 import pytest
 
 from jobqueue import Queue, Worker
+from jobqueue._core import PUSH_CHUNK
 from stores import STORES, fresh_store
 
 sqlite_only = pytest.mark.parametrize("dsn", ["sqlite"], indirect=True)
@@ -61,9 +62,9 @@ def php(dsn: str, method: str, **arguments: Any) -> Any:
     return json.loads(subprocess.check_output([*command, dsn, method, json.dumps(arguments)]))
 
 
-def cli(dsn: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+def cli(dsn: str, *arguments: str, input: str = "") -> subprocess.CompletedProcess[str]:
     command = [os.environ["JOBQUEUE_BIN"], *arguments, f"--dsn={dsn}"]
-    return subprocess.run(command, capture_output=True, text=True, timeout=60)
+    return subprocess.run(command, input=input, capture_output=True, text=True, timeout=60)
 
 
 def execute(dsn: str, sql: str, *parameters: Any) -> None:
@@ -128,6 +129,34 @@ def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
     assert cli(dsn, "retry", "--all").returncode == 1
     assert cli(dsn, "forget", "--all", "--dry-run").stdout == "1 would be forgotten\n"
     assert call(dsn, "forget", all=True) == 1
+
+
+@sqlite_only
+@pytest.mark.parametrize("jobs_after", [0, 1])
+@pytest.mark.parametrize("client", ["python", "php", "cli"])
+@pytest.mark.parametrize(
+    "options",
+    [{"tries": -1}, {"id": "j0"}, {"guard": ["SELECT missing", []]}],
+    ids=["invalid option", "existing id", "invalid guard"],
+)
+def test_a_rejected_job_in_the_second_chunk_is_reported_in_its_place(
+    dsn: str, options: dict[str, Any], client: str, jobs_after: int
+) -> None:
+    jobs: list[dict[str, Any]] = [{"id": f"j{i}"} for i in range(PUSH_CHUNK + 1 + jobs_after)]
+    expected = [job["id"] for job in jobs]
+    jobs[PUSH_CHUNK], expected[PUSH_CHUNK] = options, None
+
+    if client == "python":
+        with closing(Queue(dsn)) as queue:
+            results = queue.push_many(("mail", None, job) for job in jobs)
+    elif client == "php":
+        results = php(dsn, "pushMany", jobs=[{0: "mail", **job} for job in jobs])
+    else:
+        lines = "".join(json.dumps({"name": "mail", **job}) + "\n" for job in jobs)
+        report = json.loads(cli(dsn, "push", "-", "--json", input=lines).stdout)
+        results = [row.get("id") for row in sorted(report["results"], key=lambda row: row["line"])]
+    assert [id if isinstance(id, str) else None for id in results] == expected
+    assert python(dsn, "stats", queue="default")["ready"] == PUSH_CHUNK + jobs_after
 
 
 @sqlite_only

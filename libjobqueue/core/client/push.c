@@ -196,9 +196,9 @@ static int send_items(jobq_queue *queue, size_t count)
 /* One invalid item, such as one whose guard (push condition) is bad SQL, fails the whole store
  * call. The items are then pushed individually, so that the valid ones are stored and the right
  * message gets the error. */
-static bool should_push_individually(int rc, size_t n)
+static bool should_push_individually(int rc)
 {
-    return rc == JOBQ_EINVAL && n > 1;
+    return rc == JOBQ_EINVAL;
 }
 
 /* Records each message's result and returns the number of stored jobs. A failed call may have
@@ -214,7 +214,7 @@ static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, s
     for (size_t i = 0; i < n; i++) {
         if (m[i]->result < 0)
             continue;
-        if (should_push_individually(rc, n) && item->result == rc) {
+        if (should_push_individually(rc) && item->result == rc) {
             stored += push_item(queue, m[i], item, &full) == STORED;
         } else if (rc < 0 && item->result == rc) {
             jobq__error_restore(&failure);
@@ -247,7 +247,7 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
     if (count)
         rc = jobq__count_if_failed(queue, send_items(queue, count));
     stored = record_batch_results(queue, m, n, rc);
-    if (rc < 0 && !should_push_individually(rc, n))
+    if (rc < 0 && !should_push_individually(rc))
         return rc;
     jobq__error_clear();
     return (int)stored;

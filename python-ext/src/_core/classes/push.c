@@ -196,9 +196,6 @@ static bool send_pending(push_chunk *chunk)
         return true;
     }
     CORE_CALL(chunk->queue, rc, jobq_queue_push_many(chunk->queue->queue, chunk->send_buffer, n));
-    if (rc == JOBQ_EINVAL && n == 1 && jobq_message_result(chunk->send_buffer[0]) == rc) {
-        return true; /* report the error as the item's result, as in a larger chunk */
-    }
     return core_check(chunk->queue->state, rc);
 }
 
