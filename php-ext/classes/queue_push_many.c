@@ -6,50 +6,30 @@
 #include "php_jobqueue.h"
 
 #include <ext/spl/spl_iterators.h>
+#include <jobqueue/sys/bulk.h>
 
 typedef struct {
     php_jobq_queue *queue;
-    jobq_message **messages; /* allocated on demand and reused for each chunk */
-    uint32_t messages_allocated, message_count;
-    zval names[JOBQ_PUSH_CHUNK]; /* name or job object of messages[i], for listeners */
-    struct {
-        uint32_t message; /* index into `messages`; valid if `error` is undefined */
-        zval error;
-    } items[JOBQ_PUSH_CHUNK];
+    jobq_bulk *chunk;
+    /* For each item since the last flush, including those that were rejected at once: */
+    zval names[JOBQ_PUSH_CHUNK];    /* its name or job object, for listeners */
+    zval outcomes[JOBQ_PUSH_CHUNK]; /* its id or exception, once known */
     uint32_t item_count;
-    size_t bytes;
     zval *on_chunk; /* NULL: everything is gathered in `results` */
     zval results;
 } bulk;
 
 /* ---- one chunk ------------------------------------------------------------------------------- */
 
-static void add_result(bulk *b, zval *list, uint32_t i)
-{
-    zval value;
-    if (Z_TYPE(b->items[i].error) != IS_UNDEF) {
-        ZVAL_COPY_VALUE(&value, &b->items[i].error);
-        ZVAL_UNDEF(&b->items[i].error);
-    } else if (jobq_message_result(b->messages[b->items[i].message]) < 0) {
-        php_jobq_error_make(&value, jobq_message_error(b->messages[b->items[i].message]));
-    } else {
-        ZVAL_STRING(&value, jobq_message_id(b->messages[b->items[i].message]));
-    }
-    add_next_index_zval(list, &value);
-}
-
 static void reset_chunk(bulk *b)
 {
     for (uint32_t i = 0; i < b->item_count; i++) {
-        zval_ptr_dtor(&b->items[i].error);
-        ZVAL_UNDEF(&b->items[i].error);
-    }
-    for (uint32_t i = 0; i < b->message_count; i++) {
+        zval_ptr_dtor(&b->outcomes[i]);
+        ZVAL_UNDEF(&b->outcomes[i]);
         zval_ptr_dtor(&b->names[i]);
         ZVAL_UNDEF(&b->names[i]);
     }
-    b->item_count = b->message_count = 0;
-    b->bytes = 0;
+    b->item_count = 0;
 }
 
 static void report_results(bulk *b)
@@ -60,13 +40,21 @@ static void report_results(bulk *b)
         array_init_size(&chunk, b->item_count);
         list = &chunk;
     }
-    for (uint32_t i = 0; i < b->item_count; i++) {
-        add_result(b, list, i);
-    }
-    for (uint32_t i = 0; i < b->message_count && !EG(exception); i++) {
-        if (jobq_message_result(b->messages[i]) == 0) {
-            php_jobq_fire_pushed(b->queue, b->messages[i], &b->names[i]);
+    const jobq_message *m;
+    int64_t at;
+    while (!EG(exception) && (m = jobq_bulk_result(b->chunk, &at))) {
+        if (jobq_message_result(m) < 0) {
+            php_jobq_error_make(&b->outcomes[at], jobq_message_error(m));
+        } else {
+            ZVAL_STRING(&b->outcomes[at], jobq_message_id(m));
         }
+        if (jobq_message_result(m) == JOBQ_PUSH_STORED) {
+            php_jobq_fire_pushed(b->queue, m, &b->names[at]);
+        }
+    }
+    for (uint32_t i = 0; i < b->item_count && !EG(exception); i++) {
+        add_next_index_zval(list, &b->outcomes[i]);
+        ZVAL_UNDEF(&b->outcomes[i]);
     }
     reset_chunk(b);
     if (b->on_chunk) {
@@ -82,9 +70,7 @@ static void flush(bulk *b)
     if (b->item_count == 0) {
         return;
     }
-    int rc =
-        b->message_count ? jobq_queue_push_many(b->queue->queue, b->messages, b->message_count) : 0;
-    if (rc < 0) {
+    if (jobq_bulk_send(b->chunk, b->queue->queue) < 0) {
         php_jobq_throw_last();
         reset_chunk(b);
         return;
@@ -149,45 +135,29 @@ zend_result php_jobq_message_fill_item(php_jobq_queue *queue, jobq_message *m, z
     return is_job(item) ? fill_item(queue, m, item) : FAILURE;
 }
 
-static jobq_message *next_message(bulk *b)
-{
-    if (b->message_count == b->messages_allocated) {
-        jobq_message *m = jobq_message_new();
-        if (!m) {
-            php_jobq_throw_last();
-            return NULL;
-        }
-        b->messages[b->messages_allocated++] = m;
-    }
-    jobq_message_reset(b->messages[b->message_count]);
-    return b->messages[b->message_count];
-}
-
 static void add_item(bulk *b, zval *item)
 {
-    const void *body;
-    size_t n = 0;
+    bool full = false;
     ZVAL_DEREF(item);
-    jobq_message *m = is_job(item) ? next_message(b) : NULL;
+    if (!is_job(item)) {
+        return;
+    }
+    jobq_message *m = jobq_bulk_next(b->chunk);
     if (!m) {
+        php_jobq_throw_last();
         return;
     }
     if (fill_item(b->queue, m, item) == FAILURE) {
         if (zend_is_unwind_exit(EG(exception))) {
             return;
         }
-        php_jobq_error_take(&b->items[b->item_count].error);
+        php_jobq_error_take(&b->outcomes[b->item_count]);
     } else {
         zval *name = Z_TYPE_P(item) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(item), 0) : item;
-        ZVAL_COPY_DEREF(&b->names[b->message_count], name);
-        if (jobq_writer_finish(jobq_message_payload(m), &body, &n) < 0) {
-            n = 1; /* no payload was written; nil takes one byte */
-        }
-        b->items[b->item_count].message = b->message_count++;
+        ZVAL_COPY_DEREF(&b->names[b->item_count], name);
+        full = jobq_bulk_add(b->chunk, b->item_count);
     }
-    b->item_count++;
-    b->bytes += n;
-    if (b->item_count == JOBQ_PUSH_CHUNK || b->bytes >= JOBQ_PUSH_CHUNK_BYTES) {
+    if (++b->item_count == JOBQ_PUSH_CHUNK || full) {
         flush(b);
     }
 }
@@ -234,11 +204,8 @@ static void finish(bulk *b, zval *out)
         }
     }
     reset_chunk(b);
-    for (uint32_t i = 0; i < b->messages_allocated; i++) {
-        jobq_message_free(b->messages[i]);
-    }
+    jobq_bulk_free(b->chunk);
     ZVAL_COPY_VALUE(out, &b->results);
-    efree(b->messages);
     efree(b);
 }
 
@@ -258,7 +225,11 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
     }
     bulk *b = ecalloc(1, sizeof(*b));
     b->queue = queue;
-    b->messages = safe_emalloc(JOBQ_PUSH_CHUNK, sizeof(*b->messages), 0);
+    if (!(b->chunk = jobq_bulk_new())) {
+        efree(b);
+        php_jobq_throw_last();
+        RETURN_THROWS();
+    }
     b->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
     array_init(&b->results);
     add_all(b, jobs);

@@ -5,6 +5,7 @@
  * not delayed. Rejected lines are reported and skipped. A store error ends the command.
  */
 #include <errno.h>
+#include <jobqueue/sys/bulk.h>
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,19 +15,13 @@
 #include "console/format/print.h"
 #include "util/json_writer.h"
 
-enum { READ_SIZE = 65536, MAX_REUSED_BYTES = 65536 };
+enum { READ_SIZE = 65536 };
 #define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */
 
 typedef struct {
-    jobq_message *message; /* kept for reuse while it is small */
-    int64_t line_number;
-    size_t bytes;
-} pending_job;
-
-typedef struct {
     jobq__cli *cli;
-    pending_job pending[JOBQ_PUSH_CHUNK];
-    size_t count, bytes; /* waiting to be sent */
+    jobq_bulk *chunk;
+    int64_t first_line, last_line; /* of the chunk; first_line is 0 if it is empty */
     int64_t line_number, pushed, replaced, duplicates, rejected;
     int exit_code; /* set by a fatal error */
     jobq__json json;
@@ -38,16 +33,17 @@ typedef struct {
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-static void report_stored(bulk_push *bulk, const pending_job *job, int result)
+static void report_stored(bulk_push *bulk, int64_t line_number, const jobq_message *m)
 {
-    const char *id = jobq_message_id(job->message);
+    const char *id = jobq_message_id(m);
+    const int result = jobq_message_result(m);
 
     bulk->pushed += result == JOBQ_PUSH_STORED;
     bulk->duplicates += result == JOBQ_PUSH_CONFLICT;
     bulk->replaced += result == JOBQ_PUSH_REPLACED;
     if (jobq__cli_prints_json(bulk->cli)) {
         jobq__json_open(&bulk->json, NULL, '{');
-        jobq__json_int(&bulk->json, "line", job->line_number);
+        jobq__json_int(&bulk->json, "line", line_number);
         jobq__json_string(&bulk->json, "id", id);
         jobq__json_bool(&bulk->json, "stored", result != JOBQ_PUSH_CONFLICT);
         jobq__json_bool(&bulk->json, "replaced", result == JOBQ_PUSH_REPLACED);
@@ -75,50 +71,29 @@ static void report_rejected(bulk_push *bulk, int64_t line_number, const jobq_err
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
 
-static void reset_chunk(bulk_push *bulk)
-{
-    for (size_t i = 0; i < bulk->count; i++) {
-        if (bulk->pending[i].bytes > MAX_REUSED_BYTES) {
-            jobq_message_free(bulk->pending[i].message);
-            bulk->pending[i].message = NULL;
-        } else {
-            jobq_message_reset(bulk->pending[i].message);
-        }
-    }
-    bulk->count = bulk->bytes = 0;
-}
-
 static void fail_chunk(bulk_push *bulk)
 {
-    const pending_job *first = &bulk->pending[0], *last = &bulk->pending[bulk->count - 1];
-
     jobq__progress_end(&bulk->progress);
     bulk->exit_code = jobq__cli_exit_code(jobq_error_last());
-    jobq__cli_error(bulk->cli, "lines %lld to %lld: %s", (long long)first->line_number,
-                    (long long)last->line_number, jobq_error_message(jobq_error_last()));
+    jobq__cli_error(bulk->cli, "lines %lld to %lld: %s", (long long)bulk->first_line,
+                    (long long)bulk->last_line, jobq_error_message(jobq_error_last()));
 }
 
 static void send_chunk(bulk_push *bulk)
 {
-    jobq_message *messages[JOBQ_PUSH_CHUNK];
-    int rc;
+    const int rc = jobq_bulk_send(bulk->chunk, bulk->cli->queue);
+    const jobq_message *m;
+    int64_t line;
 
-    if (bulk->count == 0)
-        return;
-    for (size_t i = 0; i < bulk->count; i++)
-        messages[i] = bulk->pending[i].message;
-    rc = jobq_queue_push_many(bulk->cli->queue, messages, bulk->count);
     if (rc < 0)
         fail_chunk(bulk);
-    for (size_t i = 0; rc >= 0 && i < bulk->count; i++) {
-        int result = jobq_message_result(messages[i]);
-
-        if (result < 0)
-            report_rejected(bulk, bulk->pending[i].line_number, jobq_message_error(messages[i]));
+    while (rc >= 0 && (m = jobq_bulk_result(bulk->chunk, &line))) {
+        if (jobq_message_result(m) < 0)
+            report_rejected(bulk, line, jobq_message_error(m));
         else
-            report_stored(bulk, &bulk->pending[i], result);
+            report_stored(bulk, line, m);
     }
-    reset_chunk(bulk);
+    bulk->first_line = 0;
     fflush(stdout);
     jobq__progress_show(&bulk->progress, bulk->pushed);
 }
@@ -135,24 +110,20 @@ static bool is_blank(const char *p, size_t n)
 
 static void add_message(bulk_push *bulk, const char *p, size_t n)
 {
-    pending_job *job = &bulk->pending[bulk->count];
+    jobq_message *m = jobq_bulk_next(bulk->chunk);
 
-    if (!job->message)
-        job->message = jobq_message_new();
-    if (!job->message) {
+    if (!m) {
         bulk->exit_code = jobq__cli_out_of_memory(bulk->cli);
         return;
     }
-    job->line_number = bulk->line_number;
-    job->bytes = n;
-    if (jobq__ndjson_parse(p, n, bulk->cli->conf, job->message) < 0) {
+    if (jobq__ndjson_parse(p, n, bulk->cli->conf, m) < 0) {
         report_rejected(bulk, bulk->line_number, jobq_error_last());
-        jobq_message_reset(job->message);
         return;
     }
-    bulk->count++;
-    bulk->bytes += n;
-    if (bulk->count == JOBQ_PUSH_CHUNK || bulk->bytes >= JOBQ_PUSH_CHUNK_BYTES)
+    if (bulk->first_line == 0)
+        bulk->first_line = bulk->line_number;
+    bulk->last_line = bulk->line_number;
+    if (jobq_bulk_add(bulk->chunk, bulk->line_number))
         send_chunk(bulk);
 }
 
@@ -202,7 +173,7 @@ static void read_all(bulk_push *bulk)
     ssize_t n = 0;
 
     while (bulk->exit_code == 0) {
-        if (bulk->count && !input_available())
+        if (bulk->first_line && !input_available())
             send_chunk(bulk);
         n = read(STDIN_FILENO, bulk->input, sizeof(bulk->input));
         if (n < 0 && errno == EINTR)
@@ -217,7 +188,7 @@ static void read_all(bulk_push *bulk)
     }
     if (bulk->exit_code == 0 && (bulk->partial_line.n || bulk->overlong))
         end_line(bulk); /* the last line had no newline */
-    if (bulk->exit_code == 0)
+    if (bulk->exit_code == 0 && bulk->first_line)
         send_chunk(bulk);
 }
 
@@ -272,7 +243,7 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
     if (exit_code)
         return exit_code;
     bulk = jobq__arena_alloc(&cli->arena, sizeof(*bulk));
-    if (!bulk)
+    if (!bulk || !(bulk->chunk = jobq_bulk_new()))
         return jobq__cli_out_of_memory(cli);
     bulk->cli = cli;
     if (jobq__cli_prints_json(bulk->cli)) {
@@ -285,8 +256,7 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
     read_all(bulk);
     jobq__progress_end(&bulk->progress);
     exit_code = print_summary(bulk);
-    for (size_t i = 0; i < JOBQ_PUSH_CHUNK; i++)
-        jobq_message_free(bulk->pending[i].message);
+    jobq_bulk_free(bulk->chunk);
     jobq__buf_free(&bulk->partial_line);
     return exit_code;
 }

@@ -7,6 +7,7 @@
  * that has not been pushed yet.
  */
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/bulk.h>
 
 #include "core/queue.h"
 #include "driver/store.h"
@@ -260,6 +261,40 @@ static void pushes_many(void **state)
     free(m);
 }
 
+/* Adds messages until the chunk is full, sends it and checks the tags. Returns their number. */
+static int64_t send_full_chunk(jobq_queue *queue, jobq_bulk *bulk, size_t text_bytes)
+{
+    char *text = calloc(1, text_bytes);
+    int64_t count = 0, tag;
+    jobq_message *m;
+
+    memset(text, ' ', text_bytes);
+    text[0] = '1';
+    do {
+        m = jobq_bulk_next(bulk);
+        assert_ok(jobq_message_set_name(m, "n", 1));
+        assert_ok(jobq_message_set_body(m, JOBQ_FORMAT_JSON, text, text_bytes));
+    } while (!jobq_bulk_add(bulk, count++));
+    free(text);
+    assert_int_equal(jobq_bulk_send(bulk, queue), count);
+    for (int64_t i = 0; i < count; i++) {
+        assert_int_equal(jobq_message_result(jobq_bulk_result(bulk, &tag)), JOBQ_PUSH_STORED);
+        assert_int_equal(tag, i);
+    }
+    assert_null(jobq_bulk_result(bulk, &tag));
+    return count;
+}
+
+static void bulk_chunks_are_bounded_by_count_and_size(void **state)
+{
+    jobq_bulk *bulk = jobq_bulk_new();
+
+    assert_int_equal(send_full_chunk(*state, bulk, JOBQ_PUSH_CHUNK_BYTES / 8), 8);
+    assert_int_equal(send_full_chunk(*state, bulk, 1), JOBQ_PUSH_CHUNK);
+    assert_int_equal(jobq_bulk_send(bulk, *state), 0); /* nothing is sent twice */
+    jobq_bulk_free(bulk);
+}
+
 /* Rules B9 and N1: a job with a future due time is delayed, and one with a past time is ready. */
 static void resolves_due_times(void **state)
 {
@@ -362,6 +397,7 @@ int main(void)
         on_both(stores_job_with_its_options),
         on_both(deduplicates_by_unique_key),
         on_both(pushes_many),
+        on_both(bulk_chunks_are_bounded_by_count_and_size),
         on_both(resolves_due_times),
         on_both(payload_defaults_to_nil),
         on_both(reports_ids_after_lost_reply),

@@ -7,6 +7,8 @@
 #include "classes/queue.h"
 #include "codec/codec.h"
 
+#include <jobqueue/sys/bulk.h>
+
 static jobq_message *acquire_message(core_queue *self)
 {
     jobq_message *message = self->message;
@@ -129,17 +131,9 @@ PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *
 
 /* One item is (name,), (name, payload) or (name, payload, {option: value}). */
 typedef struct {
-    jobq_message *message; /* NULL if the item was rejected with `error` */
-    PyObject *error;
-} chunk_entry;
-
-typedef struct {
     core_queue *queue;
-    PyObject *items; /* a list */
-    chunk_entry *entries;
-    jobq_message **send_buffer;            /* the messages that send_pending() pushes */
-    Py_ssize_t first_unsent, count, total; /* `count` of `total` entries are filled */
-    size_t bytes;                          /* payload size of the unsent entries */
+    PyObject *items, *results; /* lists of the same length */
+    jobq_bulk *bulk;
 } push_chunk;
 
 static bool fill_item(core_queue *self, jobq_message *message, PyObject *item)
@@ -153,118 +147,57 @@ static bool fill_item(core_queue *self, jobq_message *message, PyObject *item)
     return core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ false);
 }
 
-static bool add_item(push_chunk *chunk, PyObject *item)
-{
-    const void *body;
-    size_t n = 0;
-    chunk_entry *entry = &chunk->entries[chunk->count];
-    jobq_message *message = acquire_message(chunk->queue);
-    if (!message) {
-        return false;
-    }
-    if (!fill_item(chunk->queue, message, item)) {
-        release_message(chunk->queue, message);
-        /* KeyboardInterrupt and MemoryError abort the whole call. */
-        if (PyErr_ExceptionMatches(PyExc_Exception) && !PyErr_ExceptionMatches(PyExc_MemoryError)) {
-            entry->error = core_exception_take();
-        }
-        chunk->count++;
-        return entry->error != NULL;
-    }
-    if (jobq_writer_finish(jobq_message_payload(message), &body, &n) < 0) {
-        n = 1; /* no payload was written; nil takes one byte */
-    }
-    entry->message = message;
-    chunk->bytes += n;
-    chunk->count++;
-    return true;
-}
-
-/* Pushes the entries added since `first_unsent`. Raises only if the whole batch fails. */
+/* Pushes the collected messages and stores their results. Raises only if the whole call fails. */
 static bool send_pending(push_chunk *chunk)
 {
-    size_t n = 0;
+    const jobq_message *m;
+    int64_t i;
     int rc = 0;
-    for (Py_ssize_t i = chunk->first_unsent; i < chunk->count; i++) {
-        if (chunk->entries[i].message) {
-            chunk->send_buffer[n++] = chunk->entries[i].message;
-        }
-    }
-    chunk->first_unsent = chunk->count;
-    chunk->bytes = 0;
-    if (n == 0) {
-        return true;
-    }
-    CORE_CALL(chunk->queue, rc, jobq_queue_push_many(chunk->queue->queue, chunk->send_buffer, n));
-    return core_check(chunk->queue->state, rc);
-}
-
-static bool push_items(push_chunk *chunk)
-{
-    for (Py_ssize_t i = 0; i < chunk->total; i++) {
-        if (!add_item(chunk, PyList_GetItem(chunk->items, i)) ||
-            (chunk->bytes >= JOBQ_PUSH_CHUNK_BYTES && !send_pending(chunk))) {
-            return false;
-        }
-    }
-    return send_pending(chunk);
-}
-
-static PyObject *result_of(push_chunk *chunk, chunk_entry *entry)
-{
-    if (!entry->message) {
-        return Py_NewRef(entry->error);
-    }
-    if (jobq_message_result(entry->message) >= 0) {
-        return PyUnicode_FromString(jobq_message_id(entry->message));
-    }
-    return core_error_make(chunk->queue->state, jobq_message_error(entry->message));
-}
-
-static PyObject *results_of(push_chunk *chunk)
-{
-    PyObject *results = PyList_New(0);
-    for (Py_ssize_t i = 0; results && i < chunk->total; i++) {
-        chunk_entry *entry = &chunk->entries[i];
-        core_list_add(&results, result_of(chunk, entry));
-        if (results && chunk->queue->on_pushed && entry->message &&
-            jobq_message_result(entry->message) == 0) {
+    CORE_CALL(chunk->queue, rc, jobq_bulk_send(chunk->bulk, chunk->queue->queue));
+    bool ok = core_check(chunk->queue->state, rc);
+    while (ok && (m = jobq_bulk_result(chunk->bulk, &i))) {
+        PyObject *result = jobq_message_result(m) >= 0
+                               ? PyUnicode_FromString(jobq_message_id(m))
+                               : core_error_make(chunk->queue->state, jobq_message_error(m));
+        ok = result && PyList_SetItem(chunk->results, i, result) == 0;
+        if (ok && chunk->queue->on_pushed && jobq_message_result(m) == JOBQ_PUSH_STORED) {
             PyObject *name = PyTuple_GetItem(PyList_GetItem(chunk->items, i), 0);
-            if (!name || !fire_pushed(chunk->queue, entry->message, name)) {
-                Py_CLEAR(results);
-            }
+            ok = name && fire_pushed(chunk->queue, m, name);
         }
     }
-    return results;
+    return ok;
 }
 
-static void free_chunk(push_chunk *chunk)
+static bool add_item(push_chunk *chunk, Py_ssize_t i)
 {
-    for (Py_ssize_t i = 0; chunk->entries && i < chunk->total; i++) {
-        if (chunk->entries[i].message) {
-            release_message(chunk->queue, chunk->entries[i].message);
-        }
-        Py_XDECREF(chunk->entries[i].error);
+    jobq_message *message = jobq_bulk_next(chunk->bulk);
+    if (!message) {
+        core_raise_last(chunk->queue->state);
+        return false;
     }
-    PyMem_Free(chunk->entries);
-    PyMem_Free(chunk->send_buffer);
+    if (fill_item(chunk->queue, message, PyList_GetItem(chunk->items, i))) {
+        return !jobq_bulk_add(chunk->bulk, i) || send_pending(chunk);
+    }
+    /* KeyboardInterrupt and MemoryError abort the whole call. */
+    return PyErr_ExceptionMatches(PyExc_Exception) && !PyErr_ExceptionMatches(PyExc_MemoryError) &&
+           PyList_SetItem(chunk->results, i, core_exception_take()) == 0;
 }
 
 /* _push_chunk(list of tuples): returns each job's id, or the exception that push() raises. */
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
 {
-    push_chunk chunk = {.queue = self, .items = items};
-    if (!core_queue_check_initialized(self) || (chunk.total = PyList_Size(items)) < 0) {
+    Py_ssize_t total;
+    if (!core_queue_check_initialized(self) || (total = PyList_Size(items)) < 0) {
         return NULL;
     }
-    chunk.entries = PyMem_Calloc((size_t)chunk.total + 1, sizeof(*chunk.entries));
-    chunk.send_buffer = PyMem_Calloc((size_t)chunk.total + 1, sizeof(jobq_message *));
-    PyObject *results = NULL;
-    if (!chunk.entries || !chunk.send_buffer) {
-        PyErr_NoMemory();
-    } else if (push_items(&chunk)) {
-        results = results_of(&chunk);
+    push_chunk chunk = {self, items, PyList_New(total), jobq_bulk_new()};
+    bool ok = chunk.results && (chunk.bulk || PyErr_NoMemory());
+    for (Py_ssize_t i = 0; ok && i < total; i++) {
+        ok = add_item(&chunk, i);
     }
-    free_chunk(&chunk);
-    return results;
+    if (!ok || !send_pending(&chunk)) {
+        Py_CLEAR(chunk.results);
+    }
+    jobq_bulk_free(chunk.bulk);
+    return chunk.results;
 }

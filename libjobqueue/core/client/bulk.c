@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Collects the messages of a bulk push into chunks, and reuses them from one chunk to the next.
+ */
+#include <jobqueue/sys/bulk.h>
+
+#include "core/client/message.h"
+#include "util/alloc.h"
+
+enum { MAX_REUSED_BYTES = 65536 };
+
+struct jobq_bulk {
+    jobq_message *messages[JOBQ_PUSH_CHUNK]; /* allocated on demand */
+    int64_t tags[JOBQ_PUSH_CHUNK];
+    size_t count, bytes;   /* of the chunk being collected */
+    size_t sent, reported; /* messages of the last chunk, and those returned as results */
+};
+
+jobq_bulk *jobq_bulk_new(void)
+{
+    jobq_bulk *bulk = jobq__zalloc(sizeof(*bulk));
+
+    if (!bulk)
+        jobq__error_nomem();
+    return bulk;
+}
+
+void jobq_bulk_free(jobq_bulk *bulk)
+{
+    for (size_t i = 0; bulk && i < JOBQ_PUSH_CHUNK; i++)
+        jobq_message_free(bulk->messages[i]);
+    jobq__free(bulk);
+}
+
+static size_t payload_size(const jobq_message *m)
+{
+    const void *body;
+    size_t n = m->body.n;
+
+    if (!m->has_body && m->writer)
+        (void)jobq_writer_finish(m->writer, &body, &n); /* fails if no payload was written */
+    return n;
+}
+
+/* A reset message keeps its buffers, so only small ones are reused. */
+static void discard_results(jobq_bulk *bulk)
+{
+    while (bulk->sent > 0) {
+        jobq_message **m = &bulk->messages[--bulk->sent];
+
+        if (payload_size(*m) > MAX_REUSED_BYTES) {
+            jobq_message_free(*m);
+            *m = NULL;
+        }
+    }
+}
+
+jobq_message *jobq_bulk_next(jobq_bulk *bulk)
+{
+    jobq_message **m = &bulk->messages[bulk->count];
+
+    if (bulk->count == JOBQ_PUSH_CHUNK) {
+        jobq__error_set(JOBQ_EINVAL, "the chunk is full; call jobq_bulk_send first");
+        return NULL;
+    }
+    discard_results(bulk);
+    if (!*m)
+        *m = jobq_message_new();
+    jobq_message_reset(*m);
+    return *m;
+}
+
+bool jobq_bulk_add(jobq_bulk *bulk, int64_t tag)
+{
+    bulk->bytes += payload_size(bulk->messages[bulk->count]);
+    bulk->tags[bulk->count++] = tag;
+    return bulk->count == JOBQ_PUSH_CHUNK || bulk->bytes >= JOBQ_PUSH_CHUNK_BYTES;
+}
+
+int jobq_bulk_send(jobq_bulk *bulk, jobq_queue *queue)
+{
+    discard_results(bulk);
+    bulk->sent = bulk->count;
+    bulk->count = bulk->bytes = bulk->reported = 0;
+    return jobq_queue_push_many(queue, bulk->messages, bulk->sent);
+}
+
+const jobq_message *jobq_bulk_result(jobq_bulk *bulk, int64_t *tag_out)
+{
+    if (bulk->reported >= bulk->sent)
+        return NULL;
+    *tag_out = bulk->tags[bulk->reported];
+    return bulk->messages[bulk->reported++];
+}
