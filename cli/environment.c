@@ -3,6 +3,7 @@
  * Builds the environment for the program of work --exec: the worker's own, plus JOBQUEUE_ID and
  * the other variables that describe the job.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,8 +28,8 @@ static const job_variable numbers[] = {
 static const job_variable times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
                                      {"ENQUEUED_AT", JOBQ_JOB_ENQUEUED_AT_MS}};
 enum {
-    NUMBER_COUNT = sizeof(numbers) / sizeof(numbers[0]),
-    TIME_COUNT = sizeof(times) / sizeof(times[0]),
+    NUMBER_COUNT = JOBQ_ARRAY_LENGTH(numbers),
+    TIME_COUNT = JOBQ_ARRAY_LENGTH(times),
     STRING_COUNT = 4 /* ID, NAME, QUEUE and CONTEXT */
 };
 

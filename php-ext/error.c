@@ -5,6 +5,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
+
 /* Codes that are not listed become a plain QueueException. */
 static const struct {
     int code;
@@ -40,7 +42,7 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
         /* An error from a driver (wrong password, newer schema) is not a usage error. */
         return *jobq_error_driver(err) ? php_jobq_ce_store_error : zend_ce_value_error;
     }
-    for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(error_classes); i++) {
         if (error_classes[i].code == code) {
             *subject_out = error_classes[i].subject;
             return *error_classes[i].ce;

@@ -4,6 +4,7 @@
  */
 #include "console/commands.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "util/str.h"
@@ -373,7 +374,7 @@ static const jobq__command commands[] = {
     },
 };
 
-enum { COMMAND_COUNT = sizeof(commands) / sizeof(commands[0]) };
+enum { COMMAND_COUNT = JOBQ_ARRAY_LENGTH(commands) };
 
 const jobq__command *jobq__command_at(size_t i)
 {

@@ -6,6 +6,7 @@
  */
 #include "console/options.h"
 
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -286,7 +287,7 @@ static void type_placeholder(const char *type, char *out, size_t size)
                         {"names", "NAME,..."},
                         {"weights", "N,..."}};
 
-    for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(placeholders); i++)
         if (strcmp(type, placeholders[i].type) == 0) {
             copy_dashed(out, size, placeholders[i].placeholder);
             return;
@@ -330,7 +331,7 @@ static bool accepts_option(const jobq_console *binding, const jobq__command *com
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out)
 {
-    const size_t count = sizeof(options) / sizeof(options[0]);
+    const size_t count = JOBQ_ARRAY_LENGTH(options);
 
     if (accepts_option(binding, command, &source_option) && i-- == 0) {
         view_source(binding, out);
@@ -356,7 +357,7 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, out); i++)
         if (strcmp(out->name, name) == 0)
             return true;
-    for (size_t i = 0; i < sizeof(hidden_options) / sizeof(hidden_options[0]) && command &&
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(hidden_options) && command &&
                        (command->options & JOBQ__OPTS_GENERATE);
          i++)
         if (strcmp(name, hidden_options[i].name) == 0) {

@@ -5,6 +5,7 @@
  */
 #include "console/parse.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/format/print.h"
@@ -63,7 +64,7 @@ static int reject_source(jobq__cli *cli, const char *name)
         {"bootstrap", "PHP's JobQueue\\Console::run($argv), when called without a worker"},
         {"app", "python -m jobqueue"}};
 
-    for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(sources); i++)
         if (strcmp(name, sources[i].name) == 0)
             return jobq__cli_usage(
                 cli, "\"%s\" does not accept --%s in this program; it is an option of %s",

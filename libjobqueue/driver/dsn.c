@@ -10,6 +10,7 @@
  * that follows is not part of the path. Parts are percent-decoded after splitting. Error messages
  * never quote the DSN, because it may contain a password.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/dsn.h"
@@ -156,7 +157,7 @@ static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena 
         {parts->path, parts->path_n, &config->path, "has a malformed %XX in the path"},
     };
 
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(rows); i++)
         if (rows[i].p && !decode(arena, rows[i].p, rows[i].n, rows[i].out))
             return dsn_error(scheme, rows[i].problem);
     return 0;

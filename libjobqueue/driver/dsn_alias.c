@@ -6,6 +6,7 @@
  * TLS parameters fail closed: a mode without an equivalent becomes the next stricter one, and
  * unknown values and contradictions are errors.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 #include <strings.h>
 
@@ -13,7 +14,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define TRUE_VALUES "true on yes 1"
 #define FALSE_VALUES "false off no 0"
 
@@ -134,7 +134,7 @@ static const scheme_alias *find_scheme(const char *name)
 
     if (strstr(name, "+ssl") || strstr(name, "+tls") || strstr(name, "cipher"))
         return NULL; /* a suffix that asks for encryption must not be ignored */
-    for (size_t i = 0; i < COUNT(schemes); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(schemes); i++)
         if (schemes[i].store == REDIS
                 ? list_contains(schemes[i].names, name)
                 : jobq__str_list_contains(schemes[i].names, dialect, strcspn(dialect, "+")))
@@ -170,7 +170,8 @@ static int translate_option(translation *t, const char *name, const char *value)
 {
     char allowed[256] = "";
 
-    for (const option_alias *alias = aliases; alias < aliases + COUNT(aliases); alias++) {
+    for (const option_alias *alias = aliases; alias < aliases + JOBQ_ARRAY_LENGTH(aliases);
+         alias++) {
         const size_t used = strlen(allowed);
 
         if (!(alias->stores & t->scheme->store) || !list_contains(alias->names, name))

@@ -3,6 +3,7 @@
  * Masks the passwords in a DSN. The input may be malformed, typically because a password is not
  * percent-encoded, so this does not use the parser and masks too much when in doubt.
  */
+#include <jobqueue/sys/array.h>
 #include <jobqueue/worker.h>
 #include <string.h>
 #include <strings.h>
@@ -24,7 +25,7 @@ static bool is_secret_name(const char *p, size_t n)
 {
     static const char *const fragments[] = {"pass", "pwd", "secret", "auth", "token", "%"};
 
-    for (size_t i = 0; i < sizeof(fragments) / sizeof(fragments[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fragments); i++)
         if (contains(p, n, fragments[i]))
             return true;
     return false;
@@ -37,7 +38,7 @@ bool jobq__dsn_is_password_name(const char *p, size_t n)
 
     while (n > 0 && p[n - 1] == ' ')
         n--;
-    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(suffixes); i++) {
         const size_t length = strlen(suffixes[i]);
 
         if (n >= length && contains(p + n - length, length, suffixes[i]))

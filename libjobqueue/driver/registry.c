@@ -3,6 +3,7 @@
  * The list of drivers. It also knows the schemes of drivers that are not in this build, so that the
  * error can name the missing dependency.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -42,7 +43,7 @@ static const jobq_driver *const drivers[] = {
 #endif
     &jobq__memory_driver,
 };
-enum { DRIVER_COUNT = sizeof(drivers) / sizeof(drivers[0]) };
+enum { DRIVER_COUNT = JOBQ_ARRAY_LENGTH(drivers) };
 
 /* Why a driver was not built. Only builds that use configure record the reason. */
 enum { UNSPECIFIED, NOT_FOUND, DISABLED };
@@ -69,7 +70,7 @@ static const struct {
     {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
     {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(8)},
 };
-enum { OPTIONAL_DRIVER_COUNT = sizeof(optional_drivers) / sizeof(optional_drivers[0]) };
+enum { OPTIONAL_DRIVER_COUNT = JOBQ_ARRAY_LENGTH(optional_drivers) };
 
 const char *jobq_driver_name(size_t i)
 {
@@ -84,7 +85,7 @@ static const char *scheme_at(void *user_data, size_t i)
         "postgres",       "mysql",           "mariadb"};
 
     (void)user_data;
-    return i < sizeof(all) / sizeof(all[0]) ? all[i] : NULL;
+    return i < JOBQ_ARRAY_LENGTH(all) ? all[i] : NULL;
 }
 
 void jobq__driver_list(char *out, size_t size)

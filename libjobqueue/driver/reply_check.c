@@ -5,6 +5,7 @@
 #include "driver/reply_check.h"
 
 #include <jobqueue/inspect.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/common.h"
@@ -128,9 +129,9 @@ static void sanitize_job_numbers(jobq_record *job)
     int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
                               &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms};
 
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++)
         sanitize_count(counts[i]);
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(times); i++)
         jobq__reply_sanitize_time(times[i]);
     clamp(&c->snoozed_since_ms, -LAST_TIME_MS, LAST_TIME_MS);
     if (job->priority > JOBQ__TOP_PRIORITY)

@@ -3,6 +3,7 @@
  * Creates a store handle without connecting: resolves the DSN (argument, environment or default),
  * selects the driver and applies the options.
  */
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 
 #include "driver/store.h"
@@ -122,7 +123,7 @@ static const struct {
     {"listen", offsetof(jobq__settings, listen), 0},
     {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), 0},
 };
-enum { DRIVER_OPTION_COUNT = sizeof(driver_options) / sizeof(driver_options[0]) };
+enum { DRIVER_OPTION_COUNT = JOBQ_ARRAY_LENGTH(driver_options) };
 
 static bool supports_option(const jobq_driver *driver, const char *name)
 {

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <jobqueue/inspect.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -74,7 +75,7 @@ static int check_files(const jobq__store *store)
     const jobq_driver_config *config = &store->config;
     const char *const files[] = {config->ca, config->cert, config->key};
 
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(files); i++)
         if (files[i] && access(files[i], R_OK) != 0)
             return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, errno,
                                           "%s: cannot read %s: %s", store->driver->name, files[i],

@@ -3,6 +3,7 @@
  * The streaming JSON reader. It produces the same tokens as the MessagePack reader, using the
  * container lengths computed by json_count.c.
  */
+#include <jobqueue/sys/array.h>
 #include <math.h>
 #include <string.h>
 
@@ -107,7 +108,7 @@ static int parse_literal(jobq_reader *r, jobq_token *t)
     } literals[] = {
         {"null", JOBQ_NIL, false}, {"true", JOBQ_BOOL, true}, {"false", JOBQ_BOOL, false}};
 
-    for (size_t i = 0; i < sizeof(literals) / sizeof(literals[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(literals); i++) {
         size_t len = strlen(literals[i].literal),
                available = r->n - r->at < len ? r->n - r->at : len;
 
@@ -186,7 +187,7 @@ static int decode_double(jobq_reader *r, const json_string *text, jobq_token *t,
         {"NaN", __builtin_nan("")}, {"Infinity", __builtin_inf()}, {"-Infinity", -__builtin_inf()}};
 
     t->kind = JOBQ_DOUBLE;
-    for (size_t i = 0; i < sizeof(literals) / sizeof(literals[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(literals); i++) {
         if (strlen(literals[i].literal) == text->n &&
             !memcmp(literals[i].literal, text->p, text->n)) {
             t->as.number = literals[i].value;

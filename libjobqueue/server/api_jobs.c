@@ -3,6 +3,7 @@
  * The handlers for listing and searching jobs, and for one job.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/array.h>
 
 #include <string.h>
 
@@ -33,7 +34,7 @@ static bool is_summary_field(const char *name)
                                         "flow_id", "enqueued_at", "available_at", "died_at",
                                         "reason",  "reserved_by", "progress"};
 
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
         if (strcmp(names[i], name) == 0)
             return true;
     return false;

@@ -4,6 +4,7 @@
  */
 #include <jobqueue/control.h>
 #include <jobqueue/limits.h>
+#include <jobqueue/sys/array.h>
 
 #include <string.h>
 
@@ -134,7 +135,7 @@ static int set_limit(jobq__request *request)
     jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
     int rc = options ? 0 : JOBQ_ENOMEM;
 
-    for (size_t i = 0; rc == 0 && i < sizeof(option_names) / sizeof(option_names[0]); i++) {
+    for (size_t i = 0; rc == 0 && i < JOBQ_ARRAY_LENGTH(option_names); i++) {
         const char *value = jobq__request_string(request, option_names[i]);
 
         if (value)

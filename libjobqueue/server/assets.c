@@ -4,6 +4,7 @@
  */
 #include "server/assets.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 static const struct {
@@ -38,7 +39,7 @@ static const char *find_content_type(const char *path)
     };
     const char *extension = strrchr(path, '.');
 
-    for (size_t i = 0; extension && i < sizeof(types) / sizeof(types[0]); i++)
+    for (size_t i = 0; extension && i < JOBQ_ARRAY_LENGTH(types); i++)
         if (strcmp(extension, types[i].extension) == 0)
             return types[i].type;
     return NULL;

@@ -5,6 +5,7 @@
  */
 #include "server/http.h"
 
+#include <jobqueue/sys/array.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -20,7 +21,7 @@ enum { MAX_HEADER_BYTES = 32 * 1024, MAX_BODY_BYTES = 1024 };
 
 /* SIGPIPE is handled so that a client that disconnects does not end the process. */
 static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
-enum { SIGNAL_COUNT = sizeof(signals) / sizeof(signals[0]) };
+enum { SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(signals) };
 
 static const struct {
     const char *name, *value;
@@ -71,7 +72,7 @@ static bool send_reply(struct evhttp_request *request, const jobq__http_reply *r
     const enum evhttp_cmd_type method = jobq__ev.evhttp_request_get_command(request);
     int failed = jobq__ev.evhttp_add_header(headers, "Content-Type", reply->content_type);
 
-    for (size_t i = 0; i < sizeof(security_headers) / sizeof(security_headers[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(security_headers); i++)
         failed |= jobq__ev.evhttp_add_header(headers, security_headers[i].name,
                                              security_headers[i].value);
     if (reply->header_name)

@@ -4,6 +4,8 @@
  */
 #include "server/libevent.h"
 
+#include <jobqueue/sys/array.h>
+
 #if JOBQ__HAVE_LIBEVENT
 
 #include <dlfcn.h>
@@ -33,14 +35,14 @@ int jobq__libevent_load(const jobq__server *server)
 {
     void *library = NULL;
 
-    for (size_t i = 0; !library && i < sizeof(file_names) / sizeof(file_names[0]); i++)
+    for (size_t i = 0; !library && i < JOBQ_ARRAY_LENGTH(file_names); i++)
         library = dlopen(file_names[i], RTLD_NOW | RTLD_LOCAL);
     if (!library)
         return jobq__server_fail(
             server, JOBQ_EUNSUPPORTED,
             "the server needs libevent 2.1 (Debian: apt-get install libevent-2.1-7): %s",
             dlerror());
-    for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(functions); i++) {
         void *function = dlsym(library, functions[i].name);
 
         if (!function)

@@ -4,6 +4,7 @@
  * in doc/operations/prometheus.md. The format requires the samples of one metric to be adjacent.
  */
 #include <inttypes.h>
+#include <jobqueue/sys/array.h>
 
 #include "server/sampler.h"
 
@@ -60,7 +61,7 @@ static void print_states(FILE *out, const queue_metric *metric, const jobq__queu
                   {JOBQ_RESERVED, JOBQ_STAT_RESERVED},
                   {JOBQ_DEAD, JOBQ_STAT_DEAD}};
 
-    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states); i++) {
         begin_sample(out, metric->name, "", queue);
         fprintf(out, ",state=\"%s\"} %" PRId64 "\n", jobq_state_name(states[i].state),
                 queue->stats[states[i].stat]);
@@ -208,7 +209,7 @@ static int get_metrics(jobq__request *request)
         jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
 
     print_store(request->out, snapshot);
-    for (size_t i = 0; i < sizeof(queue_metrics) / sizeof(queue_metrics[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(queue_metrics); i++) {
         const queue_metric *metric = &queue_metrics[i];
 
         print_header(request->out, metric->name, metric->type, metric->help);

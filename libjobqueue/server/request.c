@@ -5,6 +5,7 @@
 #include "server/request.h"
 
 #include <jobqueue/payload.h>
+#include <jobqueue/sys/array.h>
 
 #include <ctype.h>
 #include <errno.h>
@@ -37,7 +38,7 @@ static int status_of_error(int rc)
         {JOBQ_EINTR, 503},    {JOBQ_ECONF, 503},  {JOBQ_EUNSUPPORTED, 501},
     };
 
-    for (size_t i = 0; i < sizeof(statuses) / sizeof(statuses[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(statuses); i++)
         if (statuses[i].rc == rc)
             return statuses[i].status;
     return 500;

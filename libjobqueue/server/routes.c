@@ -2,6 +2,8 @@
  *
  * Lists the route table of every module. assets.c serves the dashboard and /api/openapi.json.
  */
+#include <jobqueue/sys/array.h>
+
 #include "server/api.h"
 #include "server/sampler.h"
 
@@ -13,5 +15,5 @@ static const jobq__route *const tables[] = {
 
 const jobq__route *jobq__routes_at(size_t i)
 {
-    return i < sizeof(tables) / sizeof(tables[0]) ? tables[i] : NULL;
+    return i < JOBQ_ARRAY_LENGTH(tables) ? tables[i] : NULL;
 }

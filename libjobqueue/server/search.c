@@ -6,6 +6,7 @@
 #include "server/search.h"
 
 #include <inttypes.h>
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -74,7 +75,7 @@ bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *r
     size_t n;
     int format;
 
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         if (string_contains(jobq_info_text(job, fields[i], NULL), text))
             return true;
     if (jobq_info_error(job, &class_name, &message, NULL, NULL) &&
@@ -112,7 +113,7 @@ static bool introduces_status(const char *word, size_t n)
 {
     static const char *const words[] = {"http", "status", "code", "error"};
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(words); i++)
         if (strlen(words[i]) == n && bytes_contain(word, n, words[i]))
             return true;
     return false;

@@ -5,6 +5,7 @@
  */
 #include "util/error.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -21,7 +22,7 @@ static const struct {
 
 const char *jobq_error_name(int code)
 {
-    for (size_t i = 0; i < sizeof(code_names) / sizeof(code_names[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(code_names); i++)
         if (code_names[i].code == code)
             return code_names[i].name;
     return "unknown";

@@ -2,6 +2,8 @@
  *
  * Implements platform.h with Linux system calls.
  */
+#include <jobqueue/sys/array.h>
+
 #include "util/platform.h"
 
 #if JOBQ__LINUX
@@ -298,7 +300,7 @@ int64_t jobq__os_private_kb(void)
     int64_t sum = 0;
 
     jobq__read_file("/proc/self/smaps_rollup", text, sizeof(text));
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(keys); i++)
         sum += find_number(text, keys[i]);
     return sum;
 }

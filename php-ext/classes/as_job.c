@@ -5,6 +5,7 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
 #include <zend_attributes.h>
 
 #include "as_job_arginfo.h"
@@ -159,7 +160,7 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
 {
     static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL);
-    if (conf && set_options(conf, entry, fields, sizeof(fields) / sizeof(fields[0])) == FAILURE) {
+    if (conf && set_options(conf, entry, fields, JOBQ_ARRAY_LENGTH(fields)) == FAILURE) {
         jobq_conf_free(conf);
         return NULL;
     }
@@ -206,7 +207,7 @@ static zend_result fill_message(jobq_message *m, const zend_class_entry *ce,
         return php_jobq_throw_last();
     }
     if (set_options(jobq_message_options(m), entry, fixed_at_push,
-                    sizeof(fixed_at_push) / sizeof(fixed_at_push[0])) == FAILURE ||
+                    JOBQ_ARRAY_LENGTH(fixed_at_push)) == FAILURE ||
         set_from_argument(m, ce, entry, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
         set_from_argument(m, ce, entry, PHP_JOBQ_AS_GROUP, payload) == FAILURE) {
         return FAILURE;
@@ -231,7 +232,7 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
 
 static const int schedule_fields[] = {PHP_JOBQ_AS_CRON, PHP_JOBQ_AS_EVERY, PHP_JOBQ_AS_TIMEZONE,
                                       PHP_JOBQ_AS_MISSED, PHP_JOBQ_AS_OVERLAP};
-enum { SCHEDULE_FIELD_COUNT = sizeof(schedule_fields) / sizeof(schedule_fields[0]) };
+enum { SCHEDULE_FIELD_COUNT = JOBQ_ARRAY_LENGTH(schedule_fields) };
 
 static bool has_schedule(const php_jobq_as_job *entry)
 {

@@ -5,6 +5,7 @@
 #include "php_jobqueue.h"
 
 #include <SAPI.h>
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/console.h>
 #include <zend_attributes.h>
 
@@ -213,7 +214,7 @@ static const char *program_name(int argc, char *const *argv)
     if (argc < 1) {
         return "jobqueue";
     }
-    for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(placeholders); i++) {
         if (strcmp(argv[0], placeholders[i]) == 0) {
             return "jobqueue";
         }

@@ -6,6 +6,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
+
 #include "job_arginfo.h"
 
 zend_class_entry *php_jobq_ce_job;
@@ -111,7 +113,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     self->kind = kind;
     self->delay_ms = PHP_JOBQ_NO_DELAY;
     init_strings(object, job);
-    for (uint32_t i = 0; i < sizeof(integer_fields) / sizeof(integer_fields[0]); i++) {
+    for (uint32_t i = 0; i < JOBQ_ARRAY_LENGTH(integer_fields); i++) {
         ZVAL_LONG(&value, (zend_long)jobq_job_get(job, integer_fields[i]));
         php_jobq_init_property(object, P_VERSION + i, &value);
     }

@@ -6,6 +6,7 @@
 #include "php_jobqueue.h"
 
 #include <ext/spl/spl_iterators.h>
+#include <jobqueue/sys/array.h>
 
 typedef struct {
     php_jobq_queue *queue;
@@ -133,7 +134,7 @@ static void add_members(builder *b, zval *jobs)
 
 /* In the order of the parameters. */
 static const char *const option_names[] = {"onFailure", "keepFor", "id", "idempotent"};
-enum { OPTION_COUNT = sizeof(option_names) / sizeof(option_names[0]) };
+enum { OPTION_COUNT = JOBQ_ARRAY_LENGTH(option_names) };
 
 static zend_result set_options(jobq_conf *conf, zval *const *options)
 {

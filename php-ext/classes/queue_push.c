@@ -7,6 +7,7 @@
 #include "php_jobqueue.h"
 
 #include <ext/date/php_date.h>
+#include <jobqueue/sys/array.h>
 
 zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload)
 {
@@ -106,7 +107,7 @@ static const char *const option_names[] = {"queue",   "delay",  "at",    "priori
                                            "version", "unique", "tries", "timeout",  "backoff"};
 enum {
     FIRST_OPTION = 2,
-    OPTION_COUNT = sizeof(option_names) / sizeof(option_names[0]),
+    OPTION_COUNT = JOBQ_ARRAY_LENGTH(option_names),
     CONTEXT_INDEX = FIRST_OPTION + OPTION_COUNT,
     PARAMETER_COUNT
 };

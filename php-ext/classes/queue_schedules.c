@@ -5,6 +5,7 @@
 #include "php_jobqueue.h"
 
 #include <ext/date/php_date.h>
+#include <jobqueue/sys/array.h>
 
 enum { DEFAULT_RUNS = 5 };
 
@@ -186,7 +187,7 @@ ZEND_METHOD(JobQueue_Queue, previewSchedule)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(after, php_date_get_interface_ce())
     ZEND_PARSE_PARAMETERS_END();
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_SCHEDULE, NULL, NULL);
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && values[i] && !EG(exception); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names) && values[i] && !EG(exception); i++) {
         php_jobq_conf_set(conf, names[i], values[i]);
     }
     int listed =

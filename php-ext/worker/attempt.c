@@ -12,6 +12,7 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
 #include <main/php_output.h>
 
 /* ---- outcome --------------------------------------------------------------------------------- */
@@ -353,7 +354,7 @@ static void destroy_values(void *argument)
     while (php_output_get_level() > a->output_level && php_output_end() == SUCCESS) {
     }
     zval *values[] = {&a->handler, &a->spec, &a->payload, &a->exception};
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++) {
         zval value;
         ZVAL_COPY_VALUE(&value, values[i]);
         ZVAL_UNDEF(values[i]);

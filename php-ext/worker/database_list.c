@@ -6,6 +6,8 @@
  */
 #include "database.h"
 
+#include <jobqueue/sys/array.h>
+
 static struct connection_class {
     const char *name; /* in lower case */
     bool (*view)(zend_object *object, php_jobq_database *out);
@@ -20,7 +22,7 @@ static struct connection_class {
 
 static const struct connection_class *class_of(const zend_class_entry *ce)
 {
-    for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(classes); i++) {
         if (classes[i].ce && instanceof_function(ce, classes[i].ce)) {
             return &classes[i];
         }
@@ -65,7 +67,7 @@ static ZEND_NAMED_FUNCTION(mysqli_init_wrapper)
 void php_jobq_databases_startup(void)
 {
     zend_class_entry *ce;
-    for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(classes); i++) {
         ce = zend_hash_str_find_ptr(CG(class_table), classes[i].name, strlen(classes[i].name));
         classes[i].ce = ce && ce->type == ZEND_INTERNAL_CLASS ? ce : NULL;
         classes[i].create = ce ? ce->create_object : NULL;

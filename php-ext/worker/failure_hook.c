@@ -6,6 +6,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
+
 enum { MAX_PAYLOAD_CRASHES = 2 }; /* after this many crashes, the hook gets no payload */
 
 typedef struct {
@@ -29,7 +31,7 @@ static void release_arguments(void *argument)
 {
     hook *h = argument;
     zval *values[] = {&h->callable, &h->info, &h->exception};
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++) {
         zval_ptr_dtor(values[i]);
         ZVAL_UNDEF(values[i]);
     }

@@ -3,6 +3,7 @@
  * The config, version and help commands, generated from the command and option tables.
  * `cli->binding` describes the host program (jobqueue, PHP or Python).
  */
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -24,7 +25,7 @@ static const struct {
               {JOBQ_SCOPE_LIMIT, "limit"},
               {JOBQ_SCOPE_SCHEDULE, "schedule"},
               {JOBQ_SCOPE_FLOW, "flow"}};
-enum { SCOPE_COUNT = sizeof(scopes) / sizeof(scopes[0]) };
+enum { SCOPE_COUNT = JOBQ_ARRAY_LENGTH(scopes) };
 
 static void print_config_json(void)
 {

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/cmd/ndjson.h"
@@ -202,7 +203,7 @@ static void print_members(jobq__cli *cli, const jobq_flow_members *members)
     for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
         const char *const cells[] = {m->key, m->state, m->job_id, m->queue, m->name, m->error};
 
-        for (size_t k = 0; k < sizeof(cells) / sizeof(cells[0]); k++)
+        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(cells); k++)
             jobq__table_add(&t, cells[k] ? jobq__cli_sanitize(cli, cells[k]) : "-");
     }
     jobq__table_end(&t);

@@ -6,6 +6,7 @@
  */
 #include "console/cmd/ndjson.h"
 
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -313,7 +314,7 @@ static const struct {
     int (*read)(line_parser *parser, const jobq_token *source);
 } members[] = {{"name", read_name},   {"payload", read_payload}, {"context", read_context},
                {"guard", read_guard}, {"raw", read_raw},         {"format", read_format}};
-enum { MEMBER_COUNT = sizeof(members) / sizeof(members[0]) };
+enum { MEMBER_COUNT = JOBQ_ARRAY_LENGTH(members) };
 
 static const char *next_name(void *user_data, size_t i)
 {

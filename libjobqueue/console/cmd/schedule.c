@@ -4,6 +4,7 @@
  * command, which lists them.
  */
 #include <jobqueue/schedule.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/cmd/push.h"
@@ -108,7 +109,7 @@ static int control_schedule(jobq__cli *cli, const char *name)
                    {cli->parsed.resume_schedule, jobq_queue_resume_schedule, "resumed"},
                    {cli->parsed.remove, jobq_queue_remove_schedule, "removed"}};
 
-    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(actions); i++)
         if (actions[i].is_requested)
             return actions[i].call(cli->queue, name, strlen(name)) < 0
                        ? jobq__cli_fail(cli)

@@ -3,6 +3,7 @@
  * The stats command. A '>' before a column title aligns it right.
  */
 #include <jobqueue/control.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/commands.h"
@@ -20,7 +21,7 @@ typedef struct {
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                     JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_BACKLOG};
-enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
+enum { COLUMN_COUNT = JOBQ_ARRAY_LENGTH(columns) };
 
 static int fetch_row(jobq__cli *cli, stats_row *row)
 {

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <jobqueue/control.h>
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -127,7 +128,7 @@ static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
 
         jobq__table_add(&table, i == t->selected ? ">" : " ");
         jobq__table_add(&table, jobq__cli_sanitize(t->cli, t->names[i]));
-        for (size_t k = 0; k < sizeof(stats) / sizeof(stats[0]); k++)
+        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(stats); k++)
             jobq__table_add_int(&table, values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table, jobq__cli_duration(t->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
@@ -156,7 +157,7 @@ static bool draw_workers(top_view *t, size_t rows)
         const char *id = jobq_workers_text(w, i, JOBQ_WORKERS_ID);
         const int64_t started_ms = jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS);
 
-        for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++)
+        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(numbers); k++)
             jobq__table_add_int(&table, jobq_workers_number(w, i, numbers[k]));
         jobq__table_add(&table, jobq__cli_time(t->cli, started_ms));
         jobq__table_add(&table, jobq__cli_sanitize(t->cli, id ? id : "-"));
@@ -305,7 +306,7 @@ static int open_signals(sigset_t *set, sigset_t *saved)
     static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
 
     sigemptyset(set);
-    for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(handled); i++)
         sigaddset(set, handled[i]);
     pthread_sigmask(SIG_BLOCK, set, saved);
     return jobq__os_signal_fd(set);

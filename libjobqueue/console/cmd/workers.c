@@ -4,6 +4,8 @@
  * with '>' is aligned to the right.
  */
 
+#include <jobqueue/sys/array.h>
+
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
@@ -91,7 +93,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers, const job
         jobq__table_add(&t, format_field(cli, workers, i, JOBQ_WORKERS_ID));
         jobq__table_add(&t, format_host(cli, workers, i));
         jobq__table_add_int(&t, jobq_workers_number(workers, i, JOBQ_WORKERS_PID));
-        for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++)
+        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(numbers); k++)
             jobq__table_add_int(&t, jobq_workers_number(workers, i, numbers[k]));
         jobq__table_add(
             &t, jobq__cli_time(cli, jobq_workers_number(workers, i, JOBQ_WORKERS_STARTED_AT_MS)));

@@ -5,6 +5,7 @@
  */
 #include "console/format/job.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/format/print.h"
@@ -188,7 +189,7 @@ static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
     const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);
     const char *until = jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
 
-    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(causes); i++)
         if (strcmp(cause, causes[i].cause) == 0)
             return jobq__cli_format(cli, ": %s%s%s", causes[i].text,
                                     *until ? "; the next job can start at " : "", until);
@@ -231,7 +232,7 @@ static void print_counters(const jobq_info *info)
 
     printf("%-10s %lld", state == JOBQ_DEAD || state == JOBQ_DONE ? "attempts" : "attempt",
            (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT));
-    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counters); i++) {
         const long long n = jobq_info_number(info, counters[i].field);
 
         printf("%s%lld %s", i ? ", " : " (", n, n == 1 ? counters[i].singular : counters[i].plural);

@@ -4,6 +4,7 @@
  */
 #include "console/format/print.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
@@ -105,7 +106,7 @@ int jobq__cli_exit_code(const jobq_error *err)
     static const int usage[] = {JOBQ_EINVAL, JOBQ_ECONF, JOBQ_EUNSUPPORTED, JOBQ_ELIMIT,
                                 JOBQ_EPAYLOAD};
 
-    for (size_t i = 0; i < sizeof(usage) / sizeof(usage[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(usage); i++)
         if (jobq_error_code(err) == usage[i])
             return JOBQ__EXIT_USAGE;
     return jobq_error_is_fatal(err) ? JOBQ__EXIT_USAGE : JOBQ__EXIT_FAILED;

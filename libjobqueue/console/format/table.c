@@ -5,6 +5,7 @@
  */
 #include "console/format/table.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -28,7 +29,7 @@ static size_t char_width(const unsigned char *p, size_t length)
         return 1;
     for (size_t i = 1; i < length; i++)
         c = c << 6 | (p[i] & 63u);
-    for (size_t i = 0; i < sizeof(wide) / sizeof(wide[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(wide); i++)
         if (c >= wide[i].first && c <= wide[i].last)
             return 2;
     return 1;

@@ -3,6 +3,7 @@
  * Generates bash and zsh completion scripts from the command and option tables. The build runs
  * "jobqueue help --completion=SHELL" and installs the output. The scripts never connect to a store.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/format/print.h"
@@ -25,7 +26,7 @@ static const struct {
 
 static const char *find_choices(const jobq__option_view *o)
 {
-    for (size_t i = 0; i < sizeof(option_choices) / sizeof(option_choices[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(option_choices); i++)
         if (strcmp(o->name, option_choices[i].option) == 0)
             return option_choices[i].choices;
     return NULL;

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
@@ -25,8 +26,8 @@ enum { KEEP_RUNNING = -1 }; /* returned instead of an exit code for the parent *
 static const int stop_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 static const int forwarded_signals[] = {SIGUSR1, SIGUSR2, SIGCONT};
 enum {
-    STOP_SIGNAL_COUNT = sizeof(stop_signals) / sizeof(stop_signals[0]),
-    FORWARDED_SIGNAL_COUNT = sizeof(forwarded_signals) / sizeof(forwarded_signals[0])
+    STOP_SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(stop_signals),
+    FORWARDED_SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(forwarded_signals)
 };
 
 typedef struct {

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>
+#include <jobqueue/sys/array.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -85,7 +86,7 @@ static const char *advice_for(const doctor *d, const struct jobq_error *error)
         return "upgrade an older store with `jobqueue migrate`, or update an older library";
     if (error->flags & JOBQ__FATAL)
         return check_dsn;
-    for (size_t i = 0; i < sizeof(advice_by_code) / sizeof(advice_by_code[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(advice_by_code); i++)
         if (advice_by_code[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
             return advice_by_code[i].text;
     return is_file(d) ? check_file : "check the server's log";

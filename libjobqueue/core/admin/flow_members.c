@@ -4,6 +4,7 @@
  * three sources: the member's result, its node (which holds its job until that is enqueued), and
  * the job itself. Keys, names and dependencies come from the outline (flows/format.h).
  */
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/fields.h>
 #include <string.h>
 
@@ -197,7 +198,7 @@ static void append_member(listing *list, jobq_flow_member member)
         jobq__txn_fail(&list->txn, jobq__error_nomem());
         return;
     }
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         *strings[i] = copy_to(list, arena, jobq__slice_text(*strings[i]));
     for (size_t i = 0; i < member.after_count; i++)
         after[i] = copy_to(list, arena, jobq__slice_text(member.after[i]));
@@ -252,7 +253,7 @@ static int check_state(const char *state)
     static const char *const names[] = {"waiting", "ready", "delayed", "blocked", "reserved",
                                         "done",    "dead",  "deleted", "skipped", "unreadable"};
 
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
         if (strcmp(state, names[i]) == 0)
             return 0;
     return jobq__error_invalid(

@@ -3,6 +3,7 @@
  * Reads the status and results of flows. A flow's summary (its state and counters) is a key of its
  * home queue, which is the queue of its first member.
  */
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/fields.h>
 #include <string.h>
 
@@ -70,7 +71,7 @@ void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *visit
         optional_field("failed_error", s->failed_error),
     };
 
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         visitor->visit(visitor->user_data, &fields[i]);
 }
 

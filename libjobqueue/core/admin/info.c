@@ -3,6 +3,7 @@
  * Accessors of jobq_info, a snapshot of a stored job. The header, error and history are decoded on
  * demand, so a corrupt part does not hide the other fields. jobqueue/inspect.h describes them.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 
 #include "core/admin/list.h"
@@ -52,7 +53,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
             which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},
     };
     const jobq_slice s =
-        (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : (jobq_slice){0};
+        (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : (jobq_slice){0};
 
     if (n_out)
         *n_out = s.p ? s.n : 0;
@@ -85,7 +86,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_CANCEL] = r->cancel,
     };
 
-    return (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : 0;
+    return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;
 }
 
 /* ---- the header ------------------------------------------------------------------------------ */

@@ -4,6 +4,7 @@
  */
 #include "core/admin/list.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "core/admin/blocked.h"
@@ -244,7 +245,7 @@ static jobq_slice *slice_at(jobq_record *r, size_t i)
     jobq_slice *const fields[] = {&r->id,          &r->queue,  &r->name,         &r->header,
                                   &r->body,        &r->unique, &r->group,        &r->error,
                                   &r->reserved_by, &r->cursor, &r->stored_result};
-    const size_t count = sizeof(fields) / sizeof(fields[0]);
+    const size_t count = JOBQ_ARRAY_LENGTH(fields);
 
     if (i < count)
         return fields[i];

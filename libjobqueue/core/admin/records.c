@@ -5,6 +5,8 @@
  */
 #include "core/admin/records.h"
 
+#include <jobqueue/sys/array.h>
+
 #include "core/limits/admission.h"
 #include "core/limits/state.h"
 #include "core/queue.h"
@@ -142,7 +144,7 @@ static int scan_queue(scan *s)
     const bool is_index = jobq__slice_equal(s->queue, JOBQ__INDEX_QUEUE);
     int rc = 0;
 
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && rc == 0; i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(kinds) && rc == 0; i++) {
         s->kind = &kinds[i];
         rc = s->kind->is_in_index == is_index ? scan_kind(s) : 0;
     }

@@ -2,6 +2,7 @@
  *
  * Loads a snapshot of the store's live workers.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "core/admin/list.h"
@@ -139,7 +140,7 @@ int64_t jobq_workers_number(const jobq_workers *workers, size_t i, jobq_workers_
         [JOBQ_WORKERS_MEMORY_BYTES] = r == &none ? 0 : workers->rows[i].status.memory_bytes,
     };
 
-    return (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : 0;
+    return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;
 }
 
 static const char *string_at(const string_list *l, size_t k)

@@ -4,6 +4,7 @@
  */
 #include "core/client/message.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "core/job/statement.h"
@@ -307,7 +308,7 @@ static int check_dependent_options(const jobq_conf *o)
     };
     char name[JOBQ__OPTION_NAME_SIZE], needs[JOBQ__OPTION_NAME_SIZE];
 
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(rules); i++) {
         if (!rules[i].violated)
             continue;
         jobq__conf_format_merged_name(o, rules[i].name, name, sizeof(name));

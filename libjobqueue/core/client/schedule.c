@@ -5,6 +5,7 @@
  */
 #include "core/client/schedule.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -72,7 +73,7 @@ static int check_repeatable(const jobq_message *message)
          "a fixed time as a deadline; give the deadline in seconds"},
     };
 
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(rules); i++)
         if (rules[i].is_used)
             return jobq__error_set(JOBQ_EINVAL, "the job of a schedule cannot have %s",
                                    rules[i].what);

@@ -6,6 +6,7 @@
  * An option's scope is where it may be given (connection, worker, handler or push). A set's style
  * is the spelling of its option names: max_time, maxTime or --max-time.
  */
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -111,7 +112,7 @@ static const char *scope_name(int scope)
     static const char *const names[] = {"the connection", "the worker", "the handler", "push",
                                         "a limit",        "a schedule", "a flow"};
 
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
         if (scope & 1 << i)
             return names[i];
     return "no scope";
@@ -167,7 +168,7 @@ static const char *next_binding_option(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
 
-    for (size_t k = 0; k < sizeof(binding_options) / sizeof(binding_options[0]); k++)
+    for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(binding_options); k++)
         if (conf->scope & binding_options[k].scope && i-- == 0)
             return binding_options[k].name;
     return NULL;

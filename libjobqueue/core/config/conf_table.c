@@ -4,6 +4,7 @@
  */
 #include "core/config/conf_table.h"
 
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -289,9 +290,8 @@ const jobq__option jobq__options[] = {
     {"keep_for", JOBQ__TYPE_SECONDS, F, COMMON, FIELD(keep_for_ms), RANGE(1, 315619200), "86400",
      NULL, NULL, "how long a finished flow is retained, once none of its jobs is waiting or dead"},
 };
-const size_t jobq__option_count = sizeof(jobq__options) / sizeof(jobq__options[0]);
-_Static_assert(sizeof(jobq__options) / sizeof(jobq__options[0]) <= JOBQ__OPTIONS_MAX,
-               "increase JOBQ__OPTIONS_MAX");
+const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
+_Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");
 
 enum {
     BOOL = 1 << JOBQ_VALUE_BOOL,

@@ -5,6 +5,7 @@
 #include "core/config/validate.h"
 
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "util/error.h"
@@ -50,7 +51,7 @@ static bool has_space_at(const char *p, size_t n, bool end)
 {
     static const char *const spaces[] = {" ", "\xc2\xa0", "\xe2\x80\x83", "\xe3\x80\x80"};
 
-    for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(spaces); i++) {
         size_t k = strlen(spaces[i]);
 
         if (n >= k && memcmp(end ? p + n - k : p, spaces[i], k) == 0)

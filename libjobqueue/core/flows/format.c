@@ -5,6 +5,7 @@
 #include "core/flows/format.h"
 
 #include <inttypes.h>
+#include <jobqueue/sys/array.h>
 #include <stddef.h>
 #include <stdio.h>
 
@@ -429,7 +430,7 @@ void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
     jobq__buf_addc(out, (char)event->type);
     jobq__encode_int(out, event->index);
     jobq__encode_int(out, event->count);
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         jobq__encode_bytes(out, strings[i]);
 }
 
@@ -440,7 +441,7 @@ void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
     out->type = jobq__decode_byte(in);
     out->index = jobq__decode_int_in(in, 0, UINT32_MAX);
     out->count = jobq__decode_int_in(in, 0, JOBQ__FIRST_ADDED_INDEX);
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         *strings[i] = jobq__decode_bytes(in);
     in->failed |= !is_between((int64_t)out->to.n, 1, MAX_QUEUE_BYTES) ||
                   !(is_between(out->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED) ||

@@ -5,6 +5,8 @@
  * runs a sweep, which derives the id of every member and cancels the job if the queue has it. A
  * sweep is stored in a timer, and continues in each round of the coordinator until it is complete.
  */
+#include <jobqueue/sys/array.h>
+
 #include "core/flows/pass.h"
 #include "core/job/cancel.h"
 #include "util/error.h"
@@ -26,7 +28,7 @@ static jobq_slice encode_sweep(jobq__txn *txn, const sweep *s)
 
     jobq__buf_addc(out, JOBQ__TASK_SWEEP);
     jobq__encode_bytes(out, s->flow);
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         jobq__encode_int(out, numbers[i]);
     return jobq__txn_encoded(txn);
 }
@@ -39,7 +41,7 @@ static bool decode_sweep(jobq_slice subject, sweep *s)
 
     jobq__decode_byte(&in); /* JOBQ__TASK_SWEEP */
     s->flow = jobq__decode_bytes(&in);
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         *numbers[i] = jobq__decode_int_in(&in, 0, INT64_MAX / 2);
     return !in.failed && jobq_id_is_flow(s->flow.p, s->flow.n) && s->created + s->added > 0 &&
            s->end - s->position <= s->created + s->added;

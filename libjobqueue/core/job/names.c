@@ -4,6 +4,7 @@
  * the name under which a job is displayed.
  */
 #include <jobqueue/inspect.h>
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/worker.h>
 
 #include <string.h>
@@ -37,7 +38,7 @@ int jobq_state_parse(const char *name, jobq_state *state_out)
 #define ROW(value, constant, name) [value] = (name),
 static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
 #undef ROW
-enum { REASON_COUNT = sizeof(reasons) / sizeof(reasons[0]) };
+enum { REASON_COUNT = JOBQ_ARRAY_LENGTH(reasons) };
 
 const char *jobq__reason_name(int reason)
 {
@@ -74,7 +75,7 @@ const char *jobq_display_name(const char *name)
     /* Other prefixes stay, because a name such as "mail:send" would lose its meaning. */
     static const char *const prefixes[] = {"laravel:", "symfony:"};
 
-    for (size_t i = 0; name && i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+    for (size_t i = 0; name && i < JOBQ_ARRAY_LENGTH(prefixes); i++) {
         const size_t n = strlen(prefixes[i]);
 
         if (strncmp(name, prefixes[i], n) == 0 && name[n])

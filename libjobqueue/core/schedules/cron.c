@@ -4,6 +4,7 @@
  */
 #include "core/schedules/cron.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/driver.h"
@@ -186,7 +187,7 @@ static size_t split_words(jobq_slice expression, scanner words[FIELD_COUNT])
 
 static jobq_slice expand_alias(jobq_slice expression)
 {
-    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(aliases); i++)
         if (jobq__slice_equal(expression, jobq__slice_text(aliases[i].name)))
             return jobq__slice_text(aliases[i].expression);
     return expression;

@@ -5,6 +5,7 @@
 #include "core/txn/aside.h"
 
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/array.h>
 
 #include "util/str.h"
 
@@ -22,7 +23,7 @@ static jobq_slice encode_input(jobq__txn *txn, const jobq__input *input)
                              entry->new_admission, entry->event, entry->reason};
     jobq__buf *out = jobq__txn_encoder(txn);
 
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         jobq__encode_bytes(out, strings[i]);
     jobq__buf_add(out, bytes, sizeof(bytes));
     jobq__encode_int(out, entry->count);
@@ -41,10 +42,10 @@ bool jobq__aside_decode(jobq_kv stored, jobq__input *input_out)
                               &entry->event, &entry->reason};
     jobq__decoder in = jobq__record_open(stored.value);
 
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         *strings[i] = jobq__decode_bytes(&in);
     input.is_unreadable = jobq__decode_byte(&in);
-    for (size_t i = 0; i < sizeof(bytes) / sizeof(bytes[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(bytes); i++)
         *bytes[i] = jobq__decode_byte(&in);
     entry->count = jobq__decode_int(&in);
     entry->mark = jobq__decode_int(&in);

@@ -4,6 +4,8 @@
  */
 #include "core/txn/codec.h"
 
+#include <jobqueue/sys/array.h>
+
 #include "util/hash.h"
 
 enum { INT_SIZE = 8, ABSENT_LENGTH = -1 };
@@ -29,7 +31,7 @@ void jobq__encode_push(jobq__buf *out, const jobq_push *push)
     const jobq_slice strings[] = {push->id,   push->queue,  push->name, push->header,
                                   push->body, push->unique, push->group};
 
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         jobq__encode_bytes(out, strings[i]);
     jobq__encode_int(out, push->version);
     jobq__encode_int(out, push->delay_ms);
@@ -109,7 +111,7 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out)
                                    &push_out->group};
 
     *push_out = (jobq_push){.fresh_id = true};
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
         *strings[i] = jobq__decode_bytes(in);
     push_out->version = (int32_t)jobq__decode_int(in);
     push_out->delay_ms = jobq__decode_int(in);

@@ -2,6 +2,7 @@
  *
  * Stores, looks up and removes jobs in the memory driver, and enforces unique keys and capacities.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/memory/memory.h"
@@ -58,7 +59,7 @@ static void free_job(mem_job *job)
     jobq_slice *owned[] = {&job->id,     &job->queue, &job->name,          &job->header, &job->body,
                            &job->unique, &job->error, &job->stored_result, &job->group};
 
-    for (size_t i = 0; i < sizeof(owned) / sizeof(owned[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(owned); i++)
         jobq__memory_drop(owned[i]);
     for (size_t i = 0; i < job->history_count; i++)
         jobq__memory_drop(&job->history[i]);

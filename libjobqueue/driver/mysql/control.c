@@ -4,6 +4,8 @@
  * workers increment a counter, the control version, which each worker compares with the last one it
  * saw. To avoid deadlocks, a transaction always locks the counter's row last.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
@@ -152,8 +154,7 @@ static int clear(mysql_store *store, void *context)
     int rc = 0;
 
     call->count = call->key_count = 0;
-    for (size_t i = 0;
-         i < sizeof(states) / sizeof(states[0]) && call->count < call->limit && rc == 0; i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && call->count < call->limit && rc == 0; i++)
         rc = lock_waiting_jobs(store, call, states[i]);
     if (rc == 0 && call->count)
         rc = jobq__mysql_run(store, SQL_JOBS_DELETE, ARGS(int_list_arg(call->seqs, call->count)));

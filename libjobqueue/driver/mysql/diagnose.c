@@ -3,6 +3,7 @@
  * Checks for `jobqueue doctor`: server settings, the schema and the user's privileges. No data is
  * modified.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -45,7 +46,7 @@ static int read_settings(mysql_store *store, server_settings *s)
                      {"read_only", s->read_only}};
     int rc = 0;
 
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]) && rc >= 0; i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(variables) && rc >= 0; i++) {
         jobq__sql_rows *row;
 
         rc = jobq__mysql_select_row(with_new_deadline(store), SQL_SERVER_VARIABLE,
@@ -177,7 +178,7 @@ static int check_indexes(mysql_store *store, jobq_diagnose_params *report)
     bool all_exist = true;
     int rc = 0;
 
-    for (size_t i = 0; i < sizeof(indexes) / sizeof(indexes[0]) && rc >= 0; i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(indexes) && rc >= 0; i++) {
         const char *table = indexes[i].table, *name = indexes[i].name;
         const bool is_primary = strcmp(name, "PRIMARY") == 0;
         char advice[200];
@@ -257,7 +258,7 @@ static int check_privileges(mysql_store *store, jobq_diagnose_params *report)
     bool all_granted = true;
     int rc = 0;
 
-    for (size_t i = 0; i < sizeof(probes) / sizeof(probes[0]) && rc == 0; i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(probes) && rc == 0; i++) {
         rc = jobq__mysql_run(with_new_deadline(store), probes[i].sql, NULL);
         if (rc < 0 && jobq__mysql_last_error_is(MYSQL_READ_ONLY)) {
             jobq__error_clear(); /* already reported by check_settings() */

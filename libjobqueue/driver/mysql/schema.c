@@ -4,6 +4,7 @@
  * transactional, so every step is repeatable and the version is written last. The version is a
  * table comment, because a row would not survive TRUNCATE or a schema-only dump.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 
 #include "driver/mysql/mysql.h"
@@ -36,7 +37,7 @@ static const char done_sql[] =
 
 static const char *const procedures[] = {begin_sql, end_sql, store_job_sql, push_procedure_sql,
                                          done_sql};
-enum { PROCEDURE_COUNT = sizeof(procedures) / sizeof(procedures[0]) };
+enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
 /* Each migration upgrades the schema by one version. One that changes a routine or the view only
  * needs to drop it: missing ones are created afterwards. */

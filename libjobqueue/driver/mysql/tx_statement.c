@@ -8,6 +8,8 @@
  * result, which blocks a PDO connection until closeCursor(). CALL is the fallback, because creating
  * a function requires the SUPER privilege when binary logging is on.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/schema.sql.inc"
 #include "driver/output.h"
@@ -82,7 +84,7 @@ static int build_push(const mysql_store *store, jobq_tx_params *params)
 
     if (item->guard)
         return jobq__sql_tx_guard_error("mysql");
-    return build_statement(store, params, sql, values, sizeof(values) / sizeof(values[0]));
+    return build_statement(store, params, sql, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 /* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
@@ -99,7 +101,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
         jobq__sql_integer(done->keep_tombstone),
     };
 
-    return build_statement(store, params, SQL_TX_DONE, values, sizeof(values) / sizeof(values[0]));
+    return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)

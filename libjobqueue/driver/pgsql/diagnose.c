@@ -3,6 +3,7 @@
  * Read-only checks for `jobqueue doctor`: server version, durability, vacuum, sessions, schema and
  * privileges.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -51,7 +52,7 @@ static int check_durability(const PGresult *status, jobq_diagnose_params *report
     bool durable = true;
     int rc = 0;
 
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && rc == 0; i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(settings) && rc == 0; i++) {
         if (!is_off(status, settings[i].column))
             continue;
         durable = false;

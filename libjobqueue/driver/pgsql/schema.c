@@ -3,6 +3,7 @@
  * Creating and upgrading the schema. A migration is one transaction under an advisory lock, so
  * processes can start concurrently.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -15,7 +16,7 @@ static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
 };
 enum {
-    MIGRATION_COUNT = sizeof(migrations) / sizeof(migrations[0]),
+    MIGRATION_COUNT = JOBQ_ARRAY_LENGTH(migrations),
     SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
 };
 

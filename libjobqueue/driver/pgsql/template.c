@@ -5,6 +5,7 @@
  * application. `{NAME}` becomes a constant, so that C and SQL share one definition.
  */
 #include <jobqueue/inspect.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -118,13 +119,13 @@ static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *o
         jobq__buf_addf(out, "%s.%s", store->schema, store->prefix);
         return strlen("@.");
     }
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
         if (starts_with(sql, strings[i].name)) {
             jobq__buf_adds(out, strings[i].value);
             return strlen(strings[i].name);
         }
     }
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++) {
         if (starts_with(sql, numbers[i].name)) {
             jobq__buf_addf(out, "%lld", (long long)numbers[i].value);
             return strlen(numbers[i].name);

@@ -4,6 +4,8 @@
  * parameter is a string or an integer with an explicit cast, and bytes are hex-encoded, so the
  * statements also work with clients that send all parameters as text.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/output.h"
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/application.sql.inc"
@@ -67,7 +69,7 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
         return jobq__sql_tx_guard_error("postgresql");
     if (out_of_memory)
         return jobq__error_nomem();
-    return build_statement(store, params, SQL_TX_PUSH, values, sizeof(values) / sizeof(values[0]));
+    return build_statement(store, params, SQL_TX_PUSH, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 /* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
@@ -89,7 +91,7 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
 
     if (out_of_memory)
         return jobq__error_nomem();
-    return build_statement(store, params, SQL_TX_DONE, values, sizeof(values) / sizeof(values[0]));
+    return build_statement(store, params, SQL_TX_DONE, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)

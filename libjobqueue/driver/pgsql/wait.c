@@ -12,6 +12,7 @@
  * Behind a pooler there are no notifications, and the worker polls at growing intervals. Marks are
  * the positions at which index scans start (scan_start.c).
  */
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <string.h>
 
@@ -34,7 +35,7 @@ enum {
 };
 /* The times after registering at which the queues are checked again. */
 static const int64_t recheck_us[] = {10000, 100000};
-enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
+enum { RECHECKS = JOBQ_ARRAY_LENGTH(recheck_us) };
 
 typedef struct {
     const jobq_wait *params;

@@ -3,6 +3,7 @@
  * Encodes and decodes stored jobs and lease tokens (a token identifies one delivery of a job).
  * job.lua and metadata.lua in scripts/includes describe the job formats.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -160,7 +161,7 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     /* The flag byte holds the cancel request in bits 1 and 2, and the admission flags above. */
     record->cancel = meta[0] >> 1 & 3;
     record->admission = meta[0] >> 3;
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
     record->counters.deliveries =
         (int64_t)((uint64_t)record->counters.deliveries + (uint64_t)stored->deliveries);

@@ -7,6 +7,8 @@
  * The position of an entry is its id in the stream :journal. An arrival needs no position, because
  * there is at most one per group.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
@@ -29,7 +31,7 @@ static bool decode_entry(jobq_slice encoded, jobq_journal_entry *entry)
     entry->reason = p[4];
     entry->count = (int64_t)jobq__redis_read_le(p + COUNT_AT, 4);
     entry->mark = (int64_t)jobq__redis_read_le(p + MARK_AT, 8);
-    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
         uint64_t length;
 
         if (encoded.n - offset < LENGTH_SIZE)

@@ -7,6 +7,7 @@
  * maps a job id to its queue. Generated ids need none, because they contain a hash of the queue
  * name.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -118,8 +119,7 @@ int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq
         jobq_slice key_owner = jobq__redis_next_string(&iter);
         jobq_push *item = position < n ? items[position] : NULL;
 
-        if (!item || key_owner.n >= sizeof(item->key_owner) ||
-            result >= sizeof(results) / sizeof(results[0]))
+        if (!item || key_owner.n >= sizeof(item->key_owner) || result >= JOBQ_ARRAY_LENGTH(results))
             return jobq__redis_protocol_error(store);
         item->result = results[result];
         memcpy(item->key_owner, key_owner.p, key_owner.n);

@@ -4,6 +4,8 @@
  * done, retry or dead. The settlements are grouped by stream and applied with one call of
  * settle.lua per queue.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/redis/exchange.h"
 
 #include "util/error.h"
@@ -118,7 +120,7 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
         operand,          counters->failures,   counters->crashes, counters->releases,
         counters->stalls, counters->exceptions, counters->snoozes, counters->snoozed_since_ms};
 
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
         jobq__redis_write_le(out, (uint64_t)values[i], 8);
     write_optional(out, settlement->error);
     write_optional(out, settlement->history);

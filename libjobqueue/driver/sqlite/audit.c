@@ -6,11 +6,13 @@
  * delayed, blocked or reserved.
  */
 #include "driver/sqlite/sql/queries/audit.sql.inc"
+#include <jobqueue/sys/array.h>
+
 #include "driver/sqlite/sqlite.h"
 
 static const char *const phases[] = {SQL_AUDIT_JOBS,    SQL_AUDIT_READY,    SQL_AUDIT_RESCUED,
                                      SQL_AUDIT_DELAYED, SQL_AUDIT_RESERVED, SQL_AUDIT_BLOCKED};
-enum { PHASE_COUNT = sizeof(phases) / sizeof(phases[0]), BLOCKED_PHASE = PHASE_COUNT - 1 };
+enum { PHASE_COUNT = JOBQ_ARRAY_LENGTH(phases), BLOCKED_PHASE = PHASE_COUNT - 1 };
 
 static int scan_phase(void *store, jobq__sql_audit *audit)
 {

@@ -4,6 +4,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -289,7 +290,7 @@ static int check_integrity(sqlite_store *store, jobq_diagnose_params *report)
     int code = SQLITE_OK;
 
     sqlite3_progress_handler(store->db, DEADLINE_CHECK_STEPS, is_past_deadline, &deadline_us);
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && code == SQLITE_OK; i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(tables) && code == SQLITE_OK; i++)
         code = check_table(store, tables[i], problem, sizeof(problem));
     sqlite3_progress_handler(store->db, 0, NULL, NULL);
     if (code == SQLITE_CORRUPT)

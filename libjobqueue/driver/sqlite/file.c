@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <jobqueue/sys/array.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -50,7 +51,7 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
 
     if (jobq__os_file_system_type(store->directory, &type) != 0)
         return NULL;
-    for (size_t i = 0; i < sizeof(file_systems) / sizeof(file_systems[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(file_systems); i++)
         if (file_systems[i].magic == type)
             return &file_systems[i];
     return &other;

@@ -3,6 +3,7 @@
  * Creates and migrates the schema. The version is stored in the view jobqueue_schema_version,
  * because PRAGMA user_version belongs to the application when it shares the file.
  */
+#include <jobqueue/sys/array.h>
 #include <stdlib.h>
 
 #include "driver/sqlite/sql/queries/schema.sql.inc"
@@ -16,7 +17,7 @@ static const char version_2[] =
 /* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
 static const char *const migrations[] = {version_2};
 enum {
-    MIGRATION_COUNT = sizeof(migrations) / sizeof(migrations[0]),
+    MIGRATION_COUNT = JOBQ_ARRAY_LENGTH(migrations),
     SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
 };
 

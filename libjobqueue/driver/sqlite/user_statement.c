@@ -3,6 +3,7 @@
  * Executes guards and fenced statements. `kind` is JOBQ__SQL_GUARD or JOBQ__SQL_FENCED. Values are
  * always passed as parameters.
  */
+#include <jobqueue/sys/array.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -62,7 +63,7 @@ static int check_keyword(sqlite3_stmt *stmt, const char *kind)
                                             "SAVEPOINT", "RELEASE", "ATTACH", "DETACH"};
     const char *sql = skip_to_keyword(sqlite3_sql(stmt));
 
-    for (size_t i = 0; i < sizeof(forbidden) / sizeof(forbidden[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(forbidden); i++)
         if (sqlite3_strnicmp(sql, forbidden[i], (int)strlen(forbidden[i])) == 0)
             return jobq__sql_statement_error("sqlite", kind, "must not contain %s", forbidden[i]);
     return 0;

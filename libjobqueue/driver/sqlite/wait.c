@@ -13,6 +13,7 @@
  * costs little. Without inotify the driver polls with backoff.
  */
 #include <fcntl.h>
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -32,7 +33,7 @@ enum { FEW_EMPTY_CHECKS = 8, MANY_EMPTY_CHECKS = 12, VERY_MANY_EMPTY_CHECKS = 40
 
 /* Rechecks: the times after a WAL write at which the queues are checked. */
 static const int64_t recheck_us[] = {200, 500, 1000, 2000, 5000, 10000};
-enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
+enum { RECHECKS = JOBQ_ARRAY_LENGTH(recheck_us) };
 /* Afterwards the interval doubles up to this maximum, until RECHECK_PERIOD_US have passed. */
 enum { MAX_RECHECK_INTERVAL_US = 1000000, RECHECK_PERIOD_US = 10000000 };
 

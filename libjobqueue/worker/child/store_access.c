@@ -7,6 +7,7 @@
  * children occupy no server connections. Handlers may close any descriptor, so the connection's
  * descriptors are verified before each use and before closing them.
  */
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "util/error.h"
@@ -106,7 +107,7 @@ static void record_fd(jobq__child_connection *connection, int fd)
 {
     const size_t n = connection->count;
 
-    if (n < sizeof(connection->fds) / sizeof(connection->fds[0]) &&
+    if (n < JOBQ_ARRAY_LENGTH(connection->fds) &&
         jobq__fd_identify(fd, &connection->fds[n].identity))
         connection->fds[connection->count++].fd = fd;
 }

@@ -5,6 +5,7 @@
  */
 #include "worker/common/event.h"
 
+#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "util/str.h"
@@ -17,7 +18,7 @@ static const char *const names[] = {JOBQ_EVENT_LIST(ROW)};
 
 const char *jobq_event_list(size_t i)
 {
-    return i < sizeof(names) / sizeof(names[0]) ? names[i] : NULL;
+    return i < JOBQ_ARRAY_LENGTH(names) ? names[i] : NULL;
 }
 
 static const char *next_name(void *user_data, size_t i)
@@ -144,8 +145,7 @@ static bool read_field(jobq_event *event, const char **p, const char *end)
     const char *key = next_text(p, end), *text = key ? next_text(p, end) : NULL;
     size_t i = event->data_count;
 
-    if (!text || (size_t)(end - *p) < sizeof(double) ||
-        i >= sizeof(event->data) / sizeof(event->data[0]))
+    if (!text || (size_t)(end - *p) < sizeof(double) || i >= JOBQ_ARRAY_LENGTH(event->data))
         return false;
     event->data[i].key = key;
     event->data[i].text = text;

@@ -13,6 +13,7 @@
 #include "worker/common/signals.h"
 
 #include <errno.h>
+#include <jobqueue/sys/array.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -35,7 +36,7 @@ static const struct {
     {SIGCONT, INLINE | POOL, false}, {SIGCHLD, POOL, false},
     {SIGPIPE, POOL, false},
 };
-enum { WATCHED = sizeof(watched) / sizeof(watched[0]) };
+enum { WATCHED = JOBQ_ARRAY_LENGTH(watched) };
 
 static struct {
     int mode; /* 0 = nothing installed */
@@ -47,14 +48,14 @@ static struct {
 } installed = {.pipe = {-1, -1}};
 
 static const int timers[] = {ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF};
-enum { TIMERS = sizeof(timers) / sizeof(timers[0]) };
+enum { TIMERS = JOBQ_ARRAY_LENGTH(timers) };
 
 /* The signals for faults and the real-time signals are missing, because a runtime that a job loads,
  * such as a JVM, installs handlers for them once and depends on them. */
 static const int restored[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,   SIGPIPE, SIGALRM,
                                SIGTERM, SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN,   SIGTTOU, SIGURG,
                                SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
-enum { RESTORED = sizeof(restored) / sizeof(restored[0]) };
+enum { RESTORED = JOBQ_ARRAY_LENGTH(restored) };
 
 static struct {
     bool saved;

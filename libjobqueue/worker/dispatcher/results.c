@@ -9,6 +9,7 @@
  */
 #include "worker/dispatcher/results.h"
 
+#include <jobqueue/sys/array.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -170,7 +171,7 @@ static const struct {
 
 static const char *signal_name(int number)
 {
-    for (size_t i = 0; i < sizeof(signal_names) / sizeof(signal_names[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(signal_names); i++)
         if (signal_names[i].number == number)
             return signal_names[i].name;
     return "signal";

@@ -8,6 +8,7 @@
  */
 #include "worker/log/logger.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
@@ -28,7 +29,7 @@ static const char *const modes[] = {"auto", "jobs", "summary", "json", "quiet"};
 
 static int find_mode(const char *output)
 {
-    for (int i = 0; output && i < (int)(sizeof(modes) / sizeof(modes[0])); i++)
+    for (int i = 0; output && i < (int)JOBQ_ARRAY_LENGTH(modes); i++)
         if (strcmp(output, modes[i]) == 0)
             return i;
     return -1;

@@ -6,6 +6,7 @@
 #include "worker/master/preflight.h"
 
 #include <fcntl.h>
+#include <jobqueue/sys/array.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -59,7 +60,7 @@ static int check_store_file(const char *file)
     char path[PATH_MAX + 8];
     struct stat st;
 
-    for (size_t i = 0; file && i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+    for (size_t i = 0; file && i < JOBQ_ARRAY_LENGTH(suffixes); i++) {
         snprintf(path, sizeof(path), "%s%s", file, suffixes[i]);
         if (stat(path, &st) == 0 && jobq__process_each_fd(is_same_file, &st))
             return jobq__error_set(

@@ -5,6 +5,7 @@
  */
 #include "worker/scheduler/state.h"
 
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -58,8 +59,7 @@ bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *topic, j
 
     snprintf(key, sizeof(key), "%s %.*s", topic, (int)(name.n > 48 ? 48 : name.n),
              (const char *)name.p);
-    for (size_t i = 0; i < sizeof(scheduler->recent_logs) / sizeof(scheduler->recent_logs[0]);
-         i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(scheduler->recent_logs); i++) {
         if (scheduler->recent_logs[i].at_ms && strcmp(scheduler->recent_logs[i].name, key) == 0) {
             if (scheduler->now_ms - scheduler->recent_logs[i].at_ms < LOG_INTERVAL_MS)
                 return false;

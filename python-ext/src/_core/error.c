@@ -6,6 +6,8 @@
 #include "classes/queue.h"
 #include "core.h"
 
+#include <jobqueue/sys/array.h>
+
 /* Codes that are not listed become a plain QueueError. */
 static const struct {
     int code;
@@ -36,7 +38,7 @@ static PyObject *class_of(core_state *state, const jobq_error *err, const char *
     if (code == JOBQ_ENOMEM) {
         return PyExc_MemoryError;
     }
-    for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(error_classes); i++) {
         if (error_classes[i].code == code) {
             *attribute_out = error_classes[i].attribute;
             return core_imported(state, error_classes[i].class);

@@ -7,6 +7,7 @@
 #include "codec/codec.h"
 
 #include <dlfcn.h>
+#include <jobqueue/sys/array.h>
 #include <pthread.h>
 
 static struct PyModuleDef definition;
@@ -192,7 +193,7 @@ static const struct {
 static int add_constants(PyObject *module)
 {
     static const char prefix[] = "JOBQ_";
-    for (size_t i = 0; i < sizeof(constants) / sizeof(constants[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(constants); i++) {
         const char *name = constants[i].name;
         name += strncmp(name, prefix, sizeof(prefix) - 1) == 0 ? sizeof(prefix) - 1 : 0;
         if (PyModule_AddIntConstant(module, name, constants[i].value) < 0) {

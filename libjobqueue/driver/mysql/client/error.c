@@ -2,6 +2,8 @@
  *
  * Maps the error numbers of the server and the client library to library errors.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/mysql/mysql.h"
 
 /* How an error affects the connection and the operation. */
@@ -104,7 +106,7 @@ static const error_mapping error_map[] = {
 
 static const error_mapping *find_mapping(unsigned int mysql_code)
 {
-    for (size_t i = 0; i < sizeof(error_map) / sizeof(error_map[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(error_map); i++)
         if (error_map[i].mysql_code == mysql_code)
             return &error_map[i];
     return NULL;

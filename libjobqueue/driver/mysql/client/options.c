@@ -2,6 +2,7 @@
  *
  * Parses the DSN's socket and TLS options and passes them to the client library.
  */
+#include <jobqueue/sys/array.h>
 #include <limits.h>
 #include <strings.h>
 
@@ -32,7 +33,7 @@ static int parse_boolean(const char *value, bool *value_out)
 {
     static const char *const values[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
 
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
         if (strcasecmp(value, values[i]) == 0) {
             *value_out = i % 2 == 1; /* false and true alternate in `values` */
             return 0;

@@ -3,6 +3,7 @@
  * Opens a connection. The driver tries each host itself with a separate deadline, because libpq's
  * asynchronous connect would wait forever for an unresponsive host.
  */
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +46,7 @@ bool jobq__pgsql_accepts_option(const char *name)
     PQconninfoOption *known;
     bool found = false;
 
-    for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(reserved); i++)
         if (strcmp(name, reserved[i]) == 0)
             return false;
     known = PQconndefaults();

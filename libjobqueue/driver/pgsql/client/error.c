@@ -3,6 +3,7 @@
  * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
  * never contains the password. `in_doubt` means that a write may have been committed.
  */
+#include <jobqueue/sys/array.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -103,7 +104,7 @@ static bool is_server_problem(const char *state)
 
     if (strcmp(state, "08P01") == 0) /* wrong number of parameters */
         return false;
-    for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(classes); i++)
         if (strncmp(state, classes[i], strlen(classes[i])) == 0)
             return true;
     return false;

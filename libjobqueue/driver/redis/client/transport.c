@@ -3,6 +3,7 @@
  * Pipelined commands over a non-blocking TCP or Unix socket, with deadlines and optional TLS.
  */
 #include <errno.h>
+#include <jobqueue/sys/array.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -60,7 +61,7 @@ static void set_options(int fd)
                    {IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S},
                    {IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES}};
 
-    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(options); i++)
         setsockopt(fd, options[i].level, options[i].name, &options[i].value,
                    sizeof(options[i].value));
 }

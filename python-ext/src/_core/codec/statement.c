@@ -7,6 +7,8 @@
  */
 #include "codec/codec.h"
 
+#include <jobqueue/sys/array.h>
+
 /* Strings and bytes are borrowed from `value`. `name` identifies the parameter in errors. */
 static bool read_param(jobq_param *param, PyObject *value, const char *name)
 {
@@ -144,7 +146,7 @@ int core_paramstyle(PyObject *style, const char *driver)
         PyErr_Format(PyExc_TypeError, "paramstyle must be a string or None");
         return -1;
     }
-    for (size_t i = 0; i < sizeof(styles) / sizeof(styles[0]); i++) {
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(styles); i++) {
         if (PyUnicode_CompareWithASCIIString(style, styles[i].name) == 0) {
             return styles[i].placeholders;
         }
