@@ -64,18 +64,17 @@ void php_jobq_unwrap_function(const char *name, zif_handler wrapper, zif_handler
 }
 
 /* The dynamic loader may find a different libjobqueue than the build used, for example in
- * /usr/local/lib. A newer one with the same soname is compatible; an older one may lack
- * functions. */
-static bool library_is_old(void)
+ * /usr/local/lib. */
+static bool library_is_incompatible(void)
 {
     Dl_info library = {0};
-    if (jobq_version_number() >= JOBQ_VERSION_NUMBER) {
+    if (JOBQ_LIBRARY_IS_COMPATIBLE()) {
         return false;
     }
     dladdr((void *)(uintptr_t)jobq_version, &library);
     zend_error(E_CORE_WARNING,
                "jobqueue: the extension has version %s, but the libjobqueue that was loaded is "
-               "older: %s (%s); remove it, or replace it with libjobqueue %s",
+               "incompatible: %s (%s); remove it, or replace it with libjobqueue %s",
                JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?",
                JOBQ_VERSION);
     return true;
@@ -83,7 +82,7 @@ static bool library_is_old(void)
 
 static PHP_MINIT_FUNCTION(jobqueue)
 {
-    if (library_is_old()) {
+    if (library_is_incompatible()) {
         return FAILURE;
     }
     /* In a worker's child process, hide DSN passwords from ps before the application loads. */
@@ -134,7 +133,7 @@ static PHP_GINIT_FUNCTION(jobqueue)
     /* Persistent, because another extension may connect after this one's RSHUTDOWN. */
     zend_hash_init(&jobqueue_globals->database_handles, 0, NULL, NULL, /* persistent */ true);
     zend_hash_real_init_mixed(&jobqueue_globals->database_handles);
-    if (jobq_version_number() >= JOBQ_VERSION_NUMBER) { /* otherwise MINIT fails next */
+    if (JOBQ_LIBRARY_IS_COMPATIBLE()) { /* otherwise MINIT fails next */
         jobqueue_globals->connections = jobq_connection_cache_new();
     }
 }

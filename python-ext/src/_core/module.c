@@ -204,18 +204,17 @@ static int add_constants(PyObject *module)
 }
 
 /* The dynamic loader may find a different libjobqueue than the build used, for example in
- * /usr/local/lib. A newer one with the same soname is compatible; an older one may lack
- * functions. */
-static bool library_is_old(void)
+ * /usr/local/lib. */
+static bool library_is_incompatible(void)
 {
     Dl_info library = {0};
-    if (jobq_version_number() >= JOBQ_VERSION_NUMBER) {
+    if (JOBQ_LIBRARY_IS_COMPATIBLE()) {
         return false;
     }
     dladdr((void *)(uintptr_t)jobq_version, &library);
     PyErr_Format(PyExc_ImportError,
                  "jobqueue: the package has version %s, but the libjobqueue that was loaded is "
-                 "older: %s (%s); remove that library or upgrade it to %s",
+                 "incompatible: %s (%s); remove that library or install %s",
                  JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?",
                  JOBQ_VERSION);
     return true;
@@ -224,7 +223,7 @@ static bool library_is_old(void)
 static int module_exec(PyObject *module)
 {
     core_state *state = core_state_of(module);
-    if (library_is_old()) {
+    if (library_is_incompatible()) {
         return -1;
     }
     count_forks();
@@ -295,9 +294,9 @@ static struct PyModuleDef definition = {
 PyMODINIT_FUNC PyInit__core(void);
 PyMODINIT_FUNC PyInit__core(void)
 {
-    /* Hide passwords in the process title before the application loads. An older library is
-     * rejected later in the import. */
-    if (jobq_version_number() >= JOBQ_VERSION_NUMBER && jobq_worker_is_spawned()) {
+    /* Hide passwords in the process title before the application loads. An incompatible library
+     * is rejected later in the import. */
+    if (JOBQ_LIBRARY_IS_COMPATIBLE() && jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }
     return PyModuleDef_Init(&definition);

@@ -76,5 +76,11 @@ JOBQ_API void jobq_flow_track_members(jobq_flow *flow);
  * its state is JOBQ_BLOCKED if it has dependencies. Free it with jobq_info_free. @since 0.1 */
 JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
 
+/* Whether the loaded library suits these headers: it has the same minor version and is not older.
+ * Call no other sys/ function unless this is true. */
+#define JOBQ_LIBRARY_IS_COMPATIBLE()                 \
+    (jobq_version_number() >= JOBQ_VERSION_NUMBER && \
+     jobq_version_number() / 1000 == JOBQ_VERSION_NUMBER / 1000)
+
 JOBQ_END_DECLS
 #endif
