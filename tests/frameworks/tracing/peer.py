@@ -60,7 +60,9 @@ def push(method, name):
     elif method in ("chain", "batch"):
         getattr(queue, method)([name, (name, 1)], then=task(name)(lambda: None))
     elif method == "graph":
-        asyncio.run(queue.agraph({"a": name, "b": (name, None, {"after": "a"})}, finally_=(name, 1)))
+        asyncio.run(
+            queue.agraph({"a": name, "b": (name, None, {"after": "a"})}, finally_=(name, 1))
+        )
     elif method == "statement":
         queue.migrate()
         statement = queue.push_statement(name)
