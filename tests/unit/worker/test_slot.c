@@ -29,7 +29,7 @@ enum { DELIVERIES = 80000 };
 #else
 enum { DELIVERIES = 400000 };
 #endif
-enum { KILL_AFTER_MAX = 8000, REVOKE_ONE_IN = 12, ASSIGNED_MAX = 64 };
+enum { KILL_AFTER_MAX = 8000, REVOKE_ONE_IN = 12, ASSIGNED_MAX = 64, MAX_IDLE_PASSES = 200 };
 
 /* The child's log of each delivery. It is in shared memory, so it survives a kill. */
 typedef struct {
@@ -51,6 +51,20 @@ typedef struct {
     unsigned seed;
 } race_state;
 
+/* Both processes sleep when they must wait. On a busy machine, sched_yield() or polling would cost
+ * a whole time slice each time. */
+static void pause_briefly(void)
+{
+    usleep(20);
+}
+
+/* Keeps the delivery running for a few microseconds, so that some kills hit it. */
+static void run_longer(void)
+{
+    for (volatile int i = 0; i < 5000; i++)
+        continue;
+}
+
 static void child_loop(race_state *race)
 {
     jobq__slot *slot = race->slot;
@@ -70,10 +84,10 @@ static void child_loop(race_state *race)
         if (jobq__slot_begin(slot, number)) {
             race->child_log->started[number]++;
             if (number % 16 == 0)
-                sched_yield(); /* some run longer */
+                run_longer();
             while (!(buffer =
                          jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(number))))
-                sched_yield();
+                pause_briefly();
             memcpy(buffer, &number, sizeof(number));
             jobq__ring_publish(&slot->results, sizeof(number));
             race->child_log->published[number]++;
@@ -213,6 +227,7 @@ static void test_race_and_kills(void **state)
 {
     race_state race = {.next = 1, .oldest = 1, .seed = 12345, .kill_at = 1000};
     const int64_t end_ms = jobq__clock_mono_ms() + (getenv("JOBQUEUE_TEST_SLOW") ? 550000 : 120000);
+    int idle_passes = 0;
 
     (void)state;
     assert_ok(jobq__shared_new(&race.shared, /* processes */ 1, /* concurrency */ 1,
@@ -222,9 +237,14 @@ static void test_race_and_kills(void **state)
     race.outcome = calloc(1, DELIVERIES + 1);
     start_child(&race);
     while (race.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
+        const uint64_t oldest = race.oldest;
+
         assign_jobs(&race);
         revoke_some(&race);
         read_results(&race);
+        idle_passes = race.oldest == oldest ? idle_passes + 1 : 0;
+        if (idle_passes > MAX_IDLE_PASSES)
+            pause_briefly();
         if (race.results >= race.kill_at) {
             kill_child(&race);
             start_child(&race);
