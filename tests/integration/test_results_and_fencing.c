@@ -149,8 +149,11 @@ static int do_complete_in_tx(jobq_job *job, int arg)
     const int scenario = arg == CONTINUES_AFTER_COMMIT ? arg : arg % SCENARIOS;
     const jobq_statement *done;
     app_db *db = app_db_open(current_pool->dsn);
+    char number[16];
     bool ok;
 
+    snprintf(number, sizeof(number), "%d", arg);
+    pool_ledger_record("transaction", number, jobq_job_id(job));
     app_db_execute(db, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
     ok = app_db_try_execute(db, &insert);
     ok = ok && jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &done) == 0;
@@ -484,6 +487,22 @@ static int64_t count_done(pool *p)
     return n;
 }
 
+/* Kills the child that runs job `number`, shortly after its transaction begins. Kills at a fixed
+ * rate would, on a busy machine, hit children that are still starting. The master then delays each
+ * fork by up to five seconds, and the jobs never finish. */
+static void kill_during_transaction(pool *p, int number)
+{
+    pid_t children[8], pid;
+    char prefix[32];
+
+    snprintf(prefix, sizeof(prefix), "transaction %d ", number);
+    wait_until((pid = pool_ledger_pid(p, prefix)) != 0, 30);
+    usleep((useconds_t)(number % 7) * 300);
+    for (size_t i = pool_children(p, children, 8); i > 0; i--)
+        if (children[i - 1] == pid)
+            pool_kill(pid);
+}
+
 /* The application's write and the job's completion are atomic under kills. Each committed job has
  * one row, each rolled-back job has none, and all jobs complete once. Rule O1. */
 static void test_completion_is_atomic_under_kills(void **state)
@@ -493,12 +512,12 @@ static void test_completion_is_atomic_under_kills(void **state)
 
     create_job_writes_table(p);
     start_worker(p, "processes=3 max_crashes=0");
-    for (int i = 0; i < TX_JOBS; i++)
+    for (int i = 0; i < TX_JOBS; i++) {
         assert_int_equal(client_push(p, "complete_in_tx", i, "backoff=0 tries=0", NULL), 0);
-    for (int i = 0; pool_stat(p, JOBQ_STAT_BACKLOG) > 0; i++) {
-        kill_random_children(p, (unsigned)i, 80, 80, /* dispatcher */ false);
-        assert_true(i < 500);
+        if (i % 2 == 1)
+            kill_during_transaction(p, i);
     }
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 60);
     pool_stop(p, 30);
     assert_int_equal(pool_ledger_count(p, "no statement"), 0);
     assert_int_equal(count_done(p), TX_JOBS);
