@@ -61,15 +61,27 @@ static jobq_param text_param(const char *text)
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {text, strlen(text)}};
 }
 
+/* Each run has its own table, because runs may share a PostgreSQL database. */
+static pid_t test_pid;
+
+/* Returns the SQL with the table's name in between, in a static buffer. */
+static const char *with_table(const char *before, const char *after)
+{
+    static char sql[128];
+
+    snprintf(sql, sizeof(sql), "%s job_writes_%d%s", before, (int)test_pid, after);
+    return sql;
+}
+
 static const char *insert_statement(void)
 {
     switch (store_under_test()) {
     case STORE_REDIS:
         return "return redis.call('RPUSH', KEYS[1] .. 'job_writes', ARGV[1])";
     case STORE_POSTGRES:
-        return "INSERT INTO job_writes(job) VALUES($1::text)";
+        return with_table("INSERT INTO", "(job) VALUES($1::text)");
     default:
-        return "INSERT INTO job_writes(job) VALUES(?)";
+        return with_table("INSERT INTO", "(job) VALUES(?)");
     }
 }
 
@@ -373,9 +385,9 @@ static void test_result_survives_child_crash(void **state)
  * because that works on every store. */
 static int64_t count_rows(pool *p)
 {
-    static const char sql[] = "SELECT count(*) FROM job_writes",
-                      lua[] = "return redis.call('LLEN', KEYS[1] .. 'job_writes')";
-    const char *text = store_under_test() == STORE_REDIS ? lua : sql;
+    static const char lua[] = "return redis.call('LLEN', KEYS[1] .. 'job_writes')";
+    const char *text =
+        store_under_test() == STORE_REDIS ? lua : with_table("SELECT count(*) FROM", "");
     const jobq_statement s = {.text = {text, strlen(text)}};
     const char *queues[] = {"default"};
     jobq_param value;
@@ -393,12 +405,13 @@ static void create_job_writes_table(const pool *p)
 {
     app_db *db;
 
+    test_pid = getpid();
     if (store_under_test() == STORE_REDIS)
         return;
     db = app_db_open(p->dsn);
     if (store_under_test() == STORE_POSTGRES)
-        app_db_execute(db, "DROP TABLE IF EXISTS job_writes");
-    app_db_execute(db, "CREATE TABLE job_writes(job varchar(128))");
+        app_db_execute(db, with_table("DROP TABLE IF EXISTS", ""));
+    app_db_execute(db, with_table("CREATE TABLE", "(job varchar(128))"));
     app_db_close(db);
 }
 
@@ -468,7 +481,7 @@ enum { TX_JOBS = 60 };
 static int64_t count_distinct(const pool *p)
 {
     app_db *db = app_db_open(p->dsn);
-    const int64_t n = app_db_query_int(db, "SELECT count(DISTINCT job) FROM job_writes");
+    const int64_t n = app_db_query_int(db, with_table("SELECT count(DISTINCT job) FROM", ""));
 
     app_db_close(db);
     return n;
