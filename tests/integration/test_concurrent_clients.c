@@ -61,8 +61,8 @@ static int choose_outcome(jobq_job *job)
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Tries are unlimited, because the chain would end if a job were killed on each of them. */
-#define CHAIN_OPTIONS "unique=chain unique_scope=until_started backoff=0 tries=0"
+#define CHAIN_OPTIONS "unique=chain unique_scope=until_started backoff=0"
+static const char *chain_options; /* CHAIN_OPTIONS and the number of tries */
 
 /* Pushes the next job of a chain with the same unique key. With unique_scope=until_started, the
  * running job must not hold that key during any attempt (rule B6). */
@@ -74,7 +74,7 @@ static int push_successor(const jobq_job *job)
     int rc;
 
     if (remaining > 0) {
-        rc = client_push(&copy, "push_successor", remaining - 1, CHAIN_OPTIONS, id);
+        rc = client_push(&copy, "push_successor", remaining - 1, chain_options, id);
         if (rc < 0 || (rc == 1 && strcmp(id, jobq_job_id(job)) == 0))
             pool_ledger_record("key-not-released", "push_successor", jobq_job_id(job));
         pool_ledger_record(rc == 0 ? "stored" : "conflict", "push_successor", id);
@@ -411,9 +411,11 @@ static void test_key_is_released_before_start(void **state)
     pool *p = *state;
     client_group clients;
 
+    /* Tries are unlimited, because the chain would end if a job were killed on each of them. */
+    chain_options = CHAIN_OPTIONS " tries=0";
     start_worker(p, "processes=2 max_crashes=0");
     clients_start(&clients, p, 1, check_undelivered_invariants);
-    assert_int_equal(client_push(p, "push_successor", CHAIN_LENGTH, CHAIN_OPTIONS, NULL), 0);
+    assert_int_equal(client_push(p, "push_successor", CHAIN_LENGTH, chain_options, NULL), 0);
     pool_push_many(p, "succeed", 1, "backoff=0 tries=0", 20);
     for (int i = 0;
          pool_ledger_count(p, "done 0 ") == 0 && pool_ledger_count(p, "key-not-released") == 0;
@@ -438,6 +440,37 @@ static void test_key_is_released_before_start(void **state)
     assert_int_equal(pool_ledger_count(p, "audit problem"), 0);
     assert_true(pool_ledger_count(p, "stored") >= CHAIN_LENGTH);
     check_keys_are_free(p, (const char *const[]){"unique=chain", NULL});
+}
+
+/* Runs the jobs 4 to 0 of a chain. The first attempts of jobs 3 and 0 fail. */
+static void run_short_chain(pool *p, const char *options)
+{
+    chain_options = options;
+    assert_int_equal(client_push(p, "push_successor", 4, options, NULL), 0);
+    start_worker(p, "processes=2 stop_when_empty=1");
+    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_ledger_count(p, "key-not-released"), 0);
+    check_keys_are_free(p, (const char *const[]){"unique=chain", NULL});
+}
+
+/* One exchange both releases the key and records the start of the final attempt. Rule B6. */
+static void test_key_is_released_before_the_only_attempt(void **state)
+{
+    pool *p = *state;
+
+    run_short_chain(p, CHAIN_OPTIONS " tries=1");
+    assert_int_equal(pool_ledger_count(p, "stored"), 4);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 2);
+}
+
+/* Rule B6. */
+static void test_final_retry_does_not_hold_the_key(void **state)
+{
+    pool *p = *state;
+
+    run_short_chain(p, CHAIN_OPTIONS " tries=2");
+    assert_int_equal(pool_ledger_count(p, "done 3 "), 1);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
 /* ---- metrics (rule N1) ----------------------------------------------------------------------- */
@@ -733,6 +766,8 @@ int main(void)
         STORE_TEST(test_unique_under_kills),
         STORE_TEST(test_debounce_runs_last_payload),
         STORE_TEST(test_key_is_released_before_start),
+        STORE_TEST(test_key_is_released_before_the_only_attempt),
+        STORE_TEST(test_final_retry_does_not_hold_the_key),
         STORE_TEST(test_metrics_match_ledger),
         STORE_TEST(test_pool_reports_running_job_and_wait),
         STORE_TEST(test_inline_worker_reports_running_job_and_wait),
