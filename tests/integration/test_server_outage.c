@@ -10,6 +10,7 @@
 #include "harness/stores.h"
 #include "integration/pool.h"
 
+#include <jobqueue/sys/worker.h>
 #include <time.h>
 
 #include "util/clock.h"
@@ -181,6 +182,60 @@ static void test_large_results_survive(void **state)
     check_result(p, "third", 20);
     pool_stop(p, 30);
     assert_int_equal(pool_ledger_count(p, "begin gated_result"), 3);
+}
+
+/* Starts two jobs in one child, then runs and settles them in turn. */
+static int run_two_jobs_in_one_child(jobq_worker *worker)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
+    jobq_job *jobs[2], *job;
+    jobq_event *event;
+    int code = 0, rc, count = 0;
+
+    jobq_conf_set(conf, "async_concurrency", "2", 1);
+    rc = jobq_worker_handle(worker, "gated_result", 12, /* version */ 1, conf);
+    jobq_conf_free(conf);
+    if (rc < 0 || (rc = jobq_worker_start(worker, NULL, 0, NULL, &code)) <= 0)
+        return rc < 0 ? rc : code;
+    while ((rc = jobq_worker_poll(worker, &job, &event)) > 0) {
+        if (rc != JOBQ_STEP_JOB) {
+            usleep(2000);
+            continue;
+        }
+        jobs[count++] = job;
+        for (int i = 0; count == 2 && i < 2; i++) {
+            jobq_job_settle(jobs[i], (jobq_outcome)handle_gated_result(jobs[i], NULL),
+                            /* delay_ms */ -1);
+            pool_ledger_record("settled", "gated_result", "-");
+        }
+        count %= 2;
+    }
+    return jobq_worker_finish(worker);
+}
+
+/* Rules D6, N7: a child has one buffer for large results, so its second one waits until the first
+ * is stored. */
+static void test_second_large_result_waits_for_the_first(void **state)
+{
+    fixture *f = *state;
+    pool *p = &f->pool;
+
+    outage_pool = p;
+    p->loop = run_two_jobs_in_one_child;
+    pool_push(p, "gated_result", 300000, "id=first track=true");
+    pool_push(p, "gated_result", 900000, "id=second track=true");
+    pool_start(p, "processes=1");
+    wait_until(pool_ledger_count(p, "begin gated_result") == 1, 20);
+    server_stop(f->server);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end gated_result") == 2, 20);
+    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
+    assert_int_equal(pool_ledger_count(p, "settled"), 1);
+    server_restart(f->server);
+    check_result(p, "first", 300000);
+    check_result(p, "second", 900000);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "begin gated_result"), 2);
 }
 
 /* Rules K1, J1: the worker exits after max_reserve_failures and logs the lost results. */
@@ -498,6 +553,7 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_results_survive_outage),
         STORE_TEST(test_large_results_survive),
+        STORE_TEST(test_second_large_result_waits_for_the_first),
         STORE_TEST(test_exits_after_max_failures),
         STORE_TEST(test_shutdown_does_not_wait_for_store),
         STORE_TEST(test_jobs_survive_server_restarts),
