@@ -989,10 +989,14 @@ static off_t ledger_size(const pool *p)
     return stat(p->ledger, &info) == 0 ? info.st_size : 0;
 }
 
-/* With `since_progress`, the timeout starts again whenever a handler writes to the ledger. */
+enum { MAX_RUN_SECONDS = 300 };
+
+/* With `since_progress`, the timeout starts again whenever a handler writes to the ledger, up to a
+ * total of MAX_RUN_SECONDS. */
 static int wait_for_exit(pool *p, int seconds, bool since_progress)
 {
-    int64_t end_ms = jobq__clock_mono_ms() + seconds * 1000;
+    const int64_t start_ms = jobq__clock_mono_ms();
+    int64_t end_ms = start_ms + seconds * 1000;
     off_t seen_size = 0;
     int status = 0;
 
@@ -1002,9 +1006,11 @@ static int wait_for_exit(pool *p, int seconds, bool since_progress)
             seen_size = ledger_size(p);
             end_ms = jobq__clock_mono_ms() + seconds * 1000;
         }
-        if (jobq__clock_mono_ms() > end_ms) {
+        if (jobq__clock_mono_ms() > end_ms ||
+            (since_progress && jobq__clock_mono_ms() > start_ms + MAX_RUN_SECONDS * 1000)) {
             pool_print_logs(p);
-            fail_msg("the worker did not exit within %d s", seconds);
+            fail_msg("the worker did not exit within %d s",
+                     (int)((jobq__clock_mono_ms() - start_ms) / 1000));
         }
         pause_ms(5);
     }

@@ -141,8 +141,7 @@ void pool_start(pool *p, const char *options);
  * worker returned an error, the exit code is 100 minus that (negative) error code. */
 int pool_wait(pool *p, int seconds);
 /* Starts the worker and returns what pool_wait() would. Fails if the worker hangs, that is, if it
- * neither exits nor writes to the ledger for 60 s. It does not limit the total time, which depends
- * on the machine's load. */
+ * neither exits nor writes to the ledger for 60 s. Also fails after five minutes in total. */
 int pool_run(pool *p, const char *options);
 void pool_signal(pool *p, int signal_number);
 /* Sends SIGTERM and asserts that the worker exits with 0 within `seconds`. */
