@@ -236,7 +236,7 @@ def test_options_do_not_leak_into_the_next_push(dsn: str) -> None:
 
 def test_reserve_then_release_retry_and_fail(queue: Queue) -> None:
     """Rules C4, D3, O3: each outcome updates the counters and the history."""
-    queue.push("a", {"n": 1}, context={"trace": "t"}, backoff=0)
+    queue.push("a", {"n": 1}, context={"trace": "t"}, backoff=0, timeout=3600)
     job = queue.reserve("default")
     assert job is not None and queue.reserve() is None
     assert (job.name, job.queue, job.payload, job.context) == (
@@ -247,7 +247,7 @@ def test_reserve_then_release_retry_and_fail(queue: Queue) -> None:
     )
     assert (job.attempt, job.failures, job.releases, job.deliveries) == (1, 0, 0, 1)
     assert job.age() >= 0
-    assert job.remaining() is None or isinstance(job.remaining(), float)
+    assert job.remaining() == pytest.approx(3600, abs=60)
     job.extend()
     job.release()
     with pytest.raises(RuntimeError, match="outcome is already set"):

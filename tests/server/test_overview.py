@@ -122,11 +122,9 @@ def test_a_change_is_visible_at_once(queue, serve):
     server = serve()
     await_sample(server)
     for action, paused in [("pause", True), ("resume", False)] * 2:
-        start = time.monotonic()
         server.post(f"/api/queues/a/{action}")
         [row] = server.get("/api/queues")["queues"]
-        # The server waits only a second for the new counts, which a busy machine can exceed.
-        assert row["paused"] == paused or time.monotonic() - start > 0.99
+        assert row["paused"] == paused
 
 
 @pytest.mark.slow
