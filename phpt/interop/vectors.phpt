@@ -8,7 +8,7 @@ sqlite3
 --SKIPIF--
 <?php
 if (!is_file(__DIR__ . '/../../tests/interop/vectors/payload.json') && !is_file((string) getenv('JOBQ_SRCDIR') . '/tests/interop/vectors/payload.json')) {
-    die('skip the test vectors are not available');
+    die('skip the file of test vectors is not installed');
 }
 ?>
 --FILE--

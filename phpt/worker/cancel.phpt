@@ -6,7 +6,7 @@ ledger() returns the lines that any process has passed to record().
 jobqueue
 posix
 --SKIPIF--
-<?php if (!extension_loaded('pcntl')) die('skip no pcntl'); ?>
+<?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --INI--
 error_log=/dev/null
 --FILE--

@@ -56,7 +56,7 @@ foreach (['exits', 'fatal'] as $name) {
 }
 ?>
 --SKIPIF--
-<?php if (!extension_loaded('pcntl')) die('skip no pcntl'); ?>
+<?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --EXPECT--
 int(0)
 worker.starting  | child.started  | extended false | child.stopping  | worker.stopping 0

@@ -87,7 +87,7 @@ var_dump($weak->get());
 unlink($log);
 ?>
 --SKIPIF--
-<?php if (!extension_loaded('pcntl')) die('skip no pcntl'); ?>
+<?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --EXPECTF--
 0 before | Worker ID watching default (1 process) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
 0 before | Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job

@@ -7,7 +7,7 @@ job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters, or "gone" 
 jobqueue
 posix
 --SKIPIF--
-<?php if (!extension_loaded('pcntl')) die('skip no pcntl'); ?>
+<?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --INI--
 error_log=/dev/null
 --FILE--

@@ -9,7 +9,7 @@ passed to record().
 jobqueue
 posix
 --SKIPIF--
-<?php if (!extension_loaded('pcntl')) die('skip no pcntl'); ?>
+<?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';

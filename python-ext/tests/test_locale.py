@@ -39,7 +39,7 @@ def test_numbers_ignore_the_locale(directory: Path) -> None:
         check=False,
     )
     if compiled.returncode != 0:
-        pytest.skip("the locale definitions are not installed")
+        pytest.skip("the source of the locale de_DE is not installed")
     run = subprocess.run(
         [sys.executable, "-c", PROGRAM],
         env={**os.environ, "LOCPATH": str(directory)},

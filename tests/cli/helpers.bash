@@ -164,7 +164,7 @@ wait_for_screen() {
 # ---- stores --------------------------------------------------------------------------------------
 
 require_command() {
-    command -v "$1" >/dev/null || skip "$1 is not installed"
+    command -v "$1" >/dev/null || fail "$1 is not installed"
 }
 
 has_driver() {
@@ -176,8 +176,8 @@ dsn_with() {
     if [[ $1 == *\?* ]]; then echo "$1&$2"; else echo "$1?$2"; fi
 }
 
-# use_store DRIVER: points JOBQUEUE_DSN to the driver's test server, or skips the test if there is
-# none. Servers are shared, so the test may only use the queues $QUEUE, $QUEUE-2 and $QUEUE-3, and
+# use_store DRIVER: points JOBQUEUE_DSN to the driver's test server, or skips the test if the driver
+# is not built. Servers are shared, so the test may only use the queues $QUEUE, $QUEUE-2 and $QUEUE-3, and
 # its job ids must contain $QUEUE.
 use_store() {
     local variable=JOBQUEUE_DSN option=
@@ -187,7 +187,7 @@ use_store() {
     mysql) variable=JOBQUEUE_TEST_MARIADB ;;
     esac
     has_driver "$1" || skip "the $1 driver is not built"
-    [ -n "${!variable:-}" ] || skip "$variable is not set"
+    [ -n "${!variable:-}" ] || fail "$variable is not set"
     JOBQUEUE_DSN=${!variable}
     [ -z "$option" ] || JOBQUEUE_DSN=$(dsn_with "$JOBQUEUE_DSN" "$option")
     jobqueue migrate --quiet
@@ -200,7 +200,7 @@ start_server() {
     has_driver "${1/postgres/postgresql}" || skip "the $1 driver is not built"
     SERVER_DIR=$(mktemp -d)
     JOBQUEUE_DSN=$("$SERVER" start "$1" "$SERVER_DIR" --owner $$ "${@:2}" 3>&-) ||
-        skip "cannot start a $1 server"
+        fail "cannot start a $1 server"
 }
 
 # ---- assertions about the last captured command --------------------------------------------------

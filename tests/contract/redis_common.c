@@ -616,8 +616,7 @@ void test_fenced_script_needs_the_current_token(void **state)
 /* Rules B7, O1: a host program's locale with a decimal comma changes nothing. */
 void test_guard_works_in_a_comma_locale(void **state)
 {
-    if (!jobq_test_comma_locale())
-        skip();
+    jobq_test_comma_locale();
     test_guard_runs_between_id_and_key_checks(state);
     setlocale(LC_ALL, "C");
 }
@@ -625,8 +624,7 @@ void test_guard_works_in_a_comma_locale(void **state)
 /* Rule O1. */
 void test_fenced_script_works_in_a_comma_locale(void **state)
 {
-    if (!jobq_test_comma_locale())
-        skip();
+    jobq_test_comma_locale();
     test_fenced_script_needs_the_current_token(state);
     setlocale(LC_ALL, "C");
 }

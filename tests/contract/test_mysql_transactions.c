@@ -84,8 +84,7 @@ static void test_guard_parameters_and_results(void **state)
 /* rule B7: a locale with a decimal comma does not affect guards. */
 static void test_values_in_a_comma_locale(void **state)
 {
-    if (!jobq_test_comma_locale())
-        skip();
+    jobq_test_comma_locale();
     test_guard_parameters_and_results(state);
     setlocale(LC_ALL, "C");
 }

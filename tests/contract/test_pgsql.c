@@ -1188,7 +1188,7 @@ static void test_pooler(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
     pid = start_pooler(port);
     if (pid == 0)
-        skip_because("pgbouncer is not installed");
+        fail_msg("pgbouncer is not installed");
     snprintf(address, sizeof(address),
              "postgresql://jobqueue@127.0.0.1:%d/jobqueue?schema=%s&read_timeout=20", port, schema);
     work_through_pooler(address);

@@ -398,8 +398,7 @@ static void test_values_in_a_comma_locale(void **state)
                             .out = &output};
     const jobq_record *job;
 
-    if (!jobq_test_comma_locale())
-        skip();
+    jobq_test_comma_locale();
     test_guard_parameters_and_results(state);
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "job-0");

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from fpm import Fpm, find_binary
 
-pytestmark = pytest.mark.skipif(not find_binary(), reason="this PHP has no php-fpm")
+pytestmark = pytest.mark.skipif(not find_binary(), reason="php-fpm is not installed")
 
 SERVER_TOOL = Path(__file__).resolve().parents[2] / "tools/server"
 OPEN = "$queue = new JobQueue\\Queue($_SERVER['DSN']);"

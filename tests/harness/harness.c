@@ -80,22 +80,20 @@ const char *jobq_test_tmpdir(void)
     return tmpdir;
 }
 
-bool jobq_test_comma_locale(void)
+void jobq_test_comma_locale(void)
 {
     char line[200];
 
     if (setlocale(LC_ALL, "de_DE.UTF-8"))
-        return true;
+        return;
     snprintf(line, sizeof(line), "localedef -i de_DE -f UTF-8 %s/de_DE.UTF-8 >/dev/null 2>&1",
              jobq_test_tmpdir());
     if (system(line) == 0) {
         setenv("LOCPATH", jobq_test_tmpdir(), 1);
         if (setlocale(LC_ALL, "de_DE.UTF-8"))
-            return true;
+            return;
     }
-    print_message("# no locale with a decimal comma is available\n");
-    setlocale(LC_ALL, "C");
-    return false;
+    fail_msg("cannot compile the locale de_DE.UTF-8; install the package locales");
 }
 
 static int64_t now_ms(void)

@@ -31,9 +31,9 @@ bool jobq_test_is_selected(bool slow);
 /* Returns the borrowed path of this process's temporary directory, which is removed on normal
  * exit. */
 const char *jobq_test_tmpdir(void);
-/* Sets a locale with a decimal comma, generating it if necessary. If that fails, sets "C" and
- * returns false. Call setlocale(LC_ALL, "C") afterwards. */
-bool jobq_test_comma_locale(void);
+/* Sets a locale with a decimal comma, generating it if necessary. Fails the test if it cannot.
+ * Call setlocale(LC_ALL, "C") afterwards. */
+void jobq_test_comma_locale(void);
 /* Polls until the condition is true. Fails the test after `seconds`. */
 #define wait_until(condition, seconds)                                 \
     do {                                                               \

@@ -35,7 +35,7 @@ def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
 def php_command(*arguments: str) -> list[str]:
     program, extension = os.environ.get("TEST_PHP_EXECUTABLE"), os.environ.get("JOBQUEUE_EXTENSION")
     if not program or not extension:
-        pytest.skip("TEST_PHP_EXECUTABLE or JOBQUEUE_EXTENSION is not set")
+        pytest.fail("TEST_PHP_EXECUTABLE or JOBQUEUE_EXTENSION is not set")
     return [program, "-d", f"extension={extension}", str(HERE / "peer.php"), *arguments]
 
 

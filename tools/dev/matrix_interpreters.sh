@@ -9,7 +9,8 @@ INTERPRETER_VERSIONS=(python-3.12 python-3.13 python-3.14 php-8.5)
 # The module uses Python's stable ABI, so every version imports the same build.
 matrix_python() {
     local prefix=$BUILD/interpreters/$1
-    conda_environment "$prefix" "python=${1#*-}" pytest pytest-asyncio mypy msgpack-python psycopg pymysql numpy sentry-sdk django
+    need_packages test servers
+    conda_environment "$prefix" "python=${1#*-}" pytest pytest-asyncio mypy msgpack-python psycopg pymysql numpy sentry-sdk django croniter
     . "$ROOT/tools/dev/suites.sh"
     TEST_PYTHON=$prefix/bin/python matrix_step "$1: the Python suite passes" "$BUILD/logs/matrix-$1.log" run_suites python
 }

@@ -18,6 +18,7 @@ matrix_server() {
         postgresql) driver=pgsql package=postgresql; export PG_BIN=$prefix/bin ;;
         redis | valkey) driver=redis; export REDIS_SERVER=$prefix/bin/$name-server ;;
     esac
+    need_packages test servers
     # Old PostgreSQL packages need tzdata but do not depend on it.
     conda_environment "$prefix" "$package=${1##*-}" tzdata
 

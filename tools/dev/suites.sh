@@ -55,6 +55,10 @@ count_cases() {
          END { print passed + 0, failed + 0, skipped + 0 }' "$1"
 }
 
+# missing_requirements LOG: prints the skips that a missing package caused, and fails if there are none. The Python and
+# phpt tests also run outside this repository, where they may skip. Here ./dev has installed everything that they need.
+missing_requirements() { grep -asE '^SKIP.*(could not import|is not installed|Required extensions? missing)' "$1"; }
+
 # report_suite SUITE: prints the suite's totals and the logs of its failed files, and adds to PASSED, FAILED and SKIPPED.
 report_suite() {
     local file log passed failed skipped totals=(0 0 0)
@@ -66,6 +70,9 @@ report_suite() {
             failed=$((failed > 0 ? failed : 1))
             echo "---- $file failed; its complete log is $log"
             grep -avE '^(ok |PASS |SKIP)|# SKIP' "$log" | tail -n 60 | cut -c 1-300
+        elif missing_requirements "$log"; then
+            failed=1
+            echo "---- $file failed, because a package is missing; see tools/dev/packages.sh"
         fi
         totals=($((totals[0] + passed)) $((totals[1] + failed)) $((totals[2] + skipped)))
     done

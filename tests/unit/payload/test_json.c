@@ -308,7 +308,6 @@ static void test_converts_to_and_from_json(void **state)
 static void test_doubles_round_trip(void **state)
 {
     uint64_t x = body_seed() | 1, bits; /* xorshift needs a non-zero seed */
-    const bool comma = jobq_test_comma_locale();
     jobq_writer *w = jobq_writer_new(64);
     unsigned char body[9] = {0xcb};
     const void *p;
@@ -316,7 +315,7 @@ static void test_doubles_round_trip(void **state)
     size_t n;
 
     (void)state;
-    print_message("# locale %s\n", comma ? "with a comma" : "C");
+    jobq_test_comma_locale();
     for (int i = 0; i < 20000; i++) {
         x ^= x << 13;
         x ^= x >> 7;

@@ -137,8 +137,8 @@ static void reads_numbers(void **state)
      * installed. */
     (void)state;
     for (size_t comma_locale = 0; comma_locale < 2; comma_locale++) {
-        if (comma_locale == 1 && !jobq_test_comma_locale())
-            continue;
+        if (comma_locale == 1)
+            jobq_test_comma_locale();
         for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
             int64_t integer = 0;
             double number = 0;
@@ -187,8 +187,8 @@ static void writes_doubles(void **state)
 
     (void)state;
     for (int comma_locale = 0; comma_locale < 2; comma_locale++) {
-        if (comma_locale == 1 && !jobq_test_comma_locale())
-            continue;
+        if (comma_locale == 1)
+            jobq_test_comma_locale();
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
             jobq__str_put_double(text, rows[i].digits, rows[i].value);
             assert_string_equal(text, rows[i].text);

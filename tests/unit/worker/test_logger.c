@@ -243,8 +243,7 @@ static void json_output_is_escaped(void **state)
 
 static void json_output_ignores_locale(void **state)
 {
-    if (!jobq_test_comma_locale())
-        skip();
+    jobq_test_comma_locale();
     json_output_is_escaped(state);
     setlocale(LC_ALL, "C");
 }
