@@ -72,6 +72,13 @@ function ledger(string $dsn): array
     return is_file(ledger_path($dsn)) ? file(ledger_path($dsn), FILE_IGNORE_NEW_LINES) : [];
 }
 
+/** Prints a labelled value on one line. */
+function show(string $label, mixed $value): void
+{
+    $flags = JSON_THROW_ON_ERROR | JSON_PRESERVE_ZERO_FRACTION | JSON_UNESCAPED_SLASHES;
+    echo "$label: ", $value instanceof UnitEnum ? var_export($value, true) : json_encode($value, $flags), "\n";
+}
+
 /** Prints the class and message of the exception that $call throws. */
 function print_exception(callable $call): void
 {

@@ -12,11 +12,15 @@ foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'Guar
         && is_subclass_of($class, JobQueue\ExceptionInterface::class) ? 'ok' : 'no', "\n";
 }
 $e = new JobQueue\RetryAfter(2.5, 'later', new Exception('why'));
-var_dump($e->seconds, $e->getMessage(), $e->getPrevious()->getMessage(), $e->errorCode, $e->isRetryable());
+show('seconds', $e->seconds);
+show('message', $e->getMessage());
+show('previous message', $e->getPrevious()->getMessage());
+show('error code', $e->errorCode);
+show('retryable', $e->isRetryable());
 foreach ([-1, NAN, INF] as $bad) {
     print_exception(fn () => new JobQueue\RetryAfter($bad));
 }
-var_dump(interface_exists(JobQueue\NotRetryable::class));
+show('NotRetryable exists', interface_exists(JobQueue\NotRetryable::class));
 foreach (['Queue', 'Worker', 'Job', 'JobInfo', 'Stats', 'Event', 'BigInt', 'Bytes', 'AsJob', 'Console'] as $name) {
     if (!(new ReflectionClass("JobQueue\\$name"))->isFinal()) echo "$name is not final\n";
 }
@@ -26,7 +30,12 @@ echo (new ReflectionClass(JobQueue\AsJob::class))->getAttributes()[0]->newInstan
 #[JobQueue\AsJob('x', queue: 'q', backoff: [1, 2], unique: 'id')]
 class Fine {}
 $fine = (new ReflectionClass('Fine'))->getAttributes()[0]->newInstance();
-var_dump($fine->name, $fine->queue, $fine->tries, $fine->backoff, $fine->version, $fine->unique);
+show('name', $fine->name);
+show('queue', $fine->queue);
+show('tries', $fine->tries);
+show('backoff', $fine->backoff);
+show('version', $fine->version);
+show('unique', $fine->unique);
 print_exception(fn () => new JobQueue\AsJob('x', timeout: 'abc'));
 ?>
 --EXPECT--
@@ -44,26 +53,21 @@ JobTimeout ok
 JobStop ok
 RetryAfter ok
 UncommittedTransaction ok
-float(2.5)
-string(5) "later"
-string(3) "why"
-string(11) "retry_after"
-bool(false)
+seconds: 2.5
+message: "later"
+previous message: "why"
+error code: "retry_after"
+retryable: false
 ValueError: seconds must be a number of seconds, 0 or more
 ValueError: seconds must be a number of seconds, 0 or more
 ValueError: seconds must be a number of seconds, 0 or more
-bool(true)
+NotRetryable exists: true
 ready delayed blocked reserved done dead
 classes
-string(1) "x"
-string(1) "q"
-NULL
-array(2) {
-  [0]=>
-  int(1)
-  [1]=>
-  int(2)
-}
-int(1)
-string(2) "id"
+name: "x"
+queue: "q"
+tries: null
+backoff: [1,2]
+version: 1
+unique: "id"
 TypeError: Cannot assign string to property JobQueue\AsJob::$timeout of type int|float|null

@@ -18,7 +18,9 @@ foreach ([
 try {
     new Queue('mongodb://user:secret@host/');
 } catch (ValueError $e) {
-    var_dump(str_contains($e->getMessage(), 'secret'), str_contains($e->getTraceAsString(), 'secret'), str_contains(print_r($e->getTrace(), true), 'secret'));
+    show('password in the message', str_contains($e->getMessage(), 'secret'));
+    show('password in the trace text', str_contains($e->getTraceAsString(), 'secret'));
+    show('password in the trace arguments', str_contains(print_r($e->getTrace(), true), 'secret'));
 }
 $queue = new Queue('sqlite:///nonexistent/directory/queue.db');
 try {
@@ -38,7 +40,7 @@ ValueError
 TypeError
 TypeError
 Error
-bool(false)
-bool(false)
-bool(false)
+password in the message: false
+password in the trace text: false
+password in the trace arguments: false
 JobQueue\QueueException ok code

@@ -69,7 +69,7 @@ $ids['missing'] = $queue->push('missing');
 $ids['version'] = $queue->push('done', null, version: 9);
 $worker->on('job.exception', fn ($e) => record($dsn, 'exception ' . $e->job->name));
 $started = time();
-var_dump(work($worker));
+show('exit code', work($worker));
 foreach ($ids as $name => $id) {
     $info = $queue->find($id);
     $error = $info?->lastError;
@@ -89,14 +89,15 @@ foreach ($ids as $name => $id) {
     echo str_pad($name, 18), ' ', $info ? substr(job_summary($info), strlen($info->name) + 1) : 'gone', ' | ', $error ? trim("{$error['class']} " . preg_replace(['~ in /.*| at /.*~', '~\n~'], ['', '\n'], $error['message'])) : '', "\n";
 }
 $error = $queue->find($ids['throws'])->lastError;
-var_dump((bool) preg_match('/^.+handler_outcomes\.php:\d+$/', $error['location']), str_contains($error['trace'], 'Previous: LogicException: inner'));
+show('location has a file and line', (bool) preg_match('/^.+handler_outcomes\.php:\d+$/', $error['location']));
+show('trace has the previous exception', str_contains($error['trace'], 'Previous: LogicException: inner'));
 $later = $queue->find($ids['later']);
 $due = $later->availableAt->getTimestamp(); // 120 s after the attempt, plus up to 10% jitter
-var_dump($due >= $started + 120 && $due <= time() + 133);
+show('due after the requested delay', $due >= $started + 120 && $due <= time() + 133);
 echo implode("\n", array_filter(ledger($dsn), fn ($n) => $n === 'forked' || $n === 'exception throws')), "\n";
 ?>
 --EXPECTF--
-%Aint(0)
+%Aexit code: 0
 done               gone | 
 throws             delayed - failed failures=1 crashes=0 releases=0 | RuntimeException no\nnetwork
 error              delayed - failed failures=1 crashes=0 releases=0 | Error Call to undefined function undefined_function()
@@ -124,8 +125,8 @@ delete then exit   gone |
 twice              delayed - released failures=0 crashes=0 releases=1 | 
 missing            %r(delayed|ready)%r - %s failures=0 crashes=0 releases=0 | %S
 version            %r(delayed|ready)%r - %s failures=0 crashes=0 releases=0 | %S
-bool(true)
-bool(true)
-bool(true)
+location has a file and line: true
+trace has the previous exception: true
+due after the requested delay: true
 exception throws
 forked

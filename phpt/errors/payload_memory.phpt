@@ -29,7 +29,7 @@ $queue->push('any', 'after');
 $worker = (new Worker($queue, processes: 1))->handle('any', fn ($job, $payload) => record($dsn, gettype($payload)));
 gc_mem_caches();
 ini_set('memory_limit', '64M');
-var_dump(work($worker));
+show('exit code', work($worker));
 ini_set('memory_limit', '1G');
 echo implode("\n", ledger($dsn)), "\n", job_summary($queue->find($large)), "\n";
 echo $queue->find($large)->lastError['message'], "\n";
@@ -37,7 +37,7 @@ echo $queue->find($large)->lastError['message'], "\n";
 --EXPECTF--
 error: the failure hook of job %s ("any") failed, attempt 1/3, retrying in 1 s: Allowed memory size of 67108864 bytes exhausted %s
 error: the failure hook of job %s ("any") failed, attempt 2/3, retrying in 2 s: Allowed memory size of 67108864 bytes exhausted %s
-int(0)
+exit code: 0
 string
 any dead crashed crashed failures=0 crashes=2 releases=0
 Allowed memory size of 67108864 bytes exhausted %s

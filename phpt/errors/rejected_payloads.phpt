@@ -36,7 +36,7 @@ try {
     echo preg_replace('/(\.0){64}/', '(.0 x 64)', $e->getMessage()), ' ', substr_count($e->path, '.'), ' ', $e->errorCode, "\n";
 }
 $deep = $deep[0];
-echo strlen($queue->push('x', $deep)), "\n";
+show('length of the id', strlen($queue->push('x', $deep)));
 $queue->reserve()->done();
 // unserialize() bypasses the constructor's validation
 foreach (['12x', '', "5\0"] as $digits) {
@@ -46,7 +46,7 @@ $small = new Queue('memory:', ['maxPayload' => 1024]);
 print_exception(fn () => $small->push('x', str_repeat('x', 2000)));
 print_exception(fn () => new BigInt('12x'));
 print_exception(fn () => new BigInt('007'));
-var_dump($queue->stats('default')->backlog);
+show('backlog', $queue->stats('default')->backlog);
 ?>
 --EXPECTF--
 JobQueue\PayloadException: payload.user.callback: cannot serialize a Closure
@@ -64,11 +64,11 @@ JobQueue\PayloadException: payload.line?break: cannot serialize a resource
 JobQueue\PayloadException: payload: cannot serialize an object of class DateInterval
 JobQueue\PayloadException: payload: cannot serialize an object of class ArrayObject
 payload(.0 x 64): cannot serialize more than 64 levels of nesting 64 payload
-36
+length of the id: 36
 JobQueue\PayloadException: payload.n: cannot serialize a BigInt that is not a decimal integer
 JobQueue\PayloadException: payload.n: cannot serialize a BigInt that is not a decimal integer
 JobQueue\PayloadException: payload.n: cannot serialize a BigInt that is not a decimal integer
 JobQueue\PayloadException: %s
 ValueError: a BigInt must be a decimal integer without spaces or leading zeros
 ValueError: a BigInt must be a decimal integer without spaces or leading zeros
-int(0)
+backlog: 0

@@ -42,7 +42,8 @@ $mail = new SendMail(5, Kind::Invoice, new DateTime('2026-01-02 03:04:05 UTC'), 
 $id = $queue->push($mail);
 $info = $queue->find($id);
 echo "$info->name $info->queue $info->version $info->priority ", json_encode($info->options), ' ', implode(' ', array_keys($info->payload)), "\n";
-var_dump($queue->push($mail) === $id, $queue->find($queue->push($mail, queue: 'mail', unique: 'own', priority: 9))->priority);
+show('second push returns the first id', $queue->push($mail) === $id);
+show('overridden priority', $queue->find($queue->push($mail, queue: 'mail', unique: 'own', priority: 9))->priority);
 foreach ([new Plain, new Both(4)] as $job) {
     $queue->push($job);
 }
@@ -69,8 +70,8 @@ print_exception(fn () => $worker->register(NoAttribute::class));
 ?>
 --EXPECTF--
 mail.send mail 2 3 %s number kind when day large raw ratio rows either
-bool(true)
-int(9)
+second push returns the first id: true
+overridden priority: 9
 ["mail.send",5,5,"inv","DateTime","2026-01-02T03:04:05+00:00","Day","18446744073709551615","00ff",1,[],"text"]
 ["mail.send",5,5,"inv","DateTime","2026-01-02T03:04:05+00:00","Day","18446744073709551615","00ff",1,[],"text"]
 plain 0

@@ -13,13 +13,15 @@ use JobQueue\{AsJob, Queue};
 $queue = new Queue(store());
 $invoice = $queue->push(new SendInvoice(17));
 $welcome = $queue->push(new Welcome(17));
-var_dump($invoice !== $welcome, $queue->push(new SendInvoice(17)) === $invoice, $queue->push(new Welcome(17)) === $welcome);
-var_dump($queue->push('other', null, unique: 'invoice.send:17') === $invoice);
-echo $queue->stats('default')->ready, "\n";
+show('classes have separate keys', $invoice !== $welcome);
+show('SendInvoice is deduplicated', $queue->push(new SendInvoice(17)) === $invoice);
+show('Welcome is deduplicated', $queue->push(new Welcome(17)) === $welcome);
+show('key starts with the job name', $queue->push('other', null, unique: 'invoice.send:17') === $invoice);
+show('ready', $queue->stats('default')->ready);
 ?>
 --EXPECT--
-bool(true)
-bool(true)
-bool(true)
-bool(true)
-2
+classes have separate keys: true
+SendInvoice is deduplicated: true
+Welcome is deduplicated: true
+key starts with the job name: true
+ready: 2

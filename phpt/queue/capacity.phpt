@@ -29,14 +29,16 @@ echo exception_class(fn () => $queue->push('d', null, queue: 'small')), "\n";
 $reserved->done();
 $id = $queue->push('d', null, queue: 'small');
 echo exception_class(fn () => $queue->push('e', null, queue: 'small')), "\n";
-echo $queue->retry(name: 'a'), ' ', $queue->stats('small')->capacity, ' ', $queue->stats('other')->capacity, "\n";
+show('retried into the full queue', $queue->retry(name: 'a'));
+show('capacity', $queue->stats('small')->capacity);
+show('capacity of another queue', $queue->stats('other')->capacity);
 
 // pushMany() stores the jobs that fit.
 $queue->setCapacity('bulk', 2);
 $results = $queue->pushMany(array_map(fn ($i) => ['n', $i, 'queue' => 'bulk'], range(1, 4)));
 echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $results)), "\n";
 $queue->setCapacity('bulk', 0);
-echo strlen($queue->push('n', 5, queue: 'bulk')), "\n";
+show('length of the id', strlen($queue->push('n', 5, queue: 'bulk')));
 
 // The connection option `capacity` applies only to queues whose capacity has never been set. It
 // does not apply to "bulk", whose capacity was set to 0 (unlimited) above.
@@ -44,28 +46,32 @@ $limited = new Queue($dsn, ['capacity' => 1]);
 $limited->push('x', null, queue: 'fresh');
 echo exception_class(fn () => $limited->push('x', null, queue: 'fresh')), ' ', $queue->stats('fresh')->capacity, "\n";
 $limited->push('n', 6, queue: 'bulk');
-echo $queue->stats('bulk')->ready, ' ', $queue->stats('bulk')->capacity, "\n";
+show('ready in bulk', $queue->stats('bulk')->ready);
+show('capacity of bulk', $queue->stats('bulk')->capacity);
 print_exception(fn () => $queue->setCapacity('small', -1));
 print_exception(fn () => $queue->setCapacity('', 1));
 foreach ([0.9, '5', true, null] as $invalid) {
     print_exception(fn () => $queue->setCapacity('small', $invalid)); // must not be coerced to 0 (unlimited)
 }
-echo $queue->stats('small')->capacity, "\n";
+show('capacity after the errors', $queue->stats('small')->capacity);
 ?>
 --EXPECTF--
 small 3 queue_full %s
 %A"small"%A3%A
 JobQueue\QueueFull
 JobQueue\QueueFull
-1 3 0
+retried into the full queue: 1
+capacity: 3
+capacity of another queue: 0
 stored stored JobQueue\QueueFull JobQueue\QueueFull
-36
+length of the id: 36
 JobQueue\QueueFull 1
-4 0
+ready in bulk: 4
+capacity of bulk: 0
 ValueError: %Acapacity%A
 ValueError: %Aqueue%A
 TypeError: %Aint, float given
 TypeError: %Aint, string given
 TypeError: %Aint, bool given
 TypeError: %Aint, null given
-3
+capacity after the errors: 3

@@ -36,15 +36,20 @@ $queue->restartWorkers();
 
 // cancel() makes a waiting job dead, and returns false for an unknown id.
 $id = $queue->push('a', ['n' => 1], queue: 'mail', unique: 'key');
-var_dump($queue->find($id)->unique, $queue->find($queue->push('b', queue: 'mail', delay: 60))->unique);
-var_dump($queue->cancel($id), $queue->cancel($id), $queue->cancel('unknown', hard: true), $queue->cancel("\0"));
+show('unique key', $queue->find($id)->unique);
+show('unique key of another job', $queue->find($queue->push('b', queue: 'mail', delay: 60))->unique);
+show('cancel a waiting job', $queue->cancel($id));
+show('cancel it again', $queue->cancel($id));
+show('cancel an unknown id', $queue->cancel('unknown', hard: true));
+show('cancel an invalid id', $queue->cancel("\0"));
 $info = $queue->find($id);
 echo $info->state->value, ' ', $info->reason, ' ', json_encode($info->payload), "\n";
 $job = $queue->reserve('mail');
-var_dump($job);
+show('reserved after the cancellation', $job);
 $queue->push('c', id: 'c', queue: 'mail');
 $job = $queue->reserve('mail');
-var_dump($queue->cancel('c'), $queue->find('c')->state === State::Reserved);
+show('cancel a reserved job', $queue->cancel('c'));
+show('still reserved', $queue->find('c')->state === State::Reserved);
 $job->done();
 
 // clear() deletes ready and delayed jobs, but not dead ones.
@@ -52,11 +57,18 @@ foreach (range(1, 1200) as $i) {
     $jobs[] = ['d', $i, 'queue' => 'mail', 'delay' => $i % 2 ? 0 : 60];
 }
 $queue->pushMany($jobs);
-var_dump($queue->clear('mail'), $queue->clear('mail'), $queue->stats('mail')->backlog, $queue->stats('mail')->dead);
+show('cleared', $queue->clear('mail'));
+show('cleared again', $queue->clear('mail'));
+show('backlog', $queue->stats('mail')->backlog);
+show('dead', $queue->stats('mail')->dead);
 print_exception(fn () => $queue->clear(''));
 
 // prune() deletes dead jobs only if an age is given.
-var_dump($queue->prune(), $queue->prune(dryRun: true, olderThan: 0), $queue->prune(olderThan: 3600), $queue->prune(false, 0), $queue->prune(olderThan: 0));
+show('pruned without an age', $queue->prune());
+show('pruned in a dry run', $queue->prune(dryRun: true, olderThan: 0));
+show('pruned if older than an hour', $queue->prune(olderThan: 3600));
+show('pruned at any age', $queue->prune(false, 0));
+show('pruned again', $queue->prune(olderThan: 0));
 print_exception(fn () => $queue->prune(olderThan: -1));
 // Flags must be booleans; truthy values are rejected.
 foreach ([-1, 'no', 0, null] as $flag) {
@@ -72,7 +84,8 @@ $kept = count($queue->jobs('keep', State::Done, 1000));
 for ($i = 0; $i < 600 && $queue->prune() === 0 && $queue->jobs('keep', State::Done, 1); $i++) {
     usleep(50_000);
 }
-var_dump($kept > 0, count($queue->jobs('keep', State::Done, 1)));
+show('done jobs were retained', $kept > 0);
+show('done jobs left', count($queue->jobs('keep', State::Done, 1)));
 ?>
 --EXPECTF--
 open open open
@@ -85,26 +98,26 @@ ValueError: queue must be 1 to 128 bytes of UTF-8 without commas, control charac
 ValueError: ttl must be a number of seconds, 0 or more
 ValueError: ttl must be a number of seconds, 0 or more
 ValueError: ttl must be 0 (until resumed) to 315619200 seconds, got 1000000000000000 ms
-string(3) "key"
-NULL
-bool(true)
-bool(false)
-bool(false)
-bool(false)
+unique key: "key"
+unique key of another job: null
+cancel a waiting job: true
+cancel it again: false
+cancel an unknown id: false
+cancel an invalid id: false
 dead cancelled {"n":1}
-NULL
-bool(true)
-bool(true)
-int(1201)
-int(0)
-int(0)
-int(1)
+reserved after the cancellation: null
+cancel a reserved job: true
+still reserved: true
+cleared: 1201
+cleared again: 0
+backlog: 0
+dead: 1
 ValueError: queue must be %s
-int(0)
-int(1)
-int(0)
-int(1)
-int(0)
+pruned without an age: 0
+pruned in a dry run: 1
+pruned if older than an hour: 0
+pruned at any age: 1
+pruned again: 0
 ValueError: olderThan must be a number of seconds, 0 or more
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, int given
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, string given
@@ -113,5 +126,5 @@ TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, 
 TypeError: JobQueue\Queue::cancel(): Argument #2 ($hard) must be of type bool, int given
 TypeError: JobQueue\Queue::retry(): Argument #6 ($all) must be of type bool, string given
 TypeError: JobQueue\Queue::doctor(): Argument #1 ($audit) must be of type bool, int given
-bool(true)
-int(0)
+done jobs were retained: true
+done jobs left: 0

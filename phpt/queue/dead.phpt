@@ -18,39 +18,48 @@ while ($job = $queue->reserve('one,two')) {
 $names = fn (array $list) => implode(' ', array_map(fn ($info) => $info->name, $list));
 echo $names($queue->dead()), ' | ', $names($queue->dead('one')), ' | ', $names($queue->dead(name: 'a')), ' | ',
     $names($queue->dead(reason: 'failed_by_handler', limit: 2)), ' | ', $names($queue->dead(olderThan: 3600)), "\n";
-echo $queue->stats('one')->dead, ' ', $queue->stats('two')->dead, "\n";
+show('dead in one', $queue->stats('one')->dead);
+show('dead in two', $queue->stats('two')->dead);
 
 print_exception(fn () => $queue->retry());
 print_exception(fn () => $queue->retry([]));
 print_exception(fn () => $queue->forget([], queue: 'one'));
 print_exception(fn () => $queue->forget([])); // an empty list must not select all jobs
 print_exception(fn () => $queue->retry('x', name: 'a'));
-var_dump($queue->retry(name: 'a', dryRun: true), $queue->stats('one')->ready);
-var_dump($queue->retry(name: 'a'), $queue->stats('one')->ready);
+show('retried in a dry run', $queue->retry(name: 'a', dryRun: true));
+show('ready', $queue->stats('one')->ready);
+show('retried by name', $queue->retry(name: 'a'));
+show('ready', $queue->stats('one')->ready);
 $info = $queue->find($ids[0]);
-var_dump($info->state, $info->failures, $info->payload);
+show('state', $info->state);
+show('failures', $info->failures);
+show('payload', $info->payload);
 try {
     $queue->forget([$ids[2], 'unknown', $ids[0]]);
 } catch (JobQueue\NotFound $e) {
     echo $e->getMessage(), ' ', var_export($e->ids === ['unknown', $ids[0]], true), "\n";
 }
-var_dump($queue->find($ids[2]), $queue->find($ids[0])?->state->value);
+show('forgotten job', $queue->find($ids[2]));
+show('retried job', $queue->find($ids[0])?->state->value);
 
 // A job whose unique key is in use is skipped and reported.
 $owner = $queue->push('u', null, queue: 'two', unique: 'key');
 try {
     $queue->retry($ids[4]);
 } catch (JobQueue\DuplicateJob $e) {
-    var_dump($e->id === $owner, $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
+    show('exception has the owner', $e->id === $owner);
+    show('message names both jobs', $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
 }
 try {
     $queue->retry([$ids[4], 'unknown']);
 } catch (JobQueue\NotFound $e) {
-    var_dump($e->ids === [$ids[4], 'unknown'], $e->getMessage()
+    show('exception lists both ids', $e->ids === [$ids[4], 'unknown']);
+    show('message gives both causes', $e->getMessage()
         === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
 }
 echo exception_class(fn () => $queue->retry(all: true)), "\n";
-var_dump($queue->forget(all: true), count($queue->jobs('two', State::Ready)));
+show('forgotten', $queue->forget(all: true));
+show('ready', count($queue->jobs('two', State::Ready)));
 // A job cannot be retried after its retention has expired, even before it is purged (rule F4)
 $brief = new Queue($dsn, ['keepDead' => 0.001]);
 $expired = $brief->push('brief', null, queue: 'brief');
@@ -84,32 +93,30 @@ echo exception_class(fn () => $queue->dead(reason: 'whatever')), "\n";
 ?>
 --EXPECT--
 u c b a a | b a a | a a | u c | 
-3 2
+dead in one: 3
+dead in two: 2
 ValueError: specify ids, a filter (queue, name, reason or age), or the option "all"
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: specify either ids or a filter, not both
-int(2)
-int(0)
-int(2)
-int(2)
-enum(JobQueue\State::Ready)
-int(0)
-array(1) {
-  ["i"]=>
-  int(0)
-}
+retried in a dry run: 2
+ready: 0
+retried by name: 2
+ready: 2
+state: \JobQueue\State::Ready
+failures: 0
+payload: {"i":0}
 no dead job has the id "unknown" (and 1 other) true
-NULL
-string(5) "ready"
-bool(true)
-bool(true)
-bool(true)
-bool(true)
+forgotten job: null
+retried job: "ready"
+exception has the owner: true
+message names both jobs: true
+exception lists both ids: true
+message gives both causes: true
 JobQueue\DuplicateJob
-int(1)
-int(2)
+forgotten: 1
+ready: 2
 p1 p2 p3 | p4 p5 p6 | p7
 p7 p6 | p5 p4 p3 p2 | p5 p4 p3 p2 | p6 p5 p4 p3 p2 p1
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)

@@ -4,6 +4,7 @@ chain(), batch(), graph() and the flow methods of Job (rules V1 to V8)
 jobqueue
 --FILE--
 <?php
+require __DIR__ . '/../_util/util.inc';
 use JobQueue\{AsJob, Job, JobDead, Queue, Worker};
 
 #[AsJob('square', queue: 'other')]
@@ -45,12 +46,14 @@ attempt(fn () => $queue->wait($id, 0));
 $work();
 $info = $queue->wait($id, 0);
 echo "$info->kind $info->state $info->done/$info->total $info->progress ", $queue->flowResult($id, 'sum'), "\n";
-var_dump($queue->flows() == [$queue->findFlow($id)], $queue->findFlow('other'));
+show('flows() agrees with findFlow()', $queue->flows() == [$queue->findFlow($id)]);
+show('unknown flow', $queue->findFlow('other'));
 
 echo "-- chain\n";
 $id = $queue->chain([new Square(2), 'next', 'next'], keepFor: 60);
 $work();
-var_dump($queue->flowResult($id), $queue->flowResult($id, 0));
+show('result of the chain', $queue->flowResult($id));
+show('result of member 0', $queue->flowResult($id, 0));
 $id = $queue->chain(['bad', 'note'], onFailure: 'cancel');
 $work();
 attempt(fn () => $queue->wait($id, 0));
@@ -64,7 +67,7 @@ echo 'cause: ', $queue->findFlow($id)->failedError, "\n";
 echo "-- batch\n";
 $id = $queue->batch(['split']);
 $work();
-var_dump($queue->flowResult($id, '#0'));
+show('result of the added member', $queue->flowResult($id, '#0'));
 attempt(fn () => $queue->batch((function () {
     yield from array_fill(0, 501, ['note', 'queue' => 'unused']);
     throw new RuntimeException('source');
@@ -80,7 +83,7 @@ attempt(fn () => $queue->batch(['x'], onFailure: 'stop'));
 attempt(fn () => $queue->flows(limit: -1));
 $queue->push('plain', queue: 'plain');
 attempt(fn () => $queue->reserve('plain')->resultOf('a'));
-var_dump(count($queue->flows()));
+show('flows', count($queue->flows()));
 
 echo "-- id\n";
 $create = fn () => $queue->chain(['x'], id: 'order-42', idempotent: true);
@@ -93,11 +96,11 @@ JobQueue\WaitTimeout: flow "flow~%s" did not finish within 0 s
 then true
 no payload true
 graph done 3/3 100 25
-bool(true)
-NULL
+flows() agrees with findFlow(): true
+unknown flow: null
 -- chain
-int(6)
-int(4)
+result of the chain: 6
+result of member 0: 4
 Queue job bad %s failed permanently: no
 hook flow~
 JobQueue\JobDead: flow "flow~%s" was cancelled: 0 done, 1 failed, 1 skipped (cancelled)
@@ -107,7 +110,7 @@ dead after the first: 0
 cause: no
 -- batch
 added true
-int(25)
+result of the added member: 25
 RuntimeException: source
 abandoned
 -- errors
@@ -118,7 +121,7 @@ ValueError: option "unique" cannot be used for a job in a flow
 ValueError: option "onFailure" must be continue or cancel, got "stop"
 ValueError: limit must be 1 to 1000, got -1
 ValueError: job "%s" is not in a flow, so it cannot read results
-int(5)
+flows: 5
 -- id
 same flow: true
 JobQueue\DuplicateJob: the id "order-42" belongs to flow "flow~%s"

@@ -12,7 +12,7 @@ use JobQueue\{GuardFailed, Queue};
 
 $queue = new Queue($dsn = store());
 $exceedsFive = fn (int $n) => statement('SELECT ? > ?', 'return tonumber(ARGV[1]) > tonumber(ARGV[2])', $n, 5);
-var_dump(strlen($queue->push('a', null, guard: $exceedsFive(6))));
+show('length of the id', strlen($queue->push('a', null, guard: $exceedsFive(6))));
 try {
     $queue->push('b', null, guard: $exceedsFive(5));
 } catch (GuardFailed $e) {
@@ -32,7 +32,7 @@ foreach ([5, [], [1], ['SELECT 1', 2], ['SELECT 1', [], 3], ['SELECT ?', [[]]], 
 echo exception_class(fn () => $queue->push('g', null, guard: ['this is neither SQL nor Lua'])), ' ', $queue->stats('default')->ready, "\n";
 ?>
 --EXPECTF--
-int(36)
+length of the id: 36
 guard_failed
 JobQueue\GuardFailed stored stored 3
 36 JobQueue\GuardFailed

@@ -14,16 +14,29 @@ use JobQueue\{Job, Queue, Worker};
 
 $dsn = store();
 $queue = new Queue($dsn);
-var_dump($queue->workers());
+show('workers before the run', $queue->workers());
 $worker = new Worker($queue, processes: 1, tries: 1, name: 'mailer 1');
 $worker->handle('inspect', function (Job $job) use ($dsn) {
     $workers = (new Queue($dsn))->workers();
     $info = $workers[0];
-    record($dsn, count($workers) . ' ' . json_encode([$info['host'] === gethostname(), $info['name'], $info['queues'], $info['handlers'], $info['processes'], $info['lease']]));
-    record($dsn, implode(' ', array_keys($info)));
-    $now = time();
-    record($dsn, json_encode([$info['id'] === $job->id ? 'the job' : substr_count($info['id'], ':'), $info['reserved'],
-        $info['startedAt']->getTimestamp() <= $now, $info['leaseExpiresAt']->getTimestamp() >= $now, $info['pid'] !== getmypid()]));
+    $facts = [
+        'workers' => count($workers),
+        'keys' => implode(' ', array_keys($info)),
+        'host is this one' => $info['host'] === gethostname(),
+        'name' => $info['name'],
+        'queues' => $info['queues'],
+        'handlers' => $info['handlers'],
+        'processes' => $info['processes'],
+        'lease' => $info['lease'],
+        'colons in the id' => substr_count($info['id'], ':'),
+        'reserved' => $info['reserved'],
+        'has started' => $info['startedAt']->getTimestamp() <= time(),
+        'lease is valid' => $info['leaseExpiresAt']->getTimestamp() >= time(),
+        'pid is not that of the child' => $info['pid'] !== getmypid(),
+    ];
+    foreach ($facts as $label => $value) {
+        record($dsn, "$label: " . json_encode($value));
+    }
 });
 $worker->handle('fails', fn () => throw new Exception('no'), version: 2);
 $queue->push('inspect');
@@ -32,29 +45,48 @@ foreach (range(1, 5) as $i) {
 }
 work($worker, 'default,other');
 echo implode("\n", ledger($dsn)), "\n";
-var_dump($queue->workers());
+show('workers after the run', $queue->workers());
 
-echo "forget: ", $queue->forget(all: true, dryRun: true), ' ', $queue->forget(queue: 'other'), ' ', $queue->forget(reason: 'crashed'), ' ',
-    $queue->forget(olderThan: 3600), ' ', $queue->forget(all: true), ' ', $queue->forget(all: true), "\n";
+show('deleted in a dry run', $queue->forget(all: true, dryRun: true));
+show('deleted by queue', $queue->forget(queue: 'other'));
+show('deleted by reason', $queue->forget(reason: 'crashed'));
+show('deleted by age', $queue->forget(olderThan: 3600));
+show('deleted with all', $queue->forget(all: true));
+show('deleted with all again', $queue->forget(all: true));
 print_exception(fn () => $queue->forget(reason: 'because'));
 
 $findings = array_values(array_filter($queue->doctor(), fn ($finding) => $finding['check'] !== 'durability')); // test servers are not configured for durability
 echo json_encode(array_keys($findings[0])), ' ', in_array('problem', array_column($findings, 'severity'), true) ? 'unhealthy' : 'healthy', "\n";
 $unreachable = new Queue('sqlite:///nowhere/at/all.db');
 $problems = array_filter($unreachable->doctor(), fn ($finding) => $finding['severity'] === 'problem');
-echo count($problems), ' ', str_contains(json_encode($problems, JSON_UNESCAPED_SLASHES), '/nowhere/at/all.db') ? 'named' : 'unnamed', "\n";
+show('problems', count($problems));
+show('they name the file', str_contains(json_encode($problems, JSON_UNESCAPED_SLASHES), '/nowhere/at/all.db'));
 print_exception(fn () => $unreachable->workers());
 ?>
 --EXPECTF--
-array(0) {
-}
-1 [true,"mailer 1",["default","other"],["inspect@1","fails@2"],1,30]
-id host name queues handlers pid processes running reserved startedAt leaseExpiresAt lease
-[2,%d,true,true,true]
-array(0) {
-}
-forget: 5 2 0 0 3 0
+workers before the run: []
+workers: 1
+keys: "id host name queues handlers pid processes running reserved startedAt leaseExpiresAt lease"
+host is this one: true
+name: "mailer 1"
+queues: ["default","other"]
+handlers: ["inspect@1","fails@2"]
+processes: 1
+lease: 30
+colons in the id: 2
+reserved: %d
+has started: true
+lease is valid: true
+pid is not that of the child: true
+workers after the run: []
+deleted in a dry run: 5
+deleted by queue: 2
+deleted by reason: 0
+deleted by age: 0
+deleted with all: 3
+deleted with all again: 0
 ValueError: reason must be %s, got "because"
 ["severity","check","text","advice"] healthy
-2 named
+problems: 2
+they name the file: true
 JobQueue\StoreException: sqlite: /nowhere/at/all.db: %s

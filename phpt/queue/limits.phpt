@@ -21,8 +21,11 @@ $job->done();
 $info = $queue->find($id);
 echo $info->blockedBy, ' ', get_class($info->blockedUntil), "\n";
 
-var_dump($queue->removeLimit('sync', 'shop:*'), $queue->removeLimit('sync', 'shop:*'));
-echo $queue->reserve('sync')->name, ' ', count($queue->limits('sync')), ' ', count($queue->limits('other')), "\n";
+show('limit removed', $queue->removeLimit('sync', 'shop:*'));
+show('removed again', $queue->removeLimit('sync', 'shop:*'));
+show('reserved', $queue->reserve('sync')->name);
+show('limits of sync', count($queue->limits('sync')));
+show('limits of other', count($queue->limits('other')));
 
 foreach ([['sync'], ['sync', null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
     echo exception_class(fn () => $queue->limit(...$arguments)), "\n";
@@ -33,9 +36,11 @@ foreach ([['sync'], ['sync', null, 2], ['sync', 'concurency' => 2], ['sync', "a\
 {"queue":"sync","group":"shop:*","concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
 group_concurrency
 group_rate DateTimeImmutable
-bool(true)
-bool(false)
-b 1 0
+limit removed: true
+removed again: false
+reserved: "b"
+limits of sync: 1
+limits of other: 0
 ValueError
 ArgumentCountError
 ValueError

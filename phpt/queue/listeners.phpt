@@ -25,21 +25,21 @@ $queue->on('job.pushed', function (Event $e) use ($queue) {
 });
 ini_set('error_log', '/dev/null');
 $queue->on('job.pushed', fn () => throw new DomainException('listener'));
-echo strlen($queue->push('a')), "\n";
+show('length of the id', strlen($queue->push('a')));
 $queue->pushMany([['b', null, 'queue' => 'more'], ['c', fn () => 1], new SendMail(2)]);
 $queue->push(new SendMail(3)); // the event has the job's name, not the class name
 print_exception(fn () => $queue->on('job.done', 'strlen'));
 print_exception(fn () => $queue->on('job.processed', 'strlen'));
 // The garbage collector finds the cycle between the queue and its listener.
 $queue = null;
-var_dump(gc_collect_cycles() > 0);
+show('cycle collected', gc_collect_cycles() > 0);
 ?>
 --EXPECT--
 job.pushed a 36 default default NULL 1
-36
+length of the id: 36
 job.pushed b 36 default more NULL 2
 job.pushed mail.send 36 default default NULL 2
 job.pushed mail.send 36 default default NULL 3
 ValueError: unknown event "job.done" (allowed for a Queue: job.pushed)
 ValueError: "job.processed" is an event of a Worker, not of a Queue
-bool(true)
+cycle collected: true

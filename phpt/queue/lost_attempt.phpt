@@ -19,14 +19,16 @@ $info = $other->find($id);
 echo $info->reason, ' ', $info->crashes, ': ', $info->lastError['message'], "\n";
 foreach ($info->history as $entry) {
     echo $entry['outcome'], ': ', $entry['message'], "\n";
-    var_dump($entry['worker'] === $info->reservedBy, $entry['worker'] !== '', abs($entry['ended']->getTimestamp() - time()) < 60);
+    show('worker equals reservedBy', $entry['worker'] === $info->reservedBy);
+    show('worker is not empty', $entry['worker'] !== '');
+    show('ended recently', abs($entry['ended']->getTimestamp() - time()) < 60);
 }
 echo exception_class(fn () => $lost->done()), "\n";
 ?>
 --EXPECT--
 crashed 1: the process or the worker that ran the job died
 lease_lost: the worker's lease expired while the job was running or about to run
-bool(false)
-bool(true)
-bool(true)
+worker equals reservedBy: false
+worker is not empty: true
+ended recently: true
 JobQueue\LeaseLost

@@ -38,7 +38,10 @@ echo implode(' ', array_keys($json)), "\n", implode(' ', array_keys($json['per_m
     $queue->push('manual', null, queue: 'manual');
     $queue->reserve('manual')->done();
 })();
-echo $total('manual', 'pushed'), ' ', $total('manual', 'done'), ' ', json_encode($queue->stats('manual', 0)->perMinute), ' ', json_encode($queue->allStats()['manual']->perMinute), "\n";
+show('pushed', $total('manual', 'pushed'));
+show('done', $total('manual', 'done'));
+show('metrics of 0 minutes', $queue->stats('manual', 0)->perMinute);
+show('metrics in allStats()', $queue->allStats()['manual']->perMinute);
 print_exception(fn () => $queue->stats('manual', 1441));
 
 $checks = array_filter($queue->doctor(audit: true), fn ($finding) => $finding['check'] === 'audit');
@@ -55,6 +58,9 @@ timedOut 0
 now 7
 queue ready delayed blocked reserved dead paused backlog oldest_ready_age capacity per_minute
 at pushed done failed retried crashed released timed_out runs up_to count
-1 1 [] []
+pushed: 1
+done: 1
+metrics of 0 minutes: []
+metrics in allStats(): []
 ValueError: minutes must be between 0 and 1440, 1441 given
 audited healthy

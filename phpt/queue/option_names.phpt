@@ -18,7 +18,7 @@ foreach ([null, [], new stdClass] as $value) {
 print_exception(fn () => $queue->push('x', null, ...['expires' . "\0" => 5]));
 print_exception(fn () => $queue->push('x', 1, trys: 2));
 print_exception(fn () => new Worker($queue, processes: [2]));
-echo count($queue->pushMany([['x', 1, 'tries' => null]])), "\n";
+show('results', count($queue->pushMany([['x', 1, 'tries' => null]])));
 foreach ([['x', 1, "delay\0x" => 5], ['x', 1, 'tracked' => null], ['x', 1, 'delay' => [5]]] as $item) {
     echo $queue->pushMany([$item])[0]->getMessage(), "\n";
 }
@@ -46,7 +46,7 @@ ValueError: option "delay" belongs to push, not to the connection
 ValueError: an option name must not contain a NUL byte
 ValueError: unknown option "trys", did you mean "tries"?
 TypeError: processes: expected a number, got array
-1
+results: 1
 an option name must not contain a NUL byte
 unknown option "tracked", did you mean "track"?
 delay: expected a number, got array

@@ -23,7 +23,7 @@ foreach ([['migrate' => 'no'], ['prefix' => 5]] as $options) {
 
 // Numbers may be strings, because they often come from the environment.
 new Worker($queue, tries: '5', prefetch: 'auto', once: true, dontRetry: ['App\\NoStock']);
-var_dump($queue->stats('default')->ready);
+show('ready', $queue->stats('default')->ready);
 ?>
 --EXPECT--
 TypeError: track: expected true or false, got string
@@ -43,4 +43,4 @@ TypeError: dontRetry: expected a string or a list of strings, got int
 ValueError: option "prefetch" must be auto, or 0 to 100000 (0 = none), got "many"
 TypeError: migrate: expected true or false, got string
 TypeError: prefix: expected a string, got int
-int(1)
+ready: 1

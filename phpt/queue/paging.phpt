@@ -37,9 +37,10 @@ foreach ([store(), 'memory:'] as $dsn) {
     $seen = [];
     for ($after = null; $page = $queue->dead('dead', limit: 10, after: $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
-        echo $queue->forget([end($page)->id, end($page)->id]); // a repeated id counts once
+        echo 'forgotten: ', $queue->forget([end($page)->id, end($page)->id]), "\n"; // a repeated id counts once
     }
-    echo "\n", implode(', ', $seen), "\n", $queue->stats('dead')->dead, "\n";
+    echo implode(', ', $seen), "\n";
+    show('dead', $queue->stats('dead')->dead);
     print_exception(fn () => (new Queue($dsn))->dead('dead', after: 'dead01'));
     print_exception(fn () => $queue->dead('dead', after: 'never'));
     print_exception(fn () => $queue->forget(['never', 'never']));
@@ -48,17 +49,25 @@ foreach ([store(), 'memory:'] as $dsn) {
 --EXPECT--
 ready01-ready10 10, ready11-ready20 10, ready21-ready30 10, ready31-ready40 10, ready41-ready50 10
 ready51 ready52
-11111
+forgotten: 1
+forgotten: 1
+forgotten: 1
+forgotten: 1
+forgotten: 1
 dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-dead01 10
-45
+dead: 45
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 JobQueue\NotFound: no dead job has the id "never"
 ready01-ready10 10, ready11-ready20 10, ready21-ready30 10, ready31-ready40 10, ready41-ready50 10
 ready51 ready52
-11111
+forgotten: 1
+forgotten: 1
+forgotten: 1
+forgotten: 1
+forgotten: 1
 dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-dead01 10
-45
+dead: 45
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 JobQueue\NotFound: no dead job has the id "never"

@@ -45,7 +45,8 @@ echo 'lost by the parent: ', count(array_diff($sockets, $open())), "\n";
 $worker = new Worker(new Queue($dsn), processes: 2);
 $worker->on('worker.starting', fn () => $push(['queue' => 'other']));
 $worker->handle('job', fn () => $push(['queue' => 'results']));
-echo 'worker: ', work($worker), ' ', (new Queue($dsn))->stats('results')->ready, "\n";
+show('exit code', work($worker));
+show('ready', (new Queue($dsn))->stats('results')->ready);
 
 foreach ([$dsn, store()] as $each) {
     chdir(test_dir($each));
@@ -60,6 +61,7 @@ other options: 2
 many options: 8
 shared with a child: 0
 lost by the parent: 0
-worker: 0 14
+exit code: 0
+ready: 14
 relative path: 1
 relative path: 1

@@ -15,9 +15,12 @@ $results = $queue->pushMany([
     ['f', 6, 'prio' => 1], ['f', 6, 'tries' => -1], 'g', [5], ['h', 1, 2, 3], ['u', 1, 'unique' => 5], ['v', 1, 'guard' => 'neither SQL nor Lua'], ['i', null, 'context' => ['t' => 'x']],
 ]);
 foreach ($results as $i => $result) {
-    echo $i, ' ', is_string($result) ? strlen($result) : get_class($result) . ' ' . ($result->errorCode ?? '-'), "\n";
+    echo $i, ' ', is_string($result) ? 'id of length ' . strlen($result) : get_class($result) . ' ' . ($result->errorCode ?? '-'), "\n";
 }
-var_dump($results[3], $results[4]->id, $queue->find($results[12])->context, $queue->find($results[2])->priority);
+show('given id', $results[3]);
+show('id of the duplicate', $results[4]->id);
+show('context', $queue->find($results[12])->context);
+show('priority', $queue->find($results[2])->priority);
 
 $before = memory_get_usage();
 $chunks = $largest = $count = 0;
@@ -30,7 +33,12 @@ $returned = $queue->pushMany((function () {
     $largest = max($largest, count($chunk));
     $count += count(array_filter($chunk, 'is_string'));
 });
-var_dump($returned, $count, $largest <= 500, $chunks >= 40, memory_get_usage() - $before < 200000, $queue->stats('bulk')->ready);
+show('returned with a callback', $returned);
+show('ids passed to the callback', $count);
+show('chunks have at most 500 jobs', $largest <= 500);
+show('at least 40 chunks', $chunks >= 40);
+show('memory is bounded', memory_get_usage() - $before < 200000);
+show('ready', $queue->stats('bulk')->ready);
 
 // A generator's exception propagates after the jobs that it yielded are stored.
 print_exception(fn () => $queue->pushMany((function () {
@@ -38,9 +46,10 @@ print_exception(fn () => $queue->pushMany((function () {
     yield ['x', 2, 'queue' => 'broken'];
     throw new DomainException('no more');
 })()));
-var_dump($queue->stats('broken')->ready);
+show('stored before the generator threw', $queue->stats('broken')->ready);
 print_exception(fn () => $queue->pushMany([['x', 1, 'queue' => 'listener']], fn () => throw new DomainException('chunk')));
-var_dump($queue->stats('listener')->ready, $queue->pushMany([]));
+show('stored before the callback threw', $queue->stats('listener')->ready);
+show('result of an empty list', $queue->pushMany([]));
 
 // push() and pushMany() report the same mistake with the same exception.
 foreach ([['prio' => 1], ['tries' => -1], ['guard' => 'neither SQL nor Lua']] as $options) {
@@ -48,7 +57,7 @@ foreach ([['prio' => 1], ['tries' => -1], ['guard' => 'neither SQL nor Lua']] as
         $queue->push('same', null, ...$options);
     } catch (Throwable $e) {
         $fromBulk = $queue->pushMany([['same', null] + $options])[0];
-        var_dump($fromBulk::class === $e::class && $fromBulk->getMessage() === $e->getMessage());
+        show('same exception', $fromBulk::class === $e::class && $fromBulk->getMessage() === $e->getMessage());
     }
 }
 // An item that is not a job fails the whole call. Earlier items are stored.
@@ -56,49 +65,44 @@ foreach ([array_fill(0, 20000, ['name' => 'x', 'payload' => 1]), [5], [null], [[
     print_exception(fn () => $queue->pushMany($jobs));
 }
 print_exception(fn () => $queue->pushMany([new stdClass()]));
-var_dump($queue->stats('first')->ready);
+show('stored before the invalid item', $queue->stats('first')->ready);
 ?>
 --EXPECT--
-0 36
+0 id of length 36
 1 JobQueue\PayloadException payload
-2 36
-3 5
+2 id of length 36
+3 id of length 5
 4 JobQueue\DuplicateJob duplicate
 5 ValueError -
 6 ValueError -
-7 36
+7 id of length 36
 8 TypeError -
 9 ValueError -
 10 TypeError -
 11 ValueError -
-12 36
-string(5) "twice"
-string(5) "twice"
-array(1) {
-  ["t"]=>
-  string(1) "x"
-}
-int(2)
-array(0) {
-}
-int(20000)
-bool(true)
-bool(true)
-bool(true)
-int(20000)
+12 id of length 36
+given id: "twice"
+id of the duplicate: "twice"
+context: {"t":"x"}
+priority: 2
+returned with a callback: []
+ids passed to the callback: 20000
+chunks have at most 500 jobs: true
+at least 40 chunks: true
+memory is bounded: true
+ready: 20000
 DomainException: no more
-int(2)
+stored before the generator threw: 2
 DomainException: chunk
-int(1)
-array(0) {
-}
-bool(true)
-bool(true)
-bool(true)
+stored before the callback threw: 1
+result of an empty list: []
+same exception: true
+same exception: true
+same exception: true
 TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got an array without a name
 TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got int
 TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got null
 TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got an array without a name
 TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got int
 ValueError: class stdClass is not a job class: it lacks the attribute #[JobQueue\AsJob]
-int(1)
+stored before the invalid item: 1

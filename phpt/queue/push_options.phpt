@@ -15,12 +15,18 @@ echo "$id {$info->name} {$info->queue} {$info->version} {$info->priority} {$info
 $options = $info->options;
 ksort($options);
 echo implode(' ', array_keys($options)), "\n";
-var_dump($info->options['tries'], $info->options['timeout'], $info->options['backoff'] ?? null);
-var_dump($info->availableAt > $info->enqueuedAt, $info->diedAt, $info->lastError, $info->history, $info->payloadError);
+show('tries', $info->options['tries']);
+show('timeout', $info->options['timeout']);
+show('backoff', $info->options['backoff'] ?? null);
+show('delayed', $info->availableAt > $info->enqueuedAt);
+show('diedAt', $info->diedAt);
+show('lastError', $info->lastError);
+show('history', $info->history);
+show('payloadError', $info->payloadError);
 
 // The unique key is in use, so the first job's id is returned.
-var_dump($queue->push('mail.send', ['n' => 2], queue: 'mail:{fast} ünï', unique: 'k') === $id);
-var_dump($queue->push('mail.send', null, queue: 'other', unique: 'k') !== $id);
+show('same key returns the first id', $queue->push('mail.send', ['n' => 2], queue: 'mail:{fast} ünï', unique: 'k') === $id);
+show('same key in another queue is a new job', $queue->push('mail.send', null, queue: 'other', unique: 'k') !== $id);
 try {
     $queue->push('mail.send', null, id: 'order:17');
 } catch (JobQueue\DuplicateJob $e) {
@@ -41,22 +47,21 @@ foreach ([
 ] as $call) {
     echo exception_class($call), "\n";
 }
-var_dump($queue->stats('default')->backlog);
+show('backlog', $queue->stats('default')->backlog);
 ?>
 --EXPECTF--
 order:17 mail.send mail:{fast} ünï 2 7 delayed abc
 %s
-int(5)
-float(1.5)
-%s
-bool(true)
-NULL
-NULL
-array(0) {
-}
-NULL
-bool(true)
-bool(true)
+tries: 5
+timeout: 1.5
+backoff: "1,2.5,300"
+delayed: true
+diedAt: null
+lastError: null
+history: []
+payloadError: null
+same key returns the first id: true
+same key in another queue is a new job: true
 JobQueue\DuplicateJob order:17 duplicate false
 ready
 ValueError
@@ -80,4 +85,4 @@ ValueError
 TypeError
 ValueError
 ValueError
-int(0)
+backlog: 0

@@ -11,18 +11,21 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Queue, State};
 
 $queue = new Queue(store());
-var_dump($queue->reserve());
+show('reserved from an empty queue', $queue->reserve());
 foreach ([['low', 0], ['high', 5], ['low2', 0]] as [$name, $priority]) {
     $queue->push($name, $name, priority: $priority, queue: 'work', context: ['k' => 'v']);
 }
 $job = $queue->reserve('empty,work', lease: 10);
 echo "{$job->name} {$job->queue} {$job->attempt} {$job->deliveries} {$job->context['k']} {$job->payload}\n";
-var_dump($queue->find($job->id)->state === State::Reserved, $job->age() >= 0, $job->isCancelled(), $job->isStopping());
+show('state is reserved', $queue->find($job->id)->state === State::Reserved);
+show('age is not negative', $job->age() >= 0);
+show('cancelled', $job->isCancelled());
+show('stopping', $job->isStopping());
 $job->extend();
 $job->checkpoint();
 $job->done();
 print_exception(fn () => $job->release());
-var_dump($queue->find($job->id));
+show('job after done()', $queue->find($job->id));
 
 $job = $queue->reserve(['work']);
 $job->retry(0.001, new DomainException('again'));
@@ -32,7 +35,8 @@ echo job_summary($info), ' ', $info->lastError['class'], ' ', $info->lastError['
 $job = $queue->reserve('work');
 $job->fail(new LogicException('never', 0, new RuntimeException('deeper')));
 echo job_summary($info = $queue->find($job->id)), "\n";
-var_dump(str_contains($info->lastError['trace'], 'Previous: RuntimeException: deeper'), basename($info->lastError['location']));
+show('trace has the previous exception', str_contains($info->lastError['trace'], 'Previous: RuntimeException: deeper'));
+show('location', basename($info->lastError['location']));
 
 wait_until(fn () => ($job = $queue->reserve('work')) !== null, 'the retried job is due');
 print_exception(fn () => $queue->reserve('a', -1));
@@ -49,33 +53,34 @@ $queue->push('fenced', null, queue: 'fence');
 $stale = $queue->reserve('fence', lease: 1);
 $fresh = null;
 wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to expire');
-var_dump($fresh->fence > $stale->fence, $fresh->id === $stale->id);
+show('fence has increased', $fresh->fence > $stale->fence);
+show('same job', $fresh->id === $stale->id);
 foreach (['done', 'release', 'delete', 'extend'] as $method) {
     echo $method, ' ', exception_class(fn () => $stale->$method()), "\n";
 }
 $fresh->done();
 ?>
 --EXPECTF--
-NULL
+reserved from an empty queue: null
 high work 1 1 v high
-bool(true)
-bool(true)
-bool(false)
-bool(false)
+state is reserved: true
+age is not negative: true
+cancelled: false
+stopping: false
 LogicException: release(): the job's outcome is already set (done)
-NULL
+job after done(): null
 low %s - failed failures=1 crashes=0 releases=0 DomainException again
 low2 dead failed_by_handler failed failures=%d crashes=0 releases=0
-bool(true)
-string(%d) "reserve.php:%d"
+trace has the previous exception: true
+location: "reserve.php:%d"
 ValueError: lease must be a number of seconds, 0 or more
 TypeError: queues: expected a list of strings, got an element of type int
 ValueError: queues: a queue name must be 1 to 128 bytes without control characters
 Error: Trying to clone an uncloneable object of class JobQueue\Job
 Exception: Serialization of 'JobQueue\Queue' is not allowed
 ReflectionException: Class JobQueue\Job is an internal class marked as final that cannot be instantiated without invoking its constructor
-bool(true)
-bool(true)
+fence has increased: true
+same job: true
 done JobQueue\LeaseLost
 release JobQueue\LeaseLost
 delete JobQueue\LeaseLost

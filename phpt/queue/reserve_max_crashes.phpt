@@ -12,7 +12,7 @@ $queue = new JobQueue\Queue(store(), ['maxCrashes' => 1]);
 $id = $queue->push('abandoned', tries: 0);
 $job = $queue->reserve(lease: 1);
 wait_until(fn () => $queue->reserve(lease: 1) || $queue->find($id)->reason, 'the lease to expire');
-var_dump($queue->find($id)->reason);
+show('reason', $queue->find($id)->reason);
 ?>
 --EXPECTF--
-string(7) "crashed"
+reason: "crashed"

@@ -28,17 +28,22 @@ foreach ($same as $label => $value) {
         var_dump(round_trip($queue, $value));
     }
 }
-var_dump(is_nan(round_trip($queue, NAN)), 1 / round_trip($queue, 1e-320) > 0, fdiv(1, round_trip($queue, -0.0)) === -INF);
+show('NAN', is_nan(round_trip($queue, NAN)));
+show('subnormal number', 1 / round_trip($queue, 1e-320) > 0);
+show('negative zero', fdiv(1, round_trip($queue, -0.0)) === -INF);
 
 $sparse = [1, 2, 3];
 unset($sparse[1]);
-var_dump(round_trip($queue, $sparse) === [0 => 1, 2 => 3]);
-var_dump(round_trip($queue, [Suit::Hearts, Level::High]) === ['h', 3]);
-var_dump(round_trip($queue, (object) ['a' => 1, '5' => (object) []]) === ['a' => 1, 5 => []]);
-var_dump((string) round_trip($queue, new Bytes('plain')));
-var_dump(round_trip($queue, new BigInt('-9223372036854775808')) === PHP_INT_MIN, round_trip($queue, new BigInt(7)) === 7);
+show('sparse array', round_trip($queue, $sparse) === [0 => 1, 2 => 3]);
+show('enums become their values', round_trip($queue, [Suit::Hearts, Level::High]) === ['h', 3]);
+show('objects become arrays', round_trip($queue, (object) ['a' => 1, '5' => (object) []]) === ['a' => 1, 5 => []]);
+show('Bytes', (string) round_trip($queue, new Bytes('plain')));
+show('smallest BigInt becomes an int', round_trip($queue, new BigInt('-9223372036854775808')) === PHP_INT_MIN);
+show('small BigInt becomes an int', round_trip($queue, new BigInt(7)) === 7);
 $large = round_trip($queue, new BigInt('18446744073709551615'));
-var_dump($large instanceof BigInt, $large->value, "$large");
+show('large BigInt stays one', $large instanceof BigInt);
+show('its value', $large->value);
+show('as a string', "$large");
 
 foreach ([new DateTime('2026-10-25 02:30:00.190432 Europe/Berlin'), new DateTimeImmutable('@-1.5'), new DateTimeImmutable('0001-01-01 UTC'),
              new DateTimeImmutable('@317368281600.25')] as $date) {
@@ -49,26 +54,26 @@ foreach ([new DateTime('2026-10-25 02:30:00.190432 Europe/Berlin'), new DateTime
 // References and shared objects are stored by value.
 $a = [1 => ['a' => 'x'], 30 => ['b' => 'y'], 2 => ['c' => 'z']];
 $a[0]['children'][2] = &$a[1];
-var_dump(round_trip($queue, $a) === [1 => ['a' => 'x'], 30 => ['b' => 'y'], 2 => ['c' => 'z'], 0 => ['children' => [2 => ['a' => 'x']]]]);
+show('references', round_trip($queue, $a) === [1 => ['a' => 'x'], 30 => ['b' => 'y'], 2 => ['c' => 'z'], 0 => ['children' => [2 => ['a' => 'x']]]]);
 $object = (object) ['n' => 1];
-var_dump(round_trip($queue, [$object, $object]) === [['n' => 1], ['n' => 1]]);
+show('one object twice', round_trip($queue, [$object, $object]) === [['n' => 1], ['n' => 1]]);
 ?>
 --EXPECT--
-bool(true)
-bool(true)
-bool(true)
-bool(true)
-bool(true)
-bool(true)
-string(5) "plain"
-bool(true)
-bool(true)
-bool(true)
-string(20) "18446744073709551615"
-string(20) "18446744073709551615"
+NAN: true
+subnormal number: true
+negative zero: true
+sparse array: true
+enums become their values: true
+objects become arrays: true
+Bytes: "plain"
+smallest BigInt becomes an int: true
+small BigInt becomes an int: true
+large BigInt stays one: true
+its value: "18446744073709551615"
+as a string: "18446744073709551615"
 DateTimeImmutable 2026-10-25 00:30:00.190432 UTC true
 DateTimeImmutable 1969-12-31 23:59:58.500000 UTC true
 DateTimeImmutable 0001-01-01 00:00:00.000000 UTC true
 DateTimeImmutable 12027-01-01 00:00:00.250000 +00:00 true
-bool(true)
-bool(true)
+references: true
+one object twice: true

@@ -34,7 +34,9 @@ foreach (['rollBack', 'commit'] as $i => $end) {
     $info = $queue->find($id);
     echo "$end $result ", $info ? $info->state->value : 'not stored', ' ', $queue->stats('mail')->ready, "\n";
 }
-var_dump($info->payload['text'], bin2hex($info->payload['raw']), $info->context);
+show('text', $info->payload['text']);
+show('bytes', bin2hex($info->payload['raw']));
+show('context', $info->context);
 
 // A push that stores nothing says why in its result row, and the transaction continues. "conflict"
 // means that the unique key is in use or that an idempotent push was repeated. "duplicate" means
@@ -47,7 +49,8 @@ echo run_statement($pdo, $queue->pushStatement('more', null, queue: 'full'))[1],
 echo run_statement($pdo, $queue->pushStatement('again', null, id: 'owner'))[1], "\n";
 echo implode(' ', run_statement($pdo, $queue->pushStatement('again', null, id: 'owner', idempotent: true))), "\n";
 $pdo->commit();
-echo $pdo->query('SELECT count(*) FROM orders WHERE id = 10')->fetchColumn(), ' ', $queue->stats('full')->ready, "\n";
+show('orders', (int) $pdo->query('SELECT count(*) FROM orders WHERE id = 10')->fetchColumn());
+show('ready in the full queue', $queue->stats('full')->ready);
 
 // The job's completion commits together with the application's writes.
 foreach (['rollBack', 'commit'] as $i => $end) {
@@ -106,22 +109,21 @@ $pdo->rollBack();
 echo $queue->find($fresh->id)->state->value, "\n";
 $fresh->done();
 print_exception(fn () => $queue->pushStatement('x', placeholders: ':name'));
-echo preg_match('/\?/', $queue->pushStatement('x')[0]), ' ', preg_match('/\$1\b/', $queue->pushStatement('x', placeholders: '$')[0]), "\n";
+show('has ? placeholders', preg_match('/\?/', $queue->pushStatement('x')[0]));
+show('has $1 placeholders', preg_match('/\$1\b/', $queue->pushStatement('x', placeholders: '$')[0]));
 ?>
 --EXPECTF--
 rollBack stored not stored 0
 commit stored ready 1
-string(7) "Grüße"
-string(18) "00ff80206279746573"
-array(1) {
-  ["trace"]=>
-  string(3) "x y"
-}
+text: "Gr\u00fc\u00dfe"
+bytes: "00ff80206279746573"
+context: {"trace":"x y"}
 owner conflict
 full
 duplicate
 owner conflict
-1 1
+orders: 1
+ready in the full queue: 1
 rollBack reserved
 commit gone
 no result
@@ -130,4 +132,5 @@ null
 rejected
 reserved
 ValueError: placeholders must be "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params), ":name" given
-1 1
+has ? placeholders: 1
+has $1 placeholders: 1

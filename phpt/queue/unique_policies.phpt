@@ -12,15 +12,16 @@ use JobQueue\{DuplicateJob, Queue, Worker};
 
 $queue = new Queue($dsn = store());
 $first = $queue->push('sync', 1, unique: 'account 7');
-var_dump($queue->push('sync', 2, unique: 'account 7') === $first, $queue->find($first)->payload);
+show('keep returns the owner', $queue->push('sync', 2, unique: 'account 7') === $first);
+show('payload', $queue->find($first)->payload);
 try {
     $queue->push('sync', 3, unique: 'account 7', onDuplicate: 'error');
 } catch (DuplicateJob $e) {
-    var_dump($e->id === $first);
+    show('exception has the owner', $e->id === $first);
 }
 
 // Debouncing: the last push determines the payload and the delay.
-var_dump($queue->push('sync', 4, unique: 'account 7', onDuplicate: 'replace', maxWait: 600, delay: 60) === $first);
+show('replace returns the owner', $queue->push('sync', 4, unique: 'account 7', onDuplicate: 'replace', maxWait: 600, delay: 60) === $first);
 $info = $queue->find($first);
 echo $info->state->value, ' ', $info->payload, "\n";
 $queue->push('sync', 5, unique: 'account 7', onDuplicate: 'replace', maxWait: 600);
@@ -30,8 +31,9 @@ echo $job->id === $first ? 'the first' : 'another', ' ', $job->payload, "\n";
 // The job that has the key is now reserved and cannot be replaced. The next push creates a
 // successor, and later pushes replace that successor.
 $successor = $queue->push('sync', 6, unique: 'account 7', onDuplicate: 'replace');
-var_dump($successor !== $first, $queue->push('sync', 7, unique: 'account 7', onDuplicate: 'replace') === $successor);
-var_dump($queue->reserve());
+show('successor has a new id', $successor !== $first);
+show('replace updates the successor', $queue->push('sync', 7, unique: 'account 7', onDuplicate: 'replace') === $successor);
+show('reserved while the owner runs', $queue->reserve());
 $job->done();
 $job = $queue->reserve();
 echo $job->id === $successor ? 'the successor' : 'another', ' ', $job->payload, "\n";
@@ -50,10 +52,12 @@ echo implode(', ', ledger($dsn)), "\n";
 
 // An idempotent push can be repeated.
 $id = $queue->push('bill', 1, id: 'bill-7', idempotent: true);
-var_dump($queue->push('bill', 1, id: 'bill-7', idempotent: true), $queue->stats('default')->ready);
+show('repeated push', $queue->push('bill', 1, id: 'bill-7', idempotent: true));
+show('ready', $queue->stats('default')->ready);
 echo exception_class(fn () => $queue->push('bill', 1, id: 'bill-7')), "\n";
 $queue->reserve()->done();
-var_dump($queue->push('bill', 1, id: 'bill-7', idempotent: true), $queue->stats('default')->ready);
+show('repeated push after done', $queue->push('bill', 1, id: 'bill-7', idempotent: true));
+show('ready', $queue->stats('default')->ready);
 
 foreach ([['onDuplicate' => 'replace'], ['uniqueScope' => 'until_started'], ['unique' => 'k', 'maxWait' => 5], ['idempotent' => true],
     ['id' => 'x', 'idempotentFor' => 5], ['unique' => 'k', 'onDuplicate' => 'drop']] as $options) {
@@ -61,22 +65,22 @@ foreach ([['onDuplicate' => 'replace'], ['uniqueScope' => 'until_started'], ['un
 }
 ?>
 --EXPECTF--
-bool(true)
-int(1)
-bool(true)
-bool(true)
+keep returns the owner: true
+payload: 1
+exception has the owner: true
+replace returns the owner: true
 delayed 4
 the first 5
-bool(true)
-bool(true)
-NULL
+successor has a new id: true
+replace updates the successor: true
+reserved while the owner runs: null
 the successor 7
 scan 1, scan 2
-string(6) "bill-7"
-int(1)
+repeated push: "bill-7"
+ready: 1
 JobQueue\DuplicateJob
-string(6) "bill-7"
-int(0)
+repeated push after done: "bill-7"
+ready: 0
 ValueError: %Aunique%A
 ValueError: %Aunique%A
 ValueError: %Areplace%A

@@ -24,14 +24,15 @@ $worker->handle('prints', function () use ($dsn) {
 });
 $queue->push('breaks');
 $queue->push('prints');
-echo work($worker), "\n";
+show('exit code', work($worker));
 echo implode("\n", ledger($dsn)), "\n";
-var_dump(count($queue->dead()), ini_get('ignore_user_abort'));
+show('dead', count($queue->dead()));
+show('ignore_user_abort', ini_get('ignore_user_abort'));
 ?>
 --EXPECT--
 output works again in the next job
-0
+exit code: 0
 continued after the write failed
 the next job ran
-int(0)
-string(1) "0"
+dead: 0
+ignore_user_abort: "0"

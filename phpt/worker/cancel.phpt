@@ -66,7 +66,7 @@ $queue->cancel('waits');
 echo $queue->find('waits')->state->value, ' ', $queue->find('waits')->reason, "\n";
 $queue->push('throws', id: 'reserved', queue: 'other');
 $job = $queue->reserve('other');
-var_dump($job->isCancelled());
+show('cancelled', $job->isCancelled());
 $queue->cancel('reserved');
 wait_until(fn () => $job->isCancelled(), 'the reserved job is cancelled');
 echo exception_class(fn () => $job->checkpoint()), "\n";
@@ -74,7 +74,7 @@ $job->retry();
 echo $queue->find('reserved')->state->value, ' ', $queue->find('reserved')->reason, "\n";
 posix_kill($pid, SIGTERM);
 pcntl_waitpid($pid, $status);
-echo pcntl_wexitstatus($status), "\n";
+show('exit code', pcntl_wexitstatus($status));
 ?>
 --EXPECT--
 returns: begin, seen; gone
@@ -82,7 +82,7 @@ checks: begin, cancelled: the job was cancelled; dead cancelled
 throws: begin; dead cancelled
 sleeps: begin, cancelled: the job was cancelled; dead cancelled
 dead cancelled
-bool(false)
+cancelled: false
 JobQueue\JobStop
 dead cancelled
-0
+exit code: 0

@@ -14,29 +14,29 @@ $queue = new Queue($dsn);
 $queue->push('hello', 'world');
 $queue->push('hello', 'queue', queue: 'other');
 $worker = (new Worker($queue, output: 'quiet'))->handle('hello', fn ($job, $payload) => record($dsn, "$payload"));
-var_dump(Console::run(['app', 'work', '--stop-when-empty', '--queue=default,other', '--processes=1'], $worker));
+show('exit code with a worker', Console::run(['app', 'work', '--stop-when-empty', '--queue=default,other', '--processes=1'], $worker));
 print_r(ledger($dsn));
 file_put_contents($bootstrap = test_dir($dsn) . '/bootstrap.php', '<?php return (new JobQueue\Worker(new JobQueue\Queue(' . var_export($dsn, true)
     . '), output: "quiet"))->handle("hello", fn ($job, $payload) => record(' . var_export($dsn, true) . ', "bootstrap $payload"));');
 $queue->push('hello', 'again');
-var_dump(Console::run(['app', 'work', "--bootstrap=$bootstrap", '--once']));
+show('exit code with a bootstrap file', Console::run(['app', 'work', "--bootstrap=$bootstrap", '--once']));
 print_r(array_slice(ledger($dsn), 2));
-var_dump(Console::run(['app', 'work', '--bootstrap=' . __DIR__, '--once']));
+show('exit code with a directory as bootstrap', Console::run(['app', 'work', '--bootstrap=' . __DIR__, '--once']));
 print_exception(fn () => Console::run([5]));
-var_dump(Console::run(['app', 'ping', "--dsn=$dsn", '--quiet']));
+show('exit code of ping', Console::run(['app', 'ping', "--dsn=$dsn", '--quiet']));
 ?>
 --EXPECTF--
-int(0)
+exit code with a worker: 0
 Array
 (
     [0] => world
     [1] => queue
 )
-int(0)
+exit code with a bootstrap file: 0
 Array
 (
     [0] => bootstrap again
 )
-%Aint(2)
+%Aexit code with a directory as bootstrap: 2
 TypeError: argv: expected a list of strings without NUL bytes
-%Aint(0)
+%Aexit code of ping: 0

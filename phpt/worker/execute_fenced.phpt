@@ -39,15 +39,16 @@ $stale = $queue->reserve('fence', lease: 1);
 wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to expire');
 echo exception_class(fn () => $stale->executeFenced($add(1000))), "\n";
 echo exception_class(fn () => $fresh->executeFenced(['neither SQL nor Lua'])), "\n";
-var_dump((int) $fresh->executeFenced($sum));
+show('sum', (int) $fresh->executeFenced($sum));
 print_exception(fn () => $fresh->executeFenced(['SELECT 1', 'x']));
 $same = $fresh->fingerprint();
-var_dump(strlen($same), $stale->fingerprint() === $same);
+show('length of the fingerprint', strlen($same));
+show('same for both deliveries', $stale->fingerprint() === $same);
 $fresh->done();
 foreach ([['fenced', ['a' => 1], true], ['fenced', ['a' => 2], false], ['other', ['a' => 1], false]] as [$name, $payload, $equal]) {
     $queue->push($name, $payload);
     $job = $queue->reserve();
-    var_dump(($job->fingerprint() === $same) === $equal);
+    show('fingerprint compares as expected', ($job->fingerprint() === $same) === $equal);
     $job->done();
 }
 ?>
@@ -55,10 +56,10 @@ foreach ([['fenced', ['a' => 1], true], ['fenced', ['a' => 2], false], ['other',
 [%d,5] [%d,11] [%d,16] [%d,22]
 JobQueue\LeaseLost
 %r(ValueError|JobQueue\\[A-Za-z]+)%r
-int(22)
+sum: 22
 TypeError: executeFenced: expected [statement, [parameter, ...]]
-int(64)
-bool(true)
-bool(true)
-bool(true)
-bool(true)
+length of the fingerprint: 64
+same for both deliveries: true
+fingerprint compares as expected: true
+fingerprint compares as expected: true
+fingerprint compares as expected: true

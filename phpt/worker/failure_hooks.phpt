@@ -67,7 +67,9 @@ foreach (['throws', 'fails', 'crashes', 'fatal', 'slow', 'expired', 'cancelled',
 }
 $queue->push(new Report(12), id: 'r12');
 $queue->cancel($ids['cancelled']);
-var_dump(work($worker), $worker->statistics()['failed'], $worker->statistics()['dead']);
+show('exit code', work($worker));
+show('failed', $worker->statistics()['failed']);
+show('dead', $worker->statistics()['dead']);
 $all = ledger($dsn);
 sort($all);
 echo implode("\n", $all), "\n--\n";
@@ -75,7 +77,8 @@ $log = array_filter(file(test_dir($dsn) . '/errors', FILE_IGNORE_NEW_LINES), fn 
 $lines = array_map(fn ($line) => strtr(substr($line, strpos($line, '] ') + 2), array_combine($ids, array_map(fn ($id) => 'ID', $ids))), $log);
 sort($lines);
 echo implode("\n", $lines), "\n--\n";
-var_dump(count($queue->dead()), $queue->queues());
+show('dead jobs', count($queue->dead()));
+show('queues', $queue->queues());
 print_exception(fn () => $worker->handle('other', 'strlen', failed: 'no such function'));
 print_exception(fn () => (new Worker($queue))->handle('other', 'strlen', faild: 'strlen'));
 print_exception(fn () => (new Worker($queue))->on('job.faild', 'strlen'));
@@ -83,9 +86,9 @@ print_exception(fn () => (new Worker($queue))->on('job.pushed', 'strlen'));
 print_exception(fn () => $queue->on('job.failed', 'strlen'));
 ?>
 --EXPECT--
-int(0)
-int(8)
-int(11)
+exit code: 0
+failed: 8
+dead: 11
 Mailer::failed ada JobQueue\RecordedException DomainException no route to ada failure_hooks.php
 Mailer::failed ada JobQueue\RecordedException DomainException no route to ada failure_hooks.php
 Report::failed 12 attempts_exhausted
@@ -125,11 +128,8 @@ Queue job silent ID failed permanently: failed explicitly
 Queue job slow ID failed permanently: the job exceeded its timeout of 0.2 s
 Queue job throws ID failed permanently: no
 --
-int(12)
-array(1) {
-  [0]=>
-  string(7) "default"
-}
+dead jobs: 12
+queues: ["default"]
 TypeError: failed must be of type ?callable, string given
 ValueError: unknown option "faild", did you mean "failed"?
 ValueError: unknown event "job.faild", did you mean "job.failed"?

@@ -27,16 +27,16 @@ $worker->handle('always', fn () => throw new DomainException('no'), failed: func
 });
 $queue->push('once', ['invoice' => 7]);
 $queue->push('always', ['invoice' => 8]);
-var_dump(work($worker));
+show('exit code', work($worker));
 $all = ledger($dsn);
 echo implode("\n", preg_grep('/^once/', $all)), "\n", implode("\n", preg_grep('/^always/', $all)), "\n";
-var_dump(count($queue->dead()));
+show('dead jobs', count($queue->dead()));
 ?>
 --EXPECT--
-int(0)
+exit code: 0
 once attempts_exhausted {"invoice":7}
 once attempts_exhausted {"invoice":7}
 always attempts_exhausted {"invoice":8} null
 always attempts_exhausted {"invoice":8} null
 always attempts_exhausted null the payload is omitted because it may have crashed an earlier attempt
-int(2)
+dead jobs: 2

@@ -30,9 +30,9 @@ if (!$isChild) {
     $ids = array_map(fn (int $n) => $queue->push('echo', $n, track: true), range(1, 9));
     print_exception(fn () => work($worker));
 }
-var_dump(Console::run(['app', 'work', '--preload=false', '--stop-when-empty'], $worker));
+show('exit code', Console::run(['app', 'work', '--preload=false', '--stop-when-empty'], $worker));
 echo implode(' ', array_map(fn (string $id) => $queue->wait($id, timeout: 5), $ids)), "\n";
 --EXPECTF--
 JobQueue\%s: cannot start the worker: a %s connection is open (%s), and forked children cannot share it. %s
-int(0)
+exit code: 0
 1 2 3 4 5 6 7 8 9

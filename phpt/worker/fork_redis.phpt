@@ -23,8 +23,9 @@ $worker->handle('id', fn () => record($dsn, $redis->rawCommand('CLIENT', 'ID')))
 $queue->push('id');
 $queue->push('id');
 work($worker);
-var_dump(count(array_unique([$master, ...ledger($dsn)])), $redis->rawCommand('CLIENT', 'ID') === $master);
+show('distinct connections', count(array_unique([$master, ...ledger($dsn)])));
+show('master keeps its connection', $redis->rawCommand('CLIENT', 'ID') === $master);
 --EXPECTF--
 warning: connections opened before the fork are closed in each child: %s
-int(3)
-bool(true)
+distinct connections: 3
+master keeps its connection: true

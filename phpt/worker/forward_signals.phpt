@@ -25,9 +25,9 @@ $worker->handle('wait', function () use ($worker) {
     $worker->stop(42);
 });
 $queue->push('wait');
-var_dump(work($worker));
+show('exit code', work($worker));
 print_exception(fn () => $worker->stop(256));
 ?>
 --EXPECTF--
-int(42)
+exit code: 42
 %sexitCode must be between 0 and 255, 256 given

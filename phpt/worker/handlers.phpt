@@ -29,7 +29,7 @@ foreach (['a', 'a', 'b', 'c', 'd', 'e', 'f'] as $i => $name) {
 }
 $queue->push('a', version: 2);
 $run($worker);
-var_dump($queue->stats('default')->backlog);
+show('backlog', $queue->stats('default')->backlog);
 
 $worker = (new Worker($queue))->resolver(function (string $name) {
     echo "resolving $name\n";
@@ -71,7 +71,7 @@ static 3
 method
 invoke 5
 version 2
-int(0)
+backlog: 0
 resolving one
 resolving one
 closure one

@@ -32,14 +32,15 @@ $make = function () use ($queue, $dsn): Worker {
 foreach (['dirty', 'throws', 'extends', 'stops', 'ok', 'slow'] as $i => $name) {
     $queue->push($name, null, id: "$name$i");
 }
-var_dump($make()->run());
+show('exit code', $make()->run());
 echo implode(' | ', ledger($dsn)), "\n";
 foreach (['throws1', 'ok4'] as $id) {
     echo job_summary($queue->find($id)), "\n";
 }
 echo job_summary($queue->find('dirty0')), "\n";
 unlink(ledger_path($dsn));
-var_dump($make()->run(stopWhenEmpty: true), $queue->stats('default')->ready);
+show('exit code', $make()->run(stopWhenEmpty: true));
+show('ready', $queue->stats('default')->ready);
 echo job_summary($queue->find('slow5')), "\n";
 
 // exit() and a fatal error end the process of an inline worker, so each runs in a fork. The worker
@@ -58,13 +59,13 @@ foreach (['exits', 'fatal'] as $name) {
 --SKIPIF--
 <?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --EXPECT--
-int(0)
+exit code: 0
 worker.starting  | child.started  | extended false | child.stopping  | worker.stopping 0
 throws delayed - failed failures=1 crashes=0 releases=0
 ok ready - no history failures=0 crashes=0 releases=0
 dirty delayed - cleanup_failed failures=1 crashes=0 releases=0
-int(13)
-int(0)
+exit code: 13
+ready: 0
 slow delayed - timed_out failures=1 crashes=0 releases=0
 4 exits delayed - exited failures=1 crashes=0 releases=0 the handler called exit(4)
 255 fatal delayed - crashed failures=0 crashes=1 releases=0 fatal

@@ -25,7 +25,8 @@ $worker->handle('next', function () use ($dsn, &$state) { record($dsn, "next job
 $worker->on('child.stopping', function () use ($dsn, &$state) { record($dsn, "stopping: $state"); });
 $id = $queue->push('slow');
 $queue->push('next');
-var_dump(work($worker), $queue->find($id)->reason);
+show('exit code', work($worker));
+show('reason', $queue->find($id)->reason);
 
 $queue->push('slow');
 $queue->push('next');
@@ -35,8 +36,8 @@ foreach ([1, 2] as $call) {
 echo implode("\n", ledger($dsn));
 ?>
 --EXPECT--
-int(0)
-string(9) "timed_out"
+exit code: 0
+reason: "timed_out"
 fenced statement rejected
 next job: clean
 stopping: clean

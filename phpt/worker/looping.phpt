@@ -26,12 +26,13 @@ ini_set('error_log', '/dev/null');
 // This part needs an idle event. With stopWhenEmpty, the worker could stop before its child fires
 // one, so the idle listener stops the worker instead.
 $worker->on('idle', fn () => in_array('run three', ledger($dsn), true) && $worker->stop());
-var_dump($worker->run(output: 'quiet', maxTime: 20));
+show('exit code', $worker->run(output: 'quiet', maxTime: 20));
 $lines = ledger($dsn);
 foreach (['one', 'two', 'three'] as $id) {
     echo array_search("run $id", $lines) > 0 && str_starts_with($lines[array_search("run $id", $lines) - 1], 'looping') ? "looping before $id\n" : "no looping before $id\n";
 }
-var_dump(in_array('idle NULL []', $lines, true), count(preg_grep('/^looping NULL \[\]$/', $lines)) + count(preg_grep('/^(idle|run)/', $lines)) === count($lines));
+show('idle event fired', in_array('idle NULL []', $lines, true));
+show('events have no job or data', count(preg_grep('/^looping NULL \[\]$/', $lines)) + count(preg_grep('/^(idle|run)/', $lines)) === count($lines));
 echo "-- vetoed until the file exists\n";
 
 unlink(ledger_path($dsn));
@@ -40,10 +41,14 @@ $open = test_dir($dsn) . '/open';
 $worker = new Worker($queue, processes: 2, sleep: 0.02);
 $worker->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
 $worker->on('looping', fn () => is_file($open) ?: record($dsn, 'closed') ?? false);
-var_dump($worker->run(stopWhenEmpty: true, stopWhenEmptyFor: 0.5)); // allows time for both children to start and veto
-var_dump(in_array('run four', ledger($dsn), true), count(ledger($dsn)) >= 2, $queue->find('four')?->state->value, $queue->find('four')?->deliveries <= 3);
+show('exit code', $worker->run(stopWhenEmpty: true, stopWhenEmptyFor: 0.5)); // allows time for both children to start and veto
+show('vetoed job ran', in_array('run four', ledger($dsn), true));
+show('at least two vetoes', count(ledger($dsn)) >= 2);
+show('state', $queue->find('four')?->state->value);
+show('at most three deliveries', $queue->find('four')?->deliveries <= 3);
 touch($open);
-var_dump(work($worker), ledger($dsn)[array_key_last(ledger($dsn))]);
+show('exit code', work($worker));
+show('last line', ledger($dsn)[array_key_last(ledger($dsn))]);
 unlink($open);
 echo "-- inline\n";
 $queue->push('record', id: 'five');
@@ -51,9 +56,12 @@ $inline = new Worker($queue, processes: 0, sleep: 0.02);
 $inline->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
 $inline->on('looping', fn () => is_file($open));
 $inline->on('idle', fn () => record($dsn, 'idle'));
-var_dump(work($inline), $queue->find('five')->state->value);
+show('exit code', work($inline));
+show('state', $queue->find('five')->state->value);
 touch($open);
-var_dump(work($inline), $queue->find('five')?->state->value, array_slice(ledger($dsn), -2));
+show('exit code', work($inline));
+show('state', $queue->find('five')?->state->value);
+show('last lines', array_slice(ledger($dsn), -2));
 echo "-- paused and resumed, in order and once\n";
 unlink(ledger_path($dsn));
 $queue->pause('mail');
@@ -69,40 +77,35 @@ foreach (['queue.paused', 'queue.resumed'] as $name) {
         };
     });
 }
-var_dump($worker->run(['mail', 'sms'], output: 'quiet', maxTime: 20));
+show('exit code', $worker->run(['mail', 'sms'], output: 'quiet', maxTime: 20));
 echo implode("\n", ledger($dsn)), "\n";
 ?>
 --EXPECTF--
-int(0)
+exit code: 0
 looping before one
 looping before two
 looping before three
-bool(true)
-bool(true)
+idle event fired: true
+events have no job or data: true
 -- vetoed until the file exists
 Worker %s watching default (2 processes)
 Stopping: the queues are empty (vetoed: default)
 Ran 0 jobs
-int(0)
-bool(false)
-bool(true)
-string(5) "ready"
-bool(true)
-int(0)
-string(8) "run four"
+exit code: 0
+vetoed job ran: false
+at least two vetoes: true
+state: "ready"
+at most three deliveries: true
+exit code: 0
+last line: "run four"
 -- inline
-int(0)
-string(5) "ready"
-int(0)
-NULL
-array(2) {
-  [0]=>
-  string(8) "run five"
-  [1]=>
-  string(4) "idle"
-}
+exit code: 0
+state: "ready"
+exit code: 0
+state: null
+last lines: ["run five","idle"]
 -- paused and resumed, in order and once
-int(0)
+exit code: 0
 queue.paused mail
 queue.paused sms
 queue.resumed sms

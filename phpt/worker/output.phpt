@@ -49,12 +49,13 @@ $lines = ledger($dsn);
 echo implode(' | ', array_unique(array_filter($lines, fn ($n) => !str_starts_with($n, 'random')))), "\n";
 $random = preg_grep('/^random/', $lines);
 $numbers = array_map(fn ($n) => explode(' ', $n)[1], $random);
-var_dump(count($random), count(array_unique($numbers)) === 20);
+show('jobs', count($random));
+show('all random numbers differ', count(array_unique($numbers)) === 20);
 ?>
 --EXPECT--
 before the fork
 contents of an unflushed buffer
 dead right time
 UTC 14 0 E_ALL
-int(20)
-bool(true)
+jobs: 20
+all random numbers differ: true

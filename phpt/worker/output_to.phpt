@@ -35,25 +35,28 @@ $lines = [];
 $collect = function (string $line) use (&$lines) { $lines[] = $line; };
 $worker = (new Worker($queue, processes: 0, output: $collect, stopWhenEmpty: true))->handle('ok', fn () => null);
 $queue->push('ok');
-var_dump($worker->run());
+show('exit code', $worker->run());
 echo $oneLine(implode("\n", $lines)), "\n";
 $lines = [];
 $worker->run(output: 'quiet');
 $worker->run(output: fopen($path, 'w'));
-var_dump(count($lines), substr_count(file_get_contents($path), "\n"));
+show('lines to the overridden callable', count($lines));
+show('lines in the file', substr_count(file_get_contents($path), "\n"));
 $worker->run();
-var_dump(count($lines));
+show('lines to the callable', count($lines));
 $queue->push('ok');
-var_dump($worker->runNext(), count($lines)); // silent
+show('runNext() ran a job', $worker->runNext());
+show('lines after runNext()', count($lines)); // silent
 
 // An exception or exit() in the callable is logged and otherwise ignored.
 $queue->push('ok');
-var_dump($worker->run(output: fn (string $line) => throw new DomainException('no')));
-var_dump($worker->run(output: function () { exit(3); }));
-var_dump($worker->run(output: [new ArrayObject(), 'append'])); // any callable
+show('exit code if the callable throws', $worker->run(output: fn (string $line) => throw new DomainException('no')));
+show('exit code if the callable exits', $worker->run(output: function () { exit(3); }));
+show('exit code with an array callable', $worker->run(output: [new ArrayObject(), 'append'])); // any callable
 $logged = preg_replace('/^\[.*?\] /m', '', file_get_contents($log));
-echo implode("\n", array_unique(explode("\n", trim($logged)))), "\n", substr_count($logged, 'DomainException'), "\n";
-var_dump($queue->stats('default')->ready);
+echo implode("\n", array_unique(explode("\n", trim($logged)))), "\n";
+show('logged exceptions', substr_count($logged, 'DomainException'));
+show('ready', $queue->stats('default')->ready);
 
 // A fatal error in the callable ends the process without using up a job's try.
 $queue->push('ok', id: 'kept');
@@ -76,14 +79,15 @@ echo $worker->run(processes: 2), ' ', $oneLine(implode("\n", $lines)), "\n";
 $memory = (new Worker($other = new Queue('memory:'), output: $collect, stopWhenEmpty: true))->handle('ok', fn () => null);
 $lines = [];
 $other->push('ok');
-var_dump($memory->run(), count($lines));
+show('exit code on the memory store', $memory->run());
+show('lines', count($lines));
 
 // A reference cycle through the callable is collected.
 $worker = null;
 $weak = WeakReference::create($cycle = new Worker($queue, processes: 0, output: function () use (&$cycle) {}));
 $cycle = null;
 gc_collect_cycles();
-var_dump($weak->get());
+show('worker after garbage collection', $weak->get());
 unlink($log);
 ?>
 --SKIPIF--
@@ -92,20 +96,20 @@ unlink($log);
 0 before | Worker ID watching default (1 process) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
 0 before | Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
 TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got a closed or non-stream resource
-int(0)
+exit code: 0
 Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
-int(0)
-int(3)
-int(3)
-bool(true)
-int(3)
-int(0)
-int(0)
-int(0)
+lines to the overridden callable: 0
+lines in the file: 3
+lines to the callable: 3
+runNext() ran a job: true
+lines after runNext(): 3
+exit code if the callable throws: 0
+exit code if the callable exits: 0
+exit code with an array callable: 0
 jobqueue: the output callable threw DomainException: no
 jobqueue: the output callable called exit(3), which is ignored
-4
-int(0)
+logged exceptions: 4
+ready: 0
 255 ok ready - no history failures=0 crashes=0 releases=0
 TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got int
 TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got array
@@ -115,6 +119,6 @@ TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slas
 ValueError: output: descriptor %d is not open for writing
 ValueError: option "output" must be auto, jobs, summary, json, quiet, or a path with a slash, got "loud"
 0 Worker ID watching default (2 processes) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
-int(0)
-int(4)
-NULL
+exit code on the memory store: 0
+lines: 4
+worker after garbage collection: null

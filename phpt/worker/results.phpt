@@ -36,13 +36,16 @@ foreach (['report', 'untracked'] as $name) {
     try {
         $queue->wait($ids[$name], 0.25);
     } catch (WaitTimeout $e) {
-        var_dump($e->id === $ids[$name] && str_ends_with($e->getMessage(), ' did not finish within 0.25 s'));
+        show('timeout names the job', $e->id === $ids[$name] && str_ends_with($e->getMessage(), ' did not finish within 0.25 s'));
     }
 }
-var_dump(work($worker));
+show('exit code', work($worker));
 echo implode("\n", ledger($dsn)), "\n";
 $result = $queue->wait($ids['report'], 5);
-echo $result['rows'], ' ', bin2hex($result['raw']), ' ', strlen($queue->wait($ids['big'], 5)), ' ', json_encode($queue->wait($ids['nothing'], 5)), "\n";
+show('rows', $result['rows']);
+show('bytes', bin2hex($result['raw']));
+show('length of the large result', strlen($queue->wait($ids['big'], 5)));
+show('no result', $queue->wait($ids['nothing'], 5));
 print_exception(fn () => $queue->wait($ids['unserializable'], 5));
 try {
     $queue->wait($ids['fails'], 5);
@@ -53,12 +56,13 @@ foreach (['untracked' => $ids['untracked'], 'unknown' => 'no-such-job'] as $id) 
     try {
         $queue->wait($id, 1);
     } catch (NotFound $e) {
-        var_dump($e->ids === [$id]);
+        show('exception lists the id', $e->ids === [$id]);
     }
 }
 $info = $queue->find($ids['report']);
 echo "{$info->state->value} {$info->progress['percent']} {$info->result['rows']} ", $info->keptUntil->getTimestamp() >= time() + 3000 ? 'an hour' : 'less', "\n";
-echo $queue->find($ids['unserializable'])->resultError, "\n", substr_count(file_get_contents(test_dir($dsn) . '/errors'), 'cannot store the result'), "\n";
+echo $queue->find($ids['unserializable'])->resultError, "\n";
+show('logged errors', substr_count(file_get_contents(test_dir($dsn) . '/errors'), 'cannot store the result'));
 
 // After reserve(), done() stores a result. An unserializable result leaves the job reserved.
 $id = $queue->push('manual', null, track: true);
@@ -75,18 +79,21 @@ foreach ([101, -1, NAN] as $percent) {
 }
 ?>
 --EXPECTF--
-bool(true)
-bool(true)
-int(0)
+timeout names the job: true
+timeout names the job: true
+exit code: 0
 40 half of it
-7 00ff 500000 null
+rows: 7
+bytes: "00ff"
+length of the large result: 500000
+no result: null
 JobQueue\PayloadException: the result could not be stored: cannot serialize a Closure
 its id attempts_exhausted no
-bool(true)
-bool(true)
+exception lists the id: true
+exception lists the id: true
 done 40 7 an hour
 cannot serialize a Closure
-1
+logged errors: 1
 JobQueue\PayloadException: payload: cannot serialize a resource
 {"sum":12.5} 99.5
 ValueError: timeout must be a number of seconds, 0 or more

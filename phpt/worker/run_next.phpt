@@ -26,11 +26,13 @@ $worker->handle('nested', function () use ($worker, $queue) {
 }, timeout: 10);
 $worker->handle('keeps', function (Job $job) { $GLOBALS['kept'] = $job; });
 $worker->handle('exits', fn () => exit(7));
-var_dump($worker->runNext());
+show('ran a job from an empty queue', $worker->runNext());
 $queue->push('ok', id: 'first');
-var_dump($worker->runNext(), $queue->find('first'));
+show('ran a job', $worker->runNext());
+show('job afterwards', $queue->find('first'));
 $queue->push('throws', id: 'second');
-var_dump($worker->runNext('default'), $queue->find('second')->failures);
+show('ran a failing job', $worker->runNext('default'));
+show('failures', $queue->find('second')->failures);
 $queue->push('inner', queue: 'inner');
 $queue->push('nested', queue: 'nested');
 $worker->runNext('nested');
@@ -38,23 +40,23 @@ $queue->push('keeps', queue: 'kept');
 $worker->runNext('kept');
 print_exception(fn () => $kept->release());
 print_exception(fn () => $kept->age());
-var_dump($kept->name);
+show('name of a finished job', $kept->name);
 $queue->push('exits', id: 'last', queue: 'exits');
 $worker->runNext('exits');
 echo "not reached\n";
 ?>
 --EXPECT--
-bool(false)
+ran a job from an empty queue: false
 ok first true
-bool(true)
-NULL
-bool(true)
-int(1)
+ran a job: true
+job afterwards: null
+ran a failing job: true
+failures: 1
 LogicException: a worker is already running in this process
 LogicException: a worker is already running in this process
 LogicException: a worker is already running in this process
 LogicException: the attempt has ended, so this Job can no longer be used
 LogicException: the attempt has ended, so this Job can no longer be used
-string(5) "keeps"
+name of a finished job: "keeps"
 shutdown
 exits delayed - exited failures=1 crashes=0 releases=0

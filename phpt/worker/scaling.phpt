@@ -30,7 +30,7 @@ $worker->handle('meet', function () use ($dsn) {
 });
 $queue->push('meet');
 $queue->push('meet');
-var_dump(work($worker, maxProcesses: 2));
+show('exit code', work($worker, maxProcesses: 2));
 
 foreach ([['weights' => [3, 0]], ['weights' => '3,1'], ['processes' => 4, 'maxProcesses' => 2]] as $options) {
     try {
@@ -42,7 +42,7 @@ foreach ([['weights' => [3, 0]], ['weights' => '3,1'], ['processes' => 4, 'maxPr
 ?>
 --EXPECT--
 high 12, low 4
-int(0)
+exit code: 0
 option "weights" must be one integer from 1 to 1000 per queue, like 3,1 (at most 64), got "0"
 weights has 2 values, but the worker serves 1 queue: give one weight per queue
 maxProcesses is 2, so processes must be from 1 to 2, but it is 4

@@ -23,12 +23,14 @@ $deleted = $queue->push('settle', ['delete', []]);
 $released = $queue->push('settle', ['release', [600]]);
 $failed = $queue->push('settle', ['fail', ['no']]);
 work($worker);
-var_dump($queue->find($deleted), $queue->find($released)->state, $queue->find($failed)->reason);
+show('deleted job', $queue->find($deleted));
+show('state of the released job', $queue->find($released)->state);
+show('reason of the failed job', $queue->find($failed)->reason);
 ?>
 --EXPECTF--
 error: a child died after settling job %s: killed by signal 9 (SIGKILL)
 error: a child died after settling job %s: killed by signal 9 (SIGKILL)
 error: a child died after settling job %s: killed by signal 9 (SIGKILL)
-NULL
-enum(JobQueue\State::Delayed)
-string(17) "failed_by_handler"
+deleted job: null
+state of the released job: \JobQueue\State::Delayed
+reason of the failed job: "failed_by_handler"

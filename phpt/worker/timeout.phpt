@@ -32,7 +32,7 @@ foreach (['sleeps', 'loops', 'wraps', 'swallows', 'finishes', 'fiber', 'own limi
     $ids[$name] = $queue->push($name);
 }
 $ids['no limit'] = $queue->push('no limit', timeout: 0);
-var_dump(work($worker));
+show('exit code', work($worker));
 foreach ($ids as $name => $id) {
     echo str_pad($name, 12), job_summary($queue->find($id)), "\n";
 }
@@ -41,7 +41,7 @@ sort($lines);
 echo implode("\n", $lines), "\n";
 ?>
 --EXPECT--
-int(0)
+exit code: 0
 sleeps      sleeps delayed - timed_out failures=1 crashes=0 releases=0
 loops       loops delayed - timed_out failures=1 crashes=0 releases=0
 wraps       wraps delayed - timed_out failures=1 crashes=0 releases=0

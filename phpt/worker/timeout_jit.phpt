@@ -32,13 +32,14 @@ foreach (range(1, 40) as $i) {
     $queue->push($i % 2 ? 'hot' : 'generator');
     $queue->push('quick');
 }
-var_dump(work($worker), count(ledger($dsn)));
+show('exit code', work($worker));
+show('ledger lines', count(ledger($dsn)));
 $reasons = array_count_values(array_map(fn ($info) => "$info->reason $info->crashes", $queue->dead(limit: 100)));
 var_dump($reasons);
 ?>
 --EXPECT--
-int(0)
-int(40)
+exit code: 0
+ledger lines: 40
 array(1) {
   ["timed_out 0"]=>
   int(40)

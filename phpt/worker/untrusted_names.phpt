@@ -37,7 +37,8 @@ foreach ($names as $i => $name) {
 foreach ([['class' => 'Evil', '__class' => 'Evil', "\0Evil\0x" => 1], 'O:4:"Evil":1:{s:1:"x";N;}', ['$object' => 'Evil'], 'Evil::run'] as $value) {
     $queue->push('good', ['value' => $value]);
 }
-echo work($worker), "\n", implode("\n", ledger($dsn)), "\n";
+show('exit code', work($worker));
+echo implode("\n", ledger($dsn)), "\n";
 $states = array_map(function (int $i) use ($queue): string {
     $info = $queue->find("job-$i");
     return "{$info->state->value}, counted " . $info->failures + $info->crashes;
@@ -59,7 +60,7 @@ error: this worker has no handler for "%s" version 1 on queue "default" (job job
 error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
 error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
 error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-0
+exit code: 0
 array
 string
 array
