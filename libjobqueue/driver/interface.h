@@ -29,9 +29,8 @@ typedef struct {
 typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases;
-    int64_t stalls;     /* consecutive deliveries lost to an expired lease before the job started */
-    int64_t exceptions; /* failures caused by an exception (for max_exceptions) */
-    int64_t snoozes;    /* times postponed because no handler was registered */
+    int64_t stalls;  /* consecutive deliveries lost to an expired lease before the job started */
+    int64_t snoozes; /* times postponed because no handler was registered */
     /* Tracks unknown_handler_timeout. The driver only stores the value, which may be negative:
      *   0    the job has not been snoozed
      *   > 0  the store time from which the timeout counts

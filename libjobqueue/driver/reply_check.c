@@ -124,8 +124,8 @@ static void truncate_bytes(jobq_slice *bytes, size_t max)
 static void sanitize_job_numbers(jobq_record *job)
 {
     jobq_counters *c = &job->counters;
-    int64_t *const counts[] = {&c->deliveries, &c->failures,   &c->crashes, &c->releases,
-                               &c->stalls,     &c->exceptions, &c->snoozes};
+    int64_t *const counts[] = {&c->deliveries, &c->failures, &c->crashes,
+                               &c->releases,   &c->stalls,   &c->snoozes};
     int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
                               &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms};
 

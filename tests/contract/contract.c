@@ -792,7 +792,6 @@ static void test_counters_exceed_31_bits(void **state)
                                  .crashes = big + 1,
                                  .releases = big + 2,
                                  .stalls = big + 3,
-                                 .exceptions = big + 4,
                                  .snoozes = big + 5,
                                  .snoozed_since_ms = big + 6};
     pass_time(5, 0);

@@ -92,12 +92,6 @@ static const outcome_case cases[] = {
      "dead not_retryable 1 0 0: failed"},
     {"E2", "fail", 0, "tries=2", "dont_retry=Other", "dont_retry=TestError", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
-    {"E2", "fail", 0, "tries=0", "", "max_exceptions=2", 2,
-     "dead attempts_exhausted 2 0 0: failed failed"},
-    {"E2", "fail", 0, "tries=0", "max_exceptions=1", "max_exceptions=2", 1,
-     "dead attempts_exhausted 1 0 0: failed"},
-    {"E2", "exit", 3, "tries=2", "", "max_exceptions=1", 2, /* exit() is not an exception */
-     "dead attempts_exhausted 2 0 0: exited exited"},
     {"E2", "fail", 0, "tries=2 retry_until=300", "", "", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
     /* retry_until does not prevent the first attempt */

@@ -59,8 +59,7 @@ typedef struct {
     int64_t max_payload, read_timeout_ms, connect_timeout_ms, capacity;
     bool migrate, persistent, verify, listen;
     /* worker, handler, push */
-    int64_t tries, timeout_ms, max_crashes, max_exceptions, max_releases, keep_done_ms,
-        keep_dead_ms;
+    int64_t tries, timeout_ms, max_crashes, max_releases, keep_done_ms, keep_dead_ms;
     bool fail_on_timeout;
     jobq__backoff backoff;
     double jitter;

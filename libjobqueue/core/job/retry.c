@@ -60,7 +60,6 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->timeout_ms = PICK(timeout_ms);
     policy->backoff = PICK(backoff);
     policy->max_crashes = PICK(max_crashes);
-    policy->max_exceptions = PICK(max_exceptions);
     policy->max_releases = PICK(max_releases);
     policy->keep_done_ms = PICK(keep_done_ms);
     policy->keep_dead_ms = PICK(keep_dead_ms);
@@ -153,8 +152,7 @@ static int reached_limit(const jobq__policy *policy, const jobq_counters *c, job
     bool out_of_tries = reached(policy->tries, c->failures + c->crashes),
          past_deadline = is_past(policy->retry_until_at_ms, now_ms);
 
-    if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, c->crashes) &&
-        !reached(policy->max_exceptions, c->exceptions))
+    if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, c->crashes))
         return JOBQ__REASON_NONE;
     if (last == JOBQ_OUTCOME_CRASHED || last == JOBQ_OUTCOME_LEASE_LOST)
         return JOBQ__REASON_CRASHED;
@@ -304,12 +302,6 @@ static void decide_failure(decision *d)
     retry_or_bury(d, d->out->counters.failures);
 }
 
-static void decide_exception(decision *d)
-{
-    d->out->counters.exceptions++;
-    decide_failure(d);
-}
-
 static void decide_timeout(decision *d)
 {
     decide_failure(d);
@@ -361,7 +353,6 @@ static void decide_final(decision *d)
 
     reset_streaks(d);
     d->out->counters.failures += d->end->outcome != JOBQ_OUTCOME_UNDECODABLE;
-    d->out->counters.exceptions += d->end->outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
     bury(d, reason[d->end->outcome]);
 }
 
@@ -396,13 +387,13 @@ static void decide_unknown(decision *d)
 
 static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
     [JOBQ_OUTCOME_DONE] = decide_done,
-    [JOBQ_OUTCOME_FAILED] = decide_exception,
+    [JOBQ_OUTCOME_FAILED] = decide_failure,
     [JOBQ_OUTCOME_EXITED] = decide_failure,
     [JOBQ_OUTCOME_TIMED_OUT] = decide_timeout,
     [JOBQ_OUTCOME_CRASHED] = decide_crash,
     [JOBQ_OUTCOME_LEASE_LOST] = decide_stall,
     [JOBQ_OUTCOME_RELEASED] = decide_release,
-    [JOBQ_OUTCOME_CLEANUP_FAILED] = decide_exception,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = decide_failure,
     [JOBQ_OUTCOME_STOPPED] = decide_requeue,
     [JOBQ_OUTCOME_FAILED_BY_HANDLER] = decide_final,
     [JOBQ_OUTCOME_NOT_RETRYABLE] = decide_final,

@@ -35,7 +35,7 @@ int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
 /* A job's effective options. Push options override handler options, which override worker options.
  * The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
-    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_exceptions, max_releases,
+    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_releases,
         unknown_handler_timeout_ms;
     int64_t keep_done_ms; /* retention of a completed job; at least an hour if tracked */
     int64_t keep_dead_ms; /* 0 = forever */

@@ -172,11 +172,11 @@ static int update_job(mysql_store *store, const jobq_settlement *s, int64_t seq,
     };
     const jobq_counters *c = &s->counters;
     int rc = jobq__mysql_append_history(store, &history, s->history);
-    const mysql_arg *args = ARGS(
-        int_arg(seq), bytes_arg(s->stored_result), bytes_arg(s->error), bytes_arg(history),
-        int_arg(s->keep_ms), int_arg(s->keep_tombstone), int_arg(s->reason), int_arg(s->delay_ms),
-        int_arg(c->failures), int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls),
-        int_arg(c->exceptions), int_arg(c->snoozes), int_arg(c->snoozed_since_ms));
+    const mysql_arg *args =
+        ARGS(int_arg(seq), bytes_arg(s->stored_result), bytes_arg(s->error), bytes_arg(history),
+             int_arg(s->keep_ms), int_arg(s->keep_tombstone), int_arg(s->reason),
+             int_arg(s->delay_ms), int_arg(c->failures), int_arg(c->crashes), int_arg(c->releases),
+             int_arg(c->stalls), int_arg(c->snoozes), int_arg(c->snoozed_since_ms));
 
     rc = rc ? rc : jobq__mysql_run(store, queries[s->op], args);
     if (rc == 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)

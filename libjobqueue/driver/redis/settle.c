@@ -117,8 +117,8 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
 {
     const jobq_counters *counters = &settlement->counters;
     const int64_t values[] = {
-        operand,          counters->failures,   counters->crashes, counters->releases,
-        counters->stalls, counters->exceptions, counters->snoozes, counters->snoozed_since_ms};
+        operand,          counters->failures, counters->crashes,         counters->releases,
+        counters->stalls, counters->snoozes,  counters->snoozed_since_ms};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
         jobq__redis_write_le(out, (uint64_t)values[i], 8);

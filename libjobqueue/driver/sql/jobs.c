@@ -39,11 +39,16 @@ enum {
 
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job)
 {
-    int64_t *const fields[JOBQ__SQL_COUNTER_COLUMNS] = {
-        &job->counters.deliveries, &job->counters.failures,         &job->counters.crashes,
-        &job->counters.releases,   &job->counters.stalls,           &job->counters.exceptions,
-        &job->counters.snoozes,    &job->counters.snoozed_since_ms, &job->fence,
-        &job->enqueued_at_ms,      &job->deadline_base_ms};
+    int64_t *const fields[JOBQ__SQL_COUNTER_COLUMNS] = {&job->counters.deliveries,
+                                                        &job->counters.failures,
+                                                        &job->counters.crashes,
+                                                        &job->counters.releases,
+                                                        &job->counters.stalls,
+                                                        &job->counters.snoozes,
+                                                        &job->counters.snoozed_since_ms,
+                                                        &job->fence,
+                                                        &job->enqueued_at_ms,
+                                                        &job->deadline_base_ms};
 
     for (int i = 0; i < JOBQ__SQL_COUNTER_COLUMNS; i++)
         *fields[i] = rows->integer(rows, first_column + i);

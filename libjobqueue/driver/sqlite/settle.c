@@ -9,9 +9,9 @@
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-#define COUNTER_ARGS(counters)                                                                   \
-    INTEGER((counters).failures), INTEGER((counters).crashes), INTEGER((counters).releases),     \
-        INTEGER((counters).stalls), INTEGER((counters).exceptions), INTEGER((counters).snoozes), \
+#define COUNTER_ARGS(counters)                                                               \
+    INTEGER((counters).failures), INTEGER((counters).crashes), INTEGER((counters).releases), \
+        INTEGER((counters).stalls), INTEGER((counters).snoozes),                             \
         INTEGER((counters).snoozed_since_ms)
 
 /* A job's details are its error, history and result, which have their own tables. */

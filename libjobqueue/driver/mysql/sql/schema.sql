@@ -41,7 +41,6 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     releases        BIGINT NOT NULL DEFAULT 0,
     -- Consecutive reservations whose lease expired before the worker reported the job as started.
     stalls          BIGINT NOT NULL DEFAULT 0,
-    exceptions      BIGINT NOT NULL DEFAULT 0,
     -- How often, and since when, the job was postponed because a worker had no handler for it.
     snoozes         BIGINT NOT NULL DEFAULT 0,
     snoozed_since   BIGINT NOT NULL DEFAULT 0,

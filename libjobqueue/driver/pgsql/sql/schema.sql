@@ -47,7 +47,6 @@ CREATE TABLE @.job (
     crashes bigint,
     releases bigint,
     stalls bigint,
-    exceptions bigint,
     snoozes bigint,
     snoozed_since bigint,
     fence bigint,

@@ -22,7 +22,7 @@
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
 -- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte
--- `operand`, the job's seven counters (includes/metadata.lua), and up to three strings: error,
+-- `operand`, the job's six counters (includes/metadata.lua), and up to three strings: error,
 -- history entry and result. Each string is preceded by its 4-byte length, which is -1 if it is
 -- absent. settle.c writes this format.
 
@@ -56,7 +56,7 @@ local RELEASE_KEY = 'U' -- still reserved, but no longer owns its unique key
 local PROGRESS = 'P' -- progress: still reserved
 local STARTED = 'S' -- still reserved, and marked as started if it was admitted
 local BLOCK = 'W' -- changes, then a group of `operand` bytes: blocked until it is admitted
-local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
+local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 58 -- positions in an operation
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), 4

@@ -53,7 +53,6 @@ CREATE TABLE jobqueue_job(
     releases INTEGER NOT NULL DEFAULT 0,
     -- Consecutive deliveries whose lease expired before the job started.
     stalls INTEGER NOT NULL DEFAULT 0,
-    exceptions INTEGER NOT NULL DEFAULT 0,
     -- How often, and since when, the job was postponed because a worker had no handler for it.
     snoozes INTEGER NOT NULL DEFAULT 0,
     snoozed_since INTEGER NOT NULL DEFAULT 0,

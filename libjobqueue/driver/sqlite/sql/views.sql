@@ -192,7 +192,7 @@ BEGIN
             ELSE new.header
         END,
         rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-        exceptions = 0, snoozes = 0, snoozed_since = 0, cancel = 0,
+        snoozes = 0, snoozed_since = 0, cancel = 0,
         deadline_base = (SELECT now FROM jobqueue_clock),
         available_at = (SELECT due FROM jobqueue_push_result)
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');

@@ -95,12 +95,12 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 
 -- fragment: counter_columns
 -- The columns that jobq__sql_read_counters() reads. ../schema.sql describes them.
-deliveries, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since, fence,
+deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, fence,
 enqueued_at, deadline_base
 
 -- fragment: reset_counters
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-exceptions = 0, snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
+snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
 
 -- fragment: in_queue(queue)
 -- Selects a queue's jobs that are not blocked. The server can only read them in the order of

@@ -44,7 +44,7 @@ error = IFNULL(:error, error), history = IFNULL(:history, history), nonce = 0
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
-exceptions = :exceptions, snoozes = :snoozes, snoozed_since = :snoozed_since
+snoozes = :snoozes, snoozed_since = :snoozed_since
 
 -- name: jobs_start
 -- params: seqs
@@ -83,7 +83,7 @@ WHERE seq = :seq;
 -- name: job_retry
 -- A job with a cancel request skips the delay, so that it is cancelled promptly.
 -- params: seq, result, error, history, retention, drop_body, reason, delay
--- params: failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since
 UPDATE jobqueue_job
 SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
     available_at = {now} + IF(:delay > 0 AND cancel = 0, :delay, 0),
@@ -93,7 +93,7 @@ WHERE seq = :seq;
 -- name: job_bury
 -- Marks the job as dead.
 -- params: seq, result, error, history, retention, drop_body, reason, delay
--- params: failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since
 UPDATE jobqueue_job
 SET {set_counters}, {end_delivery}, {mark_dead}, result = IFNULL(:result, result)
 WHERE seq = :seq;

@@ -261,7 +261,6 @@ BEGIN
                     group_name = p_group, block_key = v_block_key, unique_key = p_key,
                     header = p_header, body = p_body,
                     deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-                    exceptions = 0,
                     snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL,
                     fence = 0, nonce = 0, reason = 0, has_successor = 0, died_at = 0,
                     keep_until = NULL, error = NULL, history = NULL
@@ -290,7 +289,7 @@ BEGIN
                     p_header),
                 state_or_worker = v_job_state, group_name = v_job_group, block_key = v_block_key,
                 admission = 0, due = v_due, available_at = v_available_at, deadline_base = v_now,
-                deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
+                deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
                 snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL
             WHERE seq = v_other_seq;
             SET v_id = v_other_id;

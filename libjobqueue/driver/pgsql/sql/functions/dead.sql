@@ -17,7 +17,7 @@ BEGIN
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        exceptions = NULL, snoozes = NULL, snoozed_since = NULL
+        snoozes = NULL, snoozed_since = NULL
     WHERE j.seq = job_seq
     RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name INTO job;
     PERFORM @.add_entry(

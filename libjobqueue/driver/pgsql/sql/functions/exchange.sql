@@ -37,7 +37,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
 ) RETURNS TABLE (
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
     name text, version int, unique_key bytea, deliveries bigint, failures bigint, crashes bigint,
-    releases bigint, stalls bigint, exceptions bigint, snoozes bigint, snoozed_since bigint,
+    releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint,
     fence bigint, enqueued_at bigint, deadline_base bigint, rescued boolean, cancel smallint,
     header bytea, body bytea, group_name bytea, admission smallint, journaled boolean
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -165,7 +165,7 @@ BEGIN
     RETURN QUERY
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
-        j.exceptions, j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
+        j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
         j.deadline_base, j.rescued, j.cancel, j.header, j.body, j.group_name, j.admission,
         j.journaled
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),

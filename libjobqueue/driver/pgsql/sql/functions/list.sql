@@ -25,7 +25,7 @@ CREATE OR REPLACE FUNCTION @.job_info(job_seq bigint, keys_only boolean, now_ms 
 RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
-    stalls bigint, exceptions bigint, snoozes bigint, snoozed_since bigint, fence bigint,
+    stalls bigint, snoozes bigint, snoozed_since bigint, fence bigint,
     enqueued_at bigint, deadline_base bigint, died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
@@ -45,7 +45,7 @@ BEGIN
             ELSE {READY} END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
-        j.failures, j.crashes, j.releases, j.stalls, j.exceptions, j.snoozes, j.snoozed_since,
+        j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since,
         CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,

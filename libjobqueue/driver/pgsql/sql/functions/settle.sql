@@ -32,7 +32,7 @@ CREATE OR REPLACE FUNCTION @.settle_one(
     job_error bytea DEFAULT NULL, dead_reason bigint DEFAULT NULL, delay_ms bigint DEFAULT NULL,
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
-    new_exceptions bigint DEFAULT NULL, new_snoozes bigint DEFAULT NULL,
+    new_snoozes bigint DEFAULT NULL,
     new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
@@ -102,7 +102,7 @@ BEGIN
             state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
             admission = 0, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, exceptions = new_exceptions, snoozes = new_snoozes,
+            stalls = new_stalls, snoozes = new_snoozes,
             snoozed_since = new_snoozed_since,
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
@@ -115,7 +115,7 @@ BEGIN
             available_at =
                 now_ms + CASE WHEN j.cancel IS NULL THEN greatest(delay_ms, 0) ELSE 0 END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, exceptions = new_exceptions, snoozes = new_snoozes,
+            stalls = new_stalls, snoozes = new_snoozes,
             snoozed_since = new_snoozed_since, rescued = false,
             admission = j.admission & {ADMISSION_ORDERED},
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
@@ -171,7 +171,7 @@ CREATE OR REPLACE FUNCTION @.settle_many(
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    field_count CONSTANT int := 14;
+    field_count CONSTANT int := 13;
     fields bigint[];
     job_seq bigint;
     job_nonce bigint;
@@ -186,8 +186,8 @@ BEGIN
         CONTINUE WHEN NOT @.settle_one(worker_key, now_ms, job_seq, job_nonce, op,
             dead_reason => fields[4], delay_ms => fields[5], keep_ms => fields[6],
             new_failures => fields[7], new_crashes => fields[8], new_releases => fields[9],
-            new_stalls => fields[10], new_exceptions => fields[11], new_snoozes => fields[12],
-            new_snoozed_since => fields[13], drop_body => fields[14] <> 0,
+            new_stalls => fields[10], new_snoozes => fields[11],
+            new_snoozed_since => fields[12], drop_body => fields[13] <> 0,
             new_group => group_names[i],
             job_error => errors[i], history_entry => history_entries[i], job_result => results[i]);
         PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);

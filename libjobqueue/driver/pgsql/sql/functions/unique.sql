@@ -39,7 +39,7 @@ BEGIN
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
         deadline_base = @.now_ms(), rescued = false, cancel = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        exceptions = NULL, snoozes = NULL, snoozed_since = NULL
+        snoozes = NULL, snoozed_since = NULL
     WHERE j.seq = job_seq
     RETURNING j.id, j.queue, j.available_at, j.predecessor, j.group_name INTO job;
     UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;

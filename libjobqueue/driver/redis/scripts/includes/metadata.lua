@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Encodes and decodes the part of a job that changes between attempts. It consists of a flag byte
--- (1 has details, 2 soft cancel, 4 hard cancel, plus 8 times the admission flags) and thirteen
+-- (1 has details, 2 soft cancel, 4 hard cancel, plus 8 times the admission flags) and twelve
 -- 8-byte little-endian integers:
 --
 --   deliveries, fence, enqueue time, deadline base, available time, sequence number, and the
---   counters: failures, crashes, releases, stalls, exceptions, snoozes, start of the current snooze
+--   counters: failures, crashes, releases, stalls, snoozes, start of the current snooze
 --
 -- The fence is a delivery number that is never reset. Relative deadlines count from the deadline
 -- base. A stall is a delivery whose lease expired before the job started. A snooze is a
@@ -15,7 +15,7 @@
 --
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
-local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8i8', 49, 105
+local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8i8', 49, 97
 local ZERO_COUNTERS = string.rep('\0', META_SIZE - META_PREFIX_SIZE)
 local ADMISSION_ORDERED, ADMISSION_STARTED = 2, 8
 

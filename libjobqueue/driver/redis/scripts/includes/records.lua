@@ -11,7 +11,7 @@
 --- @include "includes/base"
 --- @include "includes/metadata"
 
-local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', 116
+local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', META_SIZE + 11
 local IS_SUCCESSOR, GOES_FIRST = 1, 1
 
 -- The location of a job that is a record. Other jobs are at "priority:entry id" in a stream.

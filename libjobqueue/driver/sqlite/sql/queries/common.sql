@@ -106,7 +106,7 @@ WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {jo
 ({queue}.claimed_until - :now BETWEEN 1 AND 2 * {queue}.claim_ms)
 
 -- fragment: reset_counters
-rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
+rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
 snoozes = 0, snoozed_since = 0
 
 -- fragment: count_delivery

@@ -28,7 +28,7 @@ CASE
 END,
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
 {counter(deliveries)} + (r.seq IS NOT NULL), {counter(failures)}, {counter(crashes)},
-{counter(releases)}, {counter(stalls)}, {counter(exceptions)}, {counter(snoozes)},
+{counter(releases)}, {counter(stalls)}, {counter(snoozes)},
 {counter(snoozed_since)}, {counter(fence)} + (r.seq IS NOT NULL), {counter(enqueued_at)},
 {counter(deadline_base)},
 j.died_at, j.reason, j.rescued, w.id, w.lease_expires_at - :uptime + :now, j.cancel,

@@ -9,7 +9,7 @@
 
 -- fragment: first_jobs(table)
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
-    j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.exceptions, j.snoozes,
+    j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.snoozes,
     j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, j.admission, j.journaled,
     j.group_name, j.header, j.body
 FROM {table} e

@@ -33,7 +33,7 @@ UPDATE jobqueue_job SET body = x'' WHERE seq = :seq;
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
-exceptions = :exceptions, snoozes = :snoozes, snoozed_since = :snoozed_since, rescued = 0
+snoozes = :snoozes, snoozed_since = :snoozed_since, rescued = 0
 
 -- name: mark_done
 -- params: seq, adds_detail, keep_until
@@ -57,7 +57,7 @@ RETURNING group_name IS NOT NULL;
 
 -- name: retry_job
 -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
--- params: seq, adds_detail, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+-- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
 -- params: now, delay
 UPDATE jobqueue_job
 SET available_at = CASE WHEN cancel THEN :now ELSE :now + :delay END, {set_counters}, {end_delivery}
@@ -65,7 +65,7 @@ WHERE seq = :seq
 RETURNING available_at > :now AS is_delayed;
 
 -- name: mark_dead
--- params: seq, adds_detail, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+-- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
 -- params: now, reason, keep_ms
 UPDATE jobqueue_job
 SET state = {DEAD}, cancel = 0, died_at = :now, reason = :reason,
