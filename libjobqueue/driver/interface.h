@@ -641,19 +641,16 @@ typedef struct {
 } jobq_driver_config;
 
 enum {
-    JOBQ_FEATURE_SHARED = 1, /* other processes see the same store */
-    JOBQ_FEATURE_WAKE = 2,   /* wait is ended by a push, not by polling */
-    JOBQ_FEATURE_PRIORITY = 4,
-    JOBQ_FEATURE_UNIQUE = 8,
-    JOBQ_FEATURE_ATOMIC_BATCH = 16, /* a batch push is all or nothing */
+    JOBQ_FEATURE_SHARED = 1,       /* other processes see the same store */
+    JOBQ_FEATURE_ATOMIC_BATCH = 2, /* a batch push is all or nothing */
     /* The path names a file. It is made absolute and must not be open elsewhere when a pool
      * forks. */
-    JOBQ_FEATURE_FILE = 32,
+    JOBQ_FEATURE_FILE = 4,
     /* Retried jobs are ordered by due time, rather than by when they reentered the queue. */
-    JOBQ_FEATURE_DUE_ORDER = 64,
-    JOBQ_FEATURE_HOST_CLOCK = 128,     /* uses this host's clock (the boot clock for leases) */
-    JOBQ_FEATURE_USER_STATEMENT = 256, /* supports guards and execute_fenced */
-    JOBQ_FEATURE_TX_STATEMENT = 512    /* supports tx_statement */
+    JOBQ_FEATURE_DUE_ORDER = 8,
+    JOBQ_FEATURE_HOST_CLOCK = 16,     /* uses this host's clock (the boot clock for leases) */
+    JOBQ_FEATURE_USER_STATEMENT = 32, /* supports guards and execute_fenced */
+    JOBQ_FEATURE_TX_STATEMENT = 64    /* supports tx_statement */
 };
 
 /* A driver's operation table. Operations return 0, or set the last error (jobq__error_set) and

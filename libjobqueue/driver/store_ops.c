@@ -190,9 +190,7 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
     rc = rc ? rc : check_length("name", item->name, 1, NAME_MAX_BYTES);
     rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX_BYTES);
     rc = rc ? rc : check_length("group", item->group, item->group.p ? 1 : 0, JOBQ_GROUP_MAX);
-    rc = rc ? rc : check_feature(driver, item->unique.p, JOBQ_FEATURE_UNIQUE, "unique keys");
     rc = rc ? rc : check_feature(driver, item->guard, JOBQ_FEATURE_USER_STATEMENT, "guards");
-    rc = rc ? rc : check_feature(driver, item->priority, JOBQ_FEATURE_PRIORITY, "priorities");
     if (rc)
         return rc;
     if (item->priority > PRIORITY_MAX)

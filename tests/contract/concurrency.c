@@ -125,7 +125,7 @@ void test_push_wakes_a_waiting_worker(void **state)
     qsort(latency_us, WAKE_COUNT, sizeof(latency_us[0]), compare_int64);
     print_message("wake-up after a push: p50 %lld us, longest %lld us\n",
                   (long long)latency_us[WAKE_COUNT / 2], (long long)latency_us[WAKE_COUNT - 1]);
-    assert_true(latency_us[WAKE_COUNT / 2] < (contract_has(JOBQ_FEATURE_WAKE) ? 25000 : 250000));
+    assert_true(latency_us[WAKE_COUNT / 2] < (contract_polls() ? 250000 : 25000));
 }
 
 /* ---- waiting for one job --------------------------------------------------------------------- */
@@ -230,7 +230,7 @@ void test_finished_job_wakes_its_waiter(void **state)
     print_message("wake-up after a job finished: p50 %.2f ms, longest %.2f ms\n",
                   (double)latency_us[FINISHED_JOBS / 2] / 1000,
                   (double)latency_us[FINISHED_JOBS - 1] / 1000);
-    if (contract_has(JOBQ_FEATURE_WAKE))
+    if (!contract_polls())
         assert_true(latency_us[FINISHED_JOBS / 2] < 25000);
     expect_clean_exit(&pid, 1);
     close(fds[0]);

@@ -36,6 +36,11 @@ bool contract_has(uint64_t feature)
     return (jobq__store_driver(store)->features & feature) == feature;
 }
 
+bool contract_polls(void)
+{
+    return driver->polls;
+}
+
 void contract_check(void)
 {
     if (driver->check)
@@ -177,7 +182,6 @@ static void test_second_push_with_same_key_is_dropped(void **state)
               other = job_item("other", "q2");
 
     (void)state;
-    need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
     first.unique = second.unique = other.unique = TEXT("x:y");
     assert_int_equal(push_item(&first), 0);
     assert_int_equal(push_item(&second), ITEM_CONFLICT);
@@ -199,7 +203,6 @@ static void test_unique_key_and_death(void **state)
               third = job_item("third", "q");
 
     (void)state;
-    need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
     first.unique = second.unique = third.unique = TEXT("k");
     push_item(&first);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
@@ -340,7 +343,6 @@ static void test_order_is_priority_then_due_time_then_push(void **state)
     } rows[] = {{"a", 0}, {"b", 5}, {"c", 0}, {"d", 9}, {"e", 5}, {"f", 1}};
 
     (void)state;
-    need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
     for (size_t i = 0; i < 6; i++) {
         jobq_push item = job_item(rows[i].id, "q");
 

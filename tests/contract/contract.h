@@ -16,6 +16,7 @@ typedef struct {
      * cheap, such as a new prefix, schema or database on a running server. */
     const char *(*fresh_dsn)(void);
     uint64_t features; /* the exact JOBQ_FEATURE_* set that the driver must report */
+    bool polls;        /* wait detects a push by polling, because the store has no notifications */
     /* Advances the database server's clock. NULL if the store uses the host's clock. */
     void (*shift)(int64_t ms);
     /* Checks the internal consistency of the most recently created store. May be NULL. */
@@ -44,6 +45,7 @@ extern jobq__store *store;
 jobq__store *contract_open(const char *dsn);
 const char *contract_fresh_dsn(void);
 bool contract_has(uint64_t feature); /* whether the current store has the feature */
+bool contract_polls(void);           /* see contract_driver.polls */
 void contract_check(void);           /* runs the driver's consistency check */
 /* See contract_driver.run_in_transaction. */
 void contract_run_in_transaction(const jobq_statement *statement, void (*meanwhile)(void),

@@ -214,7 +214,7 @@ int wait_for_queue(int64_t timeout_ms)
     const jobq_wait wait = {.queues = queues,
                             .queue_count = 2,
                             .timeout_ms = timeout_ms,
-                            .poll_ms = contract_has(JOBQ_FEATURE_WAKE) ? 60000 : 50,
+                            .poll_ms = contract_polls() ? 50 : 60000,
                             .wake_fd = -1};
 
     return (int)assert_ok(jobq__store_wait(store, &wait));

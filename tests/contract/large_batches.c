@@ -39,7 +39,7 @@ static int expected_result(size_t i)
         return JOBQ_EEXISTS;
     case KEY_IN_USE:
     case DUPLICATE_KEY:
-        return contract_has(JOBQ_FEATURE_UNIQUE) ? ITEM_CONFLICT : 0;
+        return ITEM_CONFLICT;
     default:
         return 0;
     }
@@ -72,7 +72,7 @@ static void fill_item(jobq_push *item, item_strings *strings, size_t i)
     item->delay_ms = delay_of(i);
     if (i % 3)
         item->header = jobq__slice("\1m", i % 3 == 1 ? 2 : 0); /* else absent */
-    if (!contract_has(JOBQ_FEATURE_UNIQUE) || (i % 5 && i != DUPLICATE_KEY - 1))
+    if (i % 5 && i != DUPLICATE_KEY - 1)
         return;
     snprintf(strings->key, sizeof(strings->key), "key-%zu",
              i == DUPLICATE_KEY - 1 ? DUPLICATE_KEY : i);
@@ -98,8 +98,7 @@ static void push_conflicting_jobs(void)
 
     push_job("job-0000", "other");
     push_job("job-0100", "other");
-    if (contract_has(JOBQ_FEATURE_UNIQUE))
-        owner.unique = TEXT("key-300");
+    owner.unique = TEXT("key-300");
     assert_int_equal(push_item(&owner), 0);
 }
 
@@ -212,7 +211,6 @@ static void expect_all_queue_orders(void)
 void test_large_batch_order(void **state)
 {
     (void)state;
-    need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
     push_to_several_queues(0);
     expect_all_queue_orders();
 }
@@ -221,7 +219,6 @@ void test_large_batch_order(void **state)
 void test_large_delayed_batch_order(void **state)
 {
     (void)state;
-    need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
     push_to_several_queues(600000);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
     pass_time(700000, 0);
@@ -239,7 +236,6 @@ void test_replacement_within_a_batch(void **state)
     size_t n, delivered = 0;
 
     (void)state;
-    need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
     for (size_t i = 0; i < BATCH_SIZE; i++) {
         snprintf(strings[i].id, sizeof(strings[i].id), "job-%04zu", i);
         snprintf(strings[i].body, sizeof(strings[i].body), "body of %zu", i);

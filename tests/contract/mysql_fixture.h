@@ -400,9 +400,9 @@ static inline int64_t rows_read(void)
 static const contract_driver mysql_driver = {
     .name = "contract: mysql",
     .fresh_dsn = fresh_dsn,
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE |
-                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_USER_STATEMENT |
-                JOBQ_FEATURE_TX_STATEMENT,
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
+                JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
+    .polls = true,
     .shift = shift,
     .check = check_job_states,
     .run_in_transaction = run_in_transaction,

@@ -105,7 +105,7 @@ static void push_new(void)
     item = job_item(job->id, queues[random_below(2)]);
     /* fresh_id marks an id as newly generated, so the driver may skip the duplicate check. */
     item.fresh_id = strncmp(job->id, "own", 3) != 0;
-    item.priority = contract_has(JOBQ_FEATURE_PRIORITY) ? priorities[random_below(5)] : 0;
+    item.priority = priorities[random_below(5)];
     item.delay_ms = random_below(3) ? 0 : 20000;
     set_key(&item);
     assert_ok(jobq__store_push(store, &item, 1));

@@ -1753,8 +1753,7 @@ int main(void)
     static const contract_driver driver = {
         .name = "contract: redis",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_USER_STATEMENT,
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_USER_STATEMENT,
         .shift = shift,
     };
     static const struct CMUnitTest tests[] = {

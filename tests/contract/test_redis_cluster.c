@@ -663,8 +663,7 @@ int main(void)
     static const contract_driver driver = {
         .name = "contract: redis-cluster",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_USER_STATEMENT,
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT,
         .shift = shift,
     };
     static const struct CMUnitTest own[] = {

@@ -2001,8 +2001,7 @@ int main(void)
     static const contract_driver sqlite = {
         .name = "contract: sqlite",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE |
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE |
                     JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_USER_STATEMENT |
                     JOBQ_FEATURE_TX_STATEMENT,
         .check = check_job_states,

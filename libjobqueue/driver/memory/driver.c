@@ -74,8 +74,7 @@ static int advance_time(void *handle, int64_t ms)
 const jobq_driver jobq__memory_driver = {
     .name = "memory",
     .schemes = "memory",
-    .features = JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH |
-                JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK,
+    .features = JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK,
     .max_batch = 4096,
     .max_body = (size_t)64 << 20,
     .options = "",

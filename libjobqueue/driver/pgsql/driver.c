@@ -69,8 +69,7 @@ static void close_after_fork(void *handle)
 const jobq_driver jobq__pgsql_driver = {
     .name = "postgresql",
     .schemes = "postgresql postgres",
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
                 JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MAX_BATCH,
     .max_body = MAX_BODY,

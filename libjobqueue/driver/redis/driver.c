@@ -30,8 +30,7 @@ static int reject_tx_statement(void *handle, jobq_tx_params *params)
 #define TABLE(driver_name, driver_schemes, extra_features)                                        \
     {                                                                                             \
         .name = (driver_name), .schemes = (driver_schemes),                                       \
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |             \
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_USER_STATEMENT | (extra_features),         \
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT | (extra_features),         \
         .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                     \
         .options = "prefix ca cert key verify connect_timeout", .accepts_option = accepts_option, \
         .client_options = client_options, .open = jobq__redis_open, .close = jobq__redis_close,   \

@@ -105,8 +105,7 @@ static void close_store(void *handle)
 const jobq_driver jobq__sqlite_driver = {
     .name = "sqlite",
     .schemes = "sqlite",
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_UNIQUE |
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK |
                 JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE | JOBQ_FEATURE_USER_STATEMENT |
                 JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MAX_BATCH,

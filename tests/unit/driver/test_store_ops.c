@@ -227,21 +227,18 @@ static int set_up(void **state)
 /* An unsupported unique key or priority is an error and is never ignored (rules B6, C1). */
 static void test_missing_features(void **state)
 {
+    const jobq_statement guard = {0};
     jobq_push item = {.id = jobq__slice_text("a"),
                       .queue = jobq__slice_text("q"),
                       .name = jobq__slice_text("n"),
                       .version = 1};
 
     (void)state;
-    item.unique = jobq__slice_text("key");
+    item.guard = &guard;
     assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
-    assert_error_contains("the fake store does not support unique keys");
-    item.unique = jobq__slice_text(NULL);
-    item.priority = 5;
-    assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
-    assert_error_contains("the fake store does not support priorities");
+    assert_error_contains("the fake store does not support guards");
     assert_int_equal(calls.pushes, 0);
-    item.priority = 0;
+    item.guard = NULL;
     assert_ok(jobq__store_push(&store, &item, 1));
 }
 
