@@ -279,19 +279,12 @@ static int read_exponential(header_reader *in, const jobq_token *t)
     return 0;
 }
 
-/* Returns a string that outlives the reader. It is copied unless it points into the input. */
-static int retain_string(header_reader *in, const jobq_token *t, jobq_slice *out)
+/* The result points into the header, as all MessagePack strings do. */
+static int read_context_string(const jobq_token *t, jobq_slice *out)
 {
-    const char *p = t->as.text.p, *from = in->map.p;
-
     if (t->kind != JOBQ_STR)
         return malformed("\"c\" (context) must be a map of strings to strings");
-    if ((uintptr_t)p - (uintptr_t)from > in->map.n)
-        p = jobq__arena_copy(in->arena, p, t->as.text.n);
-    if (!p)
-        return jobq__error_nomem();
-    out->p = p;
-    out->n = t->as.text.n;
+    *out = (jobq_slice){t->as.text.p, t->as.text.n};
     return 0;
 }
 
@@ -310,7 +303,7 @@ static int read_context(header_reader *in, const jobq_token *map)
     for (size_t i = 0; i < 2 * n && rc >= 0; i++) {
         rc = next_token(in, &t);
         if (rc > 0)
-            rc = retain_string(in, &t, t.key ? &pairs[i / 2].key : &pairs[i / 2].value);
+            rc = read_context_string(&t, t.key ? &pairs[i / 2].key : &pairs[i / 2].value);
     }
     if (rc < 0)
         return rc;
@@ -446,11 +439,9 @@ static int read_entry(header_reader *in)
 static int read_map(header_reader *in)
 {
     jobq_token t;
-    bool json = *(const char *)in->map.p == '{';
     int rc;
 
-    jobq_reader_open(&in->reader, json ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK, in->map.p,
-                     in->map.n);
+    jobq_reader_open(&in->reader, JOBQ_FORMAT_MSGPACK, in->map.p, in->map.n);
     rc = next_token(in, &t);
     if (rc < 0)
         return rc;

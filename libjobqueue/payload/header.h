@@ -5,7 +5,7 @@
  *
  *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead
  *   byte 1  body format: 'm' for MessagePack, 'j' for JSON
- *   rest    optional MessagePack map or JSON object with options and context
+ *   rest    optional MessagePack map with options and context
  *
  * An empty header means version 1, MessagePack and no options. Headers are never re-encoded, so
  * unknown keys are preserved.
@@ -49,7 +49,7 @@ typedef struct {
 
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */
 int jobq__header_write(jobq__buf *out, const jobq__header *h);
-/* Decodes a header. Context slices point into `bytes` or the arena. Returns JOBQ_EUNSUPPORTED for a
+/* Decodes a header. Its slices point into `bytes` or the arena. Returns JOBQ_EUNSUPPORTED for a
  * newer protocol version and JOBQ_EPAYLOAD for malformed input. On failure only the format is set,
  * provided that byte 1 is present. */
 int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);

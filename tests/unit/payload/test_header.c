@@ -125,28 +125,16 @@ static int read_text(const char *bytes, size_t n, jobq__header *h)
 }
 #define READ(literal, h) read_text((literal), sizeof(literal) - 1, (h))
 
-/* The header may be a JSON object (for jobs pushed from SQL) and may contain unknown keys from a
- * newer library. */
-static void test_accepts_json_and_unknown_keys(void **state)
+/* The header may contain unknown keys from a newer library. */
+static void test_accepts_unknown_keys(void **state)
 {
-    static const char json[] =
-        "\1j{\"t\":5,\"b\":[1,2],\"c\":{\"\\u0061\":\"\\u0062\\u0063\",\"d\":\"\"}}";
-    jobq__arena arena = {0};
     jobq__header h;
 
     (void)state;
-    assert_ok(jobq__header_read((jobq_slice){json, sizeof(json) - 1}, &arena, &h));
-    assert_true(h.format == JOBQ_FORMAT_JSON && h.has_tries && h.tries == 5);
-    assert_true(h.has_backoff && h.backoff_count == 2 && h.backoff_ms[1] == 2);
-    assert_int_equal(h.context_count, 2);
-    assert_memory_equal(h.context[0].key.p, "a", 1);
-    assert_memory_equal(h.context[0].value.p, "bc", 2);
-    assert_int_equal(h.context[1].value.n, 0);
-    jobq__arena_free(&arena);
     assert_ok(READ("\1m\x83\xa3new\x92\x80\x81\xa1t\x91\x09\x05\xc0\xa1t\x06", &h));
     assert_true(h.has_tries && h.tries == 6);
     assert_ok(READ("\1m\x80", &h));
-    assert_ok(READ("\1j{\"\":[[]],\"tt\":{\"t\":9},\"T\":1}", &h));
+    assert_ok(READ("\1j\x83\xa0\x91\x90\xa2tt\x81\xa1t\x09\xa1T\x01", &h));
     assert_false(h.has_tries);
     assert_ok(jobq__header_read((jobq_slice){NULL, 0}, NULL, &h));
     assert_int_equal(h.format, JOBQ_FORMAT_MSGPACK);
@@ -208,7 +196,7 @@ static const struct {
         "c\x81\xa1x\x90",
         "\"c\" (context)"),
     ROW("\1m\x82\xa1t\x01\xa1t\x02", "a duplicate key"),
-    ROW("\1j{\"t\":1", "not valid JSON"),
+    ROW("\1j{\"t\":1}", "not a map"),
 #undef ROW
 };
 
@@ -245,7 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_round_trip),
-        cmocka_unit_test(test_accepts_json_and_unknown_keys),
+        cmocka_unit_test(test_accepts_unknown_keys),
         cmocka_unit_test(test_rejects_malformed_headers),
         cmocka_unit_test(test_newer_version),
     };

@@ -117,9 +117,10 @@ static int do_from_json(void)
 
 static int do_header(void)
 {
-    static const char json[] =
-        "\1j{\"t\":5,\"c\":{\"\\u0061\":\"\\u0062\",\"c\":\"d\"},\"new\":[[[]]]}";
-    jobq_slice bytes = {json, sizeof(json) - 1};
+    /* {t: 5, c: {k: "v"}, new: [[[]]]} */
+    static const char header[] = "\1j\x83\xa1t\x05\xa1"
+                                 "c\x81\xa1k\xa1v\xa3new\x91\x91\x90";
+    jobq_slice bytes = {header, sizeof(header) - 1};
     jobq__arena arena = {0};
     jobq__buf out = {0};
     jobq__header h = {.tries = 99};
