@@ -1525,9 +1525,9 @@ static void run_every_operation(void)
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     assert_int_equal(push_item(&item), ITEM_REPLACED);
     execute("INSERT INTO jobqueue_push VALUES"
-            "('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 0, NULL, 0);"
+            "('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, NULL, 0);"
             "INSERT INTO jobqueue_push VALUES"
-            "('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 1, NULL, 0)");
+            "('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, NULL, 0)");
     begin_worker("w", 60000);
     reserve_one("w", "q", "a");
     assert_ok(jobq__store_list_reserved(store, TEXT("w"), &statements));
@@ -1613,7 +1613,7 @@ static void test_coordination_cost(void **state)
 {
     static const char replace[] =
         "INSERT INTO jobqueue_push VALUES"
-        "(hex(randomblob(8)), 'q', 'test', 1, 0, 0, 0, 'k', '', '', 1, 0, 0, 'g', 0)";
+        "(hex(randomblob(8)), 'q', 'test', 1, 0, 0, 0, 'k', '', '', 1, 0, 'g', 0)";
     jobq_list_params page = {
         .queue = TEXT("q"), .state = JOB_BLOCKED, .limit = 3, .out = &statements};
     jobq_audit audit = {
