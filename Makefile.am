@@ -43,8 +43,10 @@ endif
 # The drivers include their SQL files as string literals.
 EMBEDDED_SQL = $(LIBRARY_SQL:libjobqueue/%=embedded/%.inc)
 $(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_SQL)
-# A query file also depends on the common.sql beside it.
-$(EMBEDDED_SQL): $(LIBRARY_SQL)
+# A file also depends on its driver's common.sql, and on the headers that define constants.
+CONSTANT_FILES = libjobqueue/embed-constants.sh libjobqueue/core/job/retry.h $(PUBLIC_H) $(PUBLIC_SYS_H) \
+    $(filter libjobqueue/driver/%,$(LIBRARY_H))
+$(EMBEDDED_SQL): $(LIBRARY_SQL) $(CONSTANT_FILES)
 embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded $*.sql
 
@@ -166,7 +168,7 @@ DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
     MANIFEST.in pyproject.toml setup.py \
     libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA) \
-    libjobqueue/embed-assets.sh libjobqueue/server/openapi.json
+    libjobqueue/embed-constants.sh libjobqueue/embed-assets.sh libjobqueue/server/openapi.json
 
 # Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:

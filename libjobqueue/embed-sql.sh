@@ -6,8 +6,8 @@
 # OUTPUT_DIRECTORY/FILE.inc. The default is every .sql file of every driver. All builds put
 # OUTPUT_DIRECTORY on the include path.
 #
-# A file outside sql/queries/ becomes one string literal with the same line numbers, in which the
-# constants of sql/queries/common.sql are replaced:
+# A file outside sql/queries/ becomes one string literal with the same line numbers. It can use
+# constants, and fragments that have no arguments:
 #
 #     static const char schema[] =
 #     #include "driver/pgsql/sql/schema.sql.inc"
@@ -15,7 +15,7 @@
 #
 # A file in sql/queries/ becomes a header with one macro for each query and constant:
 #
-#     -- constant: DEAD = 4
+#     -- constant: MINUTE_MS = 60000
 #
 #     -- fragment: is_older_than(column, age)
 #     -- A piece of SQL that several queries use. The argument list is optional.
@@ -26,23 +26,26 @@
 #     -- params: queue, now
 #     SELECT count(*)
 #     FROM jobqueue_job
-#     WHERE queue = :queue AND state = {DEAD} AND {is_older_than(died_at, 60000)};
+#     WHERE queue = :queue AND state = {DEAD} AND {is_older_than(died_at, {MINUTE_MS})};
 #
-# This defines SQL_DEAD as 4 and SQL_DEAD_COUNT_OLD as the text of the query, without comments,
-# line breaks and the final semicolon.
+# This defines SQL_MINUTE_MS as 60000 and SQL_DEAD_COUNT_OLD as the text of the query, without
+# comments, line breaks and the final semicolon.
 #
+# - The constants of the C headers (embed-constants.sh) are available without their prefix: {DEAD}
+#   is JOBQ_DEAD, {HISTORY_MAX} is JOBQ__HISTORY_MAX, and {RANKS} is PG_RANKS. Defining one of them
+#   again is an error.
 # - Parameters are numbered in the order of the `params` line, which may be repeated to continue
 #   the list. They become $1, $2, ... for PostgreSQL and ?1, ?2, ... for the other drivers.
 # - Constants and fragments must be defined before they are used. Those in queries/common.sql are
-#   available in every file of that directory.
-# - Nothing is replaced inside single quotes.
-# - An unknown name is an error. The exception is {UPPER_CASE} in PostgreSQL's queries, which that
-#   driver replaces at run time.
+#   available in every file of that driver.
+# - Inside single quotes, only constants are replaced.
+# - An unknown name is an error. The exceptions are {SCHEMA}, {PREFIX} and {CHANNEL}, which the
+#   PostgreSQL driver replaces at run time.
 set -eu
 export LC_ALL=C
 
 # shellcheck disable=SC2016 # The dollar signs belong to awk.
-compile_queries='
+compile='
 function fail(message) {
     printf "%s: %s\n", location, message >"/dev/stderr"
     failed = 1
@@ -94,10 +97,12 @@ function replace_all(s, old, new,    done, at) {
 function expand_call(call,    callee, formal, actual, count, sql, i) {
     callee = call_name(call)
     if (!(callee in definition)) {
-        if (marker == "$" && call ~ /^[A-Z_]+$/)
+        if (marker == "$" && call ~ /^(SCHEMA|PREFIX|CHANNEL)$/)
             return "{" call "}"
         fail("unknown constant or fragment {" callee "}")
     }
+    if (callee in is_ambiguous)
+        fail("{" callee "} matches several C constants")
     count = split_list(signature[callee], formal)
     if (split_list(call_arguments(call), actual) != count)
         fail("{" callee "} takes " count " arguments")
@@ -105,6 +110,17 @@ function expand_call(call,    callee, formal, actual, count, sql, i) {
     for (i = 1; i <= count; i++)
         sql = replace_all(sql, "{" formal[i] "}", actual[i])
     return expand(sql)
+}
+
+# Replaces each match of `pattern`, which is a name in braces, whether or not it is quoted.
+function expand_names(sql, pattern,    done, call) {
+    while (match(sql, pattern)) {
+        done = done substr(sql, 1, RSTART - 1)
+        call = substr(sql, RSTART + 1, RLENGTH - 2)
+        sql = substr(sql, RSTART + RLENGTH)
+        done = done expand_call(call)
+    }
+    return done sql
 }
 
 # Replaces the constants, fragments and parameters in a piece of SQL.
@@ -124,6 +140,8 @@ function expand(sql,    done, token, depth, i, c) {
             if (!(token in parameter))
                 fail(token " is not in the params line")
             token = marker parameter[token]
+        } else {
+            token = expand_names(token, "[{][A-Z][A-Z0-9_]*[}]")
         }
         done = done token
     }
@@ -131,9 +149,9 @@ function expand(sql,    done, token, depth, i, c) {
 }
 
 # Question marks are escaped because they could form trigraphs.
-function c_string(s) {
+function c_string(s, ending) {
     s = replace_all(replace_all(s, "\\", "\\\\"), "\"", "\\\"")
-    return "\"" replace_all(s, "?", "\\?") "\""
+    return "\"" replace_all(s, "?", "\\?") ending "\""
 }
 
 function finish_definition() {
@@ -148,9 +166,28 @@ function finish_definition() {
     parameter_count = split("", parameter)
 }
 
+BEGIN {
+    count = split(ENVIRON["constants"], lines, "\n")
+    for (n = 1; n <= count; n++) {
+        name = substr(lines[n], 1, index(lines[n], " ") - 1)
+        value = substr(lines[n], length(name) + 2)
+        sub(/^(JOBQ_?|PG)_/, "", name)
+        if (name in definition && definition[name] != value)
+            is_ambiguous[name] = 1
+        definition[name] = value
+    }
+}
+
 FNR == 1 {
     finish_definition()
     is_target = FILENAME == target
+}
+
+is_target && target !~ /\/queries\// {
+    location = FILENAME ":" FNR
+    sub(/^ *--.*/, "")
+    print c_string(expand_names($0, "[{][A-Za-z][A-Za-z0-9_]*[}]"), "\\n")
+    next
 }
 
 /^-- (name|fragment|constant): / {
@@ -159,6 +196,8 @@ FNR == 1 {
     kind = substr($2, 1, length($2) - 1)
     name = trim(substr($0, index($0, ":") + 1))
     if (kind == "constant") {
+        if ($3 in definition)
+            fail($3 " is already defined")
         definition[$3] = trim(substr($0, index($0, "=") + 1))
         if (is_target)
             print "#define SQL_" $3 " " definition[$3]
@@ -199,17 +238,15 @@ cd "$(dirname "$0")"
 # shellcheck disable=SC2048 # The paths contain no spaces.
 for file in ${*:-$(find driver -name '*.sql')}; do
     mkdir -p "$output/$(dirname "$file")"
-    common=${file%%/sql/*}/sql/queries/common.sql
-    if [ "$common" = "$file" ] || [ ! -f "$common" ]; then common=/dev/null; fi
-    case $file in
-    */sql/queries/*)
-        case $file in driver/pgsql/*) marker='$' ;; *) marker='?' ;; esac
-        awk -v marker="$marker" -v target="$file" "$compile_queries" "$common" "$file"
-        ;;
-    *)
-        constants=$(sed -n 's/^-- constant: \([A-Z_]*\) = \(.*\)/s|{\1}|\2|g/p' "$common")
-        sed -e "$constants" -e 's/^ *--.*//' -e 's/[\\"?]/\\&/g' -e 's/.*/"&\\n"/' "$file"
-        ;;
-    esac >"$output/$file.tmp"
+    directory=${file%%/sql/*}
+    if [ "$directory" != "${previous:-}" ]; then
+        constants=$(sh ./embed-constants.sh "${directory#driver/}")
+        previous=$directory
+    fi
+    common=$directory/sql/queries/common.sql
+    if [ "$common" = "$file" ]; then common=/dev/null; fi
+    case $file in driver/pgsql/*) marker='$' ;; *) marker='?' ;; esac
+    constants=$constants awk -v marker="$marker" -v target="$file" "$compile" "$common" "$file" \
+        >"$output/$file.tmp"
     mv "$output/$file.tmp" "$output/$file.inc"
 done

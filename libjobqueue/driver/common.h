@@ -5,13 +5,15 @@
 #ifndef JOBQ_DRIVER_COMMON_H
 #define JOBQ_DRIVER_COMMON_H
 
+#include <jobqueue/inspect.h>
 #include <poll.h>
 
 #include "driver/driver.h"
 
 enum {
-    JOBQ__HISTORY_MAX = 10, /* history entries retained per job */
-    JOBQ__TOP_PRIORITY = 9  /* listings sort by this minus the priority: highest first */
+    JOBQ__HISTORY_MAX = 10,         /* history entries retained per job */
+    JOBQ__METRIC_MINUTES = 24 * 60, /* how long metrics are retained */
+    JOBQ__TOP_PRIORITY = 9          /* listings sort by this minus the priority: highest first */
 };
 
 /* Pre-release versions wrote incompatible schemas with a lower number. They are not migrated. */

@@ -182,7 +182,7 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
-enum { MINUTE_MS = 60000, METRICS_RETENTION_MINUTES = 24 * 60 };
+enum { MINUTE_MS = 60000 };
 
 static mem_job *first_due(const mem_store *store, int64_t now_ms)
 {
@@ -306,7 +306,7 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
         rescue_expired(store, m);
     if (purge_expired(store, m) < 0)
         return JOBQ_ENOMEM;
-    jobq__memory_purge_metrics(store, m->now_ms / MINUTE_MS - METRICS_RETENTION_MINUTES);
+    jobq__memory_purge_metrics(store, m->now_ms / MINUTE_MS - JOBQ__METRIC_MINUTES);
     m->more = m->handled >= m->limit;
     m->next_due_ms = jobq__memory_next_due(store, m->allow_rescue, NULL);
     return 0;

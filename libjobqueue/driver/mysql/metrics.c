@@ -10,7 +10,7 @@
 #include "driver/mysql/sql/queries/stats.sql.inc"
 #include "util/alloc.h"
 
-enum { ROWS_PER_STATEMENT = 256, RETENTION_MINUTES = 24 * 60 };
+enum { ROWS_PER_STATEMENT = 256 };
 enum { QUEUE, MINUTE, COUNTER, AMOUNT, ROW_SIZE };
 
 typedef struct {
@@ -75,7 +75,7 @@ static void clean_up(mysql_store *store, int64_t minute)
         return;
     store->last_cleanup_minute = minute;
     jobq__mysql_run_query_operation(store, SQL_OLD_METRICS_DELETE,
-                                    ARGS(int_arg(minute - RETENTION_MINUTES)), NULL, NULL);
+                                    ARGS(int_arg(minute - JOBQ__METRIC_MINUTES)), NULL, NULL);
     jobq__mysql_compact_all_deltas(store);
 }
 
@@ -109,7 +109,7 @@ static int read_metrics(mysql_store *store, void *context)
     jobq_read_metrics_params *params = context;
     jobq__sql_rows *rows;
     int rc = jobq__mysql_select_ints(store, SQL_NOW, NULL, &params->now_ms, 1);
-    const int64_t oldest = params->now_ms / 60000 - RETENTION_MINUTES + 1;
+    const int64_t oldest = params->now_ms / 60000 - JOBQ__METRIC_MINUTES + 1;
     const int64_t first = params->from_minute > oldest ? params->from_minute : oldest;
 
     if (rc >= 0)

@@ -56,11 +56,13 @@ enum {
 };
 
 /* A notification starts with one of these characters. The comments describe the rest of it. */
-#define PG_NOTIFY_READY "r"        /* a queue that all its listeners should fetch from */
-#define PG_NOTIFY_DELAYED "d"      /* a queue whose next delayed job is now due earlier */
-#define PG_NOTIFY_CONTROL "c"      /* nothing: the control version has changed */
-#define PG_NOTIFY_WAKEUP "w"       /* a request for one listener to fetch (wakeup.c) */
-#define PG_NOTIFY_ACKNOWLEDGED "a" /* a wakeup that a listener has acted on */
+enum {
+    PG_NOTIFY_READY = 'r',        /* a queue that all its listeners should fetch from */
+    PG_NOTIFY_DELAYED = 'd',      /* a queue whose next delayed job is now due earlier */
+    PG_NOTIFY_CONTROL = 'c',      /* nothing: the control version has changed */
+    PG_NOTIFY_WAKEUP = 'w',       /* a request for one listener to fetch (wakeup.c) */
+    PG_NOTIFY_ACKNOWLEDGED = 'a', /* a wakeup that a listener has acted on */
+};
 
 /* OIDs of built-in types. */
 enum {
@@ -283,7 +285,7 @@ bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or 
 
 /* ---- template.c, schema.c -------------------------------------------------------------------- */
 
-/* Replaces `@.` and {NAME} in SQL. Free the result with jobq__free. NULL: out of memory. */
+/* Inserts the schema's names into SQL. Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
 /* Verifies the schema version, and creates or upgrades the schema if that is allowed. */
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);

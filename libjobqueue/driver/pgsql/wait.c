@@ -234,16 +234,16 @@ static notifications drain_notifications(pgsql_store *store, const wait_state *s
     while ((notification = PQnotifies(store->conn)) != NULL) {
         const char *payload = notification->extra;
 
-        if (payload[0] == PG_NOTIFY_CONTROL[0]) {
+        if (payload[0] == PG_NOTIFY_CONTROL) {
             seen.control_changed = true;
-        } else if (payload[0] == PG_NOTIFY_WAKEUP[0]) {
+        } else if (payload[0] == PG_NOTIFY_WAKEUP) {
             if (is_awaited(state, jobq__pgsql_wakeup_queue(payload + 1)))
                 seen.ready |= !jobq__pgsql_wakeup_start(store, payload + 1);
-        } else if (payload[0] == PG_NOTIFY_ACKNOWLEDGED[0]) {
+        } else if (payload[0] == PG_NOTIFY_ACKNOWLEDGED) {
             jobq__pgsql_wakeup_cancel(store, payload + 1);
         } else if (payload[0] && is_awaited(state, payload + 1)) {
-            seen.ready |= payload[0] == PG_NOTIFY_READY[0];
-            seen.due_earlier |= payload[0] == PG_NOTIFY_DELAYED[0];
+            seen.ready |= payload[0] == PG_NOTIFY_READY;
+            seen.due_earlier |= payload[0] == PG_NOTIFY_DELAYED;
         }
         PQfreemem(notification);
     }

@@ -19,12 +19,12 @@ enum { JOBQ__SQL_READY, JOBQ__SQL_DELAYED, JOBQ__SQL_RESERVED, JOBQ__SQL_DONE, J
 
 /* An admission stores its time minus this offset in available_at. The result is negative, so the
  * job sorts before the other ready jobs of its priority without a further index column. */
-#define JOBQ__SQL_ADMITTED_OFFSET (INT64_C(1) << 50)
+#define JOBQ__ADMITTED_OFFSET INT64_C(1125899906842624) /* 2^50 */
 
 /* Returns the time that a value of available_at stands for. */
 static inline int64_t jobq__sql_available_time(int64_t stored)
 {
-    return stored < 0 ? stored + JOBQ__SQL_ADMITTED_OFFSET : stored;
+    return stored < 0 ? stored + JOBQ__ADMITTED_OFFSET : stored;
 }
 
 /* ---- lease tokens ---------------------------------------------------------------------------- */

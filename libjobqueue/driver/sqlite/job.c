@@ -10,9 +10,6 @@
 #include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-_Static_assert(SQL_HISTORY_MAX == JOBQ__HISTORY_MAX && SQL_TOP_PRIORITY == JOBQ__TOP_PRIORITY,
-               "sql/queries/common.sql repeats these constants");
-
 static void cache_queue_id(sqlite_store *store, jobq_slice name, int64_t id)
 {
     sqlite_queue *queue = &store->queues[store->queue_count % CACHED_QUEUES];

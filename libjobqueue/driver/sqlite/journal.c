@@ -9,17 +9,6 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/clock.h"
 
-_Static_assert(SQL_JOURNAL_ARRIVAL == JOBQ_JOURNAL_ARRIVAL &&
-                   SQL_JOURNAL_CHANGE == JOBQ_JOURNAL_CHANGE &&
-                   SQL_JOURNAL_SHORTFALL == JOBQ_JOURNAL_SHORTFALL &&
-                   SQL_JOURNAL_MESSAGE == JOBQ_JOURNAL_MESSAGE &&
-                   SQL_EVENT_DONE == JOBQ_JOB_EVENT_DONE && SQL_EVENT_DEAD == JOBQ_JOB_EVENT_DEAD &&
-                   SQL_EVENT_DEAD_DELETED == JOBQ_JOB_EVENT_DEAD_DELETED &&
-                   SQL_ADMITTED == JOBQ_ADMISSION_ADMITTED &&
-                   SQL_ADMITTED_OFFSET == JOBQ__SQL_ADMITTED_OFFSET &&
-                   SQL_HAS_RUNNABLE == JOBQ_QUEUE_HAS_RUNNABLE,
-               "sql/queries/common.sql repeats these constants");
-
 /* ---- changing jobs --------------------------------------------------------------------------- */
 
 int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change change)

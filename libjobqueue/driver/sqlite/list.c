@@ -22,13 +22,13 @@ int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *
 
 static const char *list_query(const jobq_list_params *params)
 {
-    static const char *const by_state[] = {[SQL_READY] = SQL_LIST_READY,
-                                           [SQL_DELAYED] = SQL_LIST_DELAYED,
-                                           [SQL_RESERVED] = SQL_LIST_RESERVED,
-                                           [SQL_DONE] = SQL_LIST_DONE,
-                                           [SQL_BLOCKED] = SQL_LIST_BLOCKED};
+    static const char *const by_state[] = {[JOBQ_READY] = SQL_LIST_READY,
+                                           [JOBQ_DELAYED] = SQL_LIST_DELAYED,
+                                           [JOBQ_RESERVED] = SQL_LIST_RESERVED,
+                                           [JOBQ_DONE] = SQL_LIST_DONE,
+                                           [JOBQ_BLOCKED] = SQL_LIST_BLOCKED};
 
-    if (params->state != SQL_DEAD)
+    if (params->state != JOBQ_DEAD)
         return by_state[params->state];
     return params->queue.p ? SQL_LIST_DEAD : SQL_LIST_DEAD_IN_ALL_QUEUES;
 }

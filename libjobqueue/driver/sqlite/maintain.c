@@ -12,7 +12,6 @@
 enum {
     RESCUED_WORKER_RETENTION_MS = 3600000,
     QUEUE_CHECK_INTERVAL_MS = 3600000,
-    METRIC_RETENTION_MINUTES = 24 * 60,
     CLEANUP_INTERVAL_US = 5000000,
     CLEANUP_ROWS = 500
 };
@@ -169,7 +168,7 @@ static int find_ownerless_job(sqlite_store *store, int64_t *seq_out)
 
 static int64_t first_retained_minute(int64_t now_ms)
 {
-    return now_ms / 60000 - METRIC_RETENTION_MINUTES;
+    return now_ms / 60000 - JOBQ__METRIC_MINUTES;
 }
 
 /* Returns 1 if clean_up has work to do. Takes no lock, and checks once per interval. */

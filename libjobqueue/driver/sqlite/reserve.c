@@ -107,7 +107,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
                                       sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
                                       sqlite3_column_int64(stmt, COLUMN_SEQ)};
     job->queue = queue;
-    job->state = SQL_RESERVED;
+    job->state = JOBQ_RESERVED;
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - (int)scan->last.rank);
     job->available_at_ms = jobq__sql_available_time(scan->last.time);
     job->version = sqlite3_column_int(stmt, COLUMN_VERSION);

@@ -114,7 +114,7 @@ static int rows_history(const jobq__sql_rows *rows, int column, jobq_batch *out,
 
     if (seq == 0)
         return 0;
-    job->history = jobq_batch_alloc(out, SQL_HISTORY_MAX * sizeof(*job->history));
+    job->history = jobq_batch_alloc(out, JOBQ__HISTORY_MAX * sizeof(*job->history));
     if (!job->history)
         return jobq__error_nomem();
     entries =

@@ -8,12 +8,11 @@
 
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-    -- 0 ready, 1 ready after a rescue (see `rescued`), 2 delayed, 3 done, 4 dead, 5 waiting for its
-    -- unique key, 6 blocked until the coordinator admits it. From 16 up: reserved, and the value is
-    -- jobqueue_worker.worker.
-    state_or_worker BIGINT NOT NULL DEFAULT 0,
+    -- One of the STATE_* values in queries/common.sql. From FIRST_WORKER up, the job is reserved,
+    -- and the value is jobqueue_worker.worker.
+    state_or_worker BIGINT NOT NULL DEFAULT {STATE_READY},
     -- 9 - priority, so that ascending index order is delivery order.
-    ranking         TINYINT NOT NULL DEFAULT 9,
+    ranking         TINYINT NOT NULL DEFAULT {TOP_PRIORITY},
     -- 1 if the job was rescued from a worker whose lease had expired.
     rescued         TINYINT NOT NULL DEFAULT 0,
     -- 1 if the job owns its unique key, 2 if it is the successor that waits for the key.
@@ -21,7 +20,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     has_successor   TINYINT NOT NULL DEFAULT 0,
     -- A pending cancel request (JOBQ_CANCEL_*).
     cancel          TINYINT NOT NULL DEFAULT 0,
-    -- Why the job is dead. views.sql lists the values.
+    -- Why the job is dead. JOBQ__REASON_LIST has the values.
     reason          TINYINT NOT NULL DEFAULT 0,
     -- The JOBQ_ADMISSION_* flags. They are 0 unless the job occupies a slot of its group.
     admission       TINYINT NOT NULL DEFAULT 0,
@@ -51,7 +50,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     deadline_base   BIGINT NOT NULL,
     -- Three disjoint ranges share one index: died_at - 2^62 for dead jobs, available_at for
     -- delayed jobs, and the expiry time + 2^61 for done jobs. NULL in all other states.
-    due             BIGINT CHECK (due >= -(1 << 62)),
+    due             BIGINT CHECK (due >= -{DUE_DEAD}),
     -- 0 unless the job is dead.
     died_at         BIGINT NOT NULL DEFAULT 0 CHECK (died_at >= 0),
     -- When a dead job expires; NULL keeps it indefinitely.
@@ -79,7 +78,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     KEY jobqueue_job_due (due, seq),
     KEY jobqueue_job_queue (queue, died_at, seq),
     -- A ready job with a block_key would be counted but never found.
-    CHECK (state_or_worker > 1 OR block_key = '')
+    CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 CREATE TABLE IF NOT EXISTS jobqueue_worker (
@@ -178,7 +177,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_kv (
 CREATE TABLE IF NOT EXISTS jobqueue_journal (
     seq           BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     queue         VARBINARY(129) NOT NULL,
-    -- 0 arrival, 1 change, 2 shortfall, 3 message.
+    -- A jobq_journal_kind.
     kind          TINYINT NOT NULL,
     -- An arrival has its group here instead of in group_name. The index therefore sorts arrivals
     -- by group, and all other entries by age.

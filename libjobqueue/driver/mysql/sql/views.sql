@@ -8,39 +8,27 @@ SELECT
     CONVERT(j.queue USING utf8mb4) COLLATE utf8mb4_bin AS queue,
     CONVERT(j.name USING utf8mb4) COLLATE utf8mb4_bin AS name,
     CASE
-        WHEN j.state_or_worker >= 16 THEN 'reserved'
-        WHEN j.state_or_worker = 3 THEN 'done'
-        WHEN j.state_or_worker = 4 THEN 'dead'
-        WHEN j.state_or_worker = 5 THEN 'delayed'
-        WHEN j.state_or_worker = 6 THEN 'blocked'
-        WHEN j.state_or_worker = 2 AND j.available_at >
-            TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000 THEN 'delayed'
+        WHEN j.state_or_worker >= {FIRST_WORKER} THEN 'reserved'
+        WHEN j.state_or_worker = {STATE_DONE} THEN 'done'
+        WHEN j.state_or_worker = {STATE_DEAD} THEN 'dead'
+        WHEN j.state_or_worker = {STATE_SUCCESSOR} THEN 'delayed'
+        WHEN j.state_or_worker = {STATE_BLOCKED} THEN 'blocked'
+        WHEN j.state_or_worker = {STATE_DELAYED} AND j.available_at > {now} THEN 'delayed'
         ELSE 'ready'
     END AS state,
     CONVERT(w.id USING utf8mb4) COLLATE utf8mb4_bin AS reserved_by,
-    9 - j.ranking AS priority,
+    {TOP_PRIORITY} - j.ranking AS priority,
     j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.fence,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.enqueued_at * 1000 MICROSECOND AS enqueued_at,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL
-        (j.available_at + (j.available_at < 0) * CAST(1 << 50 AS SIGNED)) * 1000 MICROSECOND
+        (j.available_at + (j.available_at < 0) * {ADMITTED_OFFSET}) * 1000 MICROSECOND
         AS available_at,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL NULLIF(j.died_at, 0) * 1000 MICROSECOND AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
-        WHEN 1 THEN 'attempts_exhausted'
-        WHEN 2 THEN 'timed_out'
-        WHEN 3 THEN 'crashed'
-        WHEN 4 THEN 'deadline_passed'
-        WHEN 5 THEN 'expired'
-        WHEN 6 THEN 'undecodable'
-        WHEN 7 THEN 'unknown_name'
-        WHEN 8 THEN 'unsupported_version'
-        WHEN 9 THEN 'failed_by_handler'
-        WHEN 10 THEN 'not_retryable'
-        WHEN 11 THEN 'cancelled'
-        WHEN 12 THEN 'released_too_often'
+        {REASON_CASES}
         ELSE CAST(j.reason AS CHAR)
     END AS reason,
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,

@@ -3,8 +3,6 @@
 -- Restricts the store's functions to the roles that could execute them before the migration.
 -- save_grantees in queries/schema.sql has saved the functions and the roles in two settings.
 -- Other functions in the schema keep their privileges.
---
--- template.c replaces {NAME} with a constant or a setting of the store.
 
 DO $$
 DECLARE

@@ -11,8 +11,6 @@
 --   * No table needs initial rows, so the store survives TRUNCATE and schema-only restores.
 --   * CHECK constraints reject only values that would make queries overflow, or keep the driver
 --     from finding a row again. The store layer sanitizes the others.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Always empty. The version is the column's default, so that it is part of a schema-only dump.
 CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 2);

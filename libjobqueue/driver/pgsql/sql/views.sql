@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The documented view of all jobs.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Returns UTF-8 as text and anything else in hexadecimal.
 CREATE OR REPLACE FUNCTION @.as_text(bytes bytea) RETURNS text
@@ -52,18 +50,7 @@ SELECT j.id, j.queue, j.name,
     to_timestamp(j.died_at / 1000.0) AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
-        WHEN 1 THEN 'attempts_exhausted'
-        WHEN 2 THEN 'timed_out'
-        WHEN 3 THEN 'crashed'
-        WHEN 4 THEN 'deadline_passed'
-        WHEN 5 THEN 'expired'
-        WHEN 6 THEN 'undecodable'
-        WHEN 7 THEN 'unknown_name'
-        WHEN 8 THEN 'unsupported_version'
-        WHEN 9 THEN 'failed_by_handler'
-        WHEN 10 THEN 'not_retryable'
-        WHEN 11 THEN 'cancelled'
-        WHEN 12 THEN 'released_too_often'
+        {REASON_CASES}
         ELSE j.reason::text END AS reason,
     @.as_text(j.unique_key) AS unique_key,
     @.as_text(j.group_name) AS group_name,

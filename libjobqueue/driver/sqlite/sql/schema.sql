@@ -2,7 +2,6 @@
 --
 -- Tables and indexes of schema version 2. Times are milliseconds since 1970 unless stated
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
--- A name in braces is a constant from queries/common.sql, which is inserted at build time.
 --
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
 -- driver finds a row again after reading it, and counters that must keep counting. The store layer

@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Views of schema version 2. Each is dropped first because tools that drop all tables, such as
--- Laravel's migrate:fresh, can leave views behind. A name in braces is a constant from
--- queries/common.sql, which is inserted at build time.
+-- Laravel's migrate:fresh, can leave views behind.
 -- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
 -- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
 
@@ -29,7 +28,7 @@ SELECT j.id, q.name AS queue, j.name,
         WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
             SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
         ) THEN 'delayed'
-        WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMITTED} THEN 'blocked'
+        WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMISSION_ADMITTED} THEN 'blocked'
         ELSE 'ready'
     END AS state,
     w.id AS reserved_by, {TOP_PRIORITY} - j.rank AS priority, j.version,
@@ -44,18 +43,7 @@ SELECT j.id, q.name AS queue, j.name,
     strftime('%Y-%m-%d %H:%M:%f', j.died_at / 1000.0, 'unixepoch') AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
-        WHEN 1 THEN 'attempts_exhausted'
-        WHEN 2 THEN 'timed_out'
-        WHEN 3 THEN 'crashed'
-        WHEN 4 THEN 'deadline_passed'
-        WHEN 5 THEN 'expired'
-        WHEN 6 THEN 'undecodable'
-        WHEN 7 THEN 'unknown_name'
-        WHEN 8 THEN 'unsupported_version'
-        WHEN 9 THEN 'failed_by_handler'
-        WHEN 10 THEN 'not_retryable'
-        WHEN 11 THEN 'cancelled'
-        WHEN 12 THEN 'released_too_often'
+        {REASON_CASES}
         ELSE CAST(j.reason AS TEXT)
     END AS reason,
     j.unique_key, j.group_name,
@@ -100,7 +88,8 @@ BEGIN
         SELECT seq FROM jobqueue_job
         WHERE id = new.id AND keep_until <= (SELECT now FROM jobqueue_clock)));
     INSERT INTO jobqueue_journal(queue, kind, group_name, event, job_id, header)
-    SELECT queue, {JOURNAL_CHANGE}, group_name, {EVENT_DEAD_DELETED}, id, header FROM jobqueue_job
+    SELECT queue, {JOURNAL_CHANGE}, group_name, {JOB_EVENT_DEAD_DELETED}, id, header
+        FROM jobqueue_job
     WHERE seq = (SELECT seq FROM jobqueue_push_result) AND state = {DEAD} AND journaled;
     DELETE FROM jobqueue_error WHERE seq = (SELECT seq FROM jobqueue_push_result);
     DELETE FROM jobqueue_history WHERE seq = (SELECT seq FROM jobqueue_push_result);
@@ -258,7 +247,7 @@ BEGIN
     -- Tell the coordinator that the job's slot is free, and report the end of a journaled job.
     INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission, event, job_id, header,
         data)
-    SELECT queue, {JOURNAL_CHANGE}, group_name, admission, journaled * {EVENT_DONE},
+    SELECT queue, {JOURNAL_CHANGE}, group_name, admission, journaled * {JOB_EVENT_DONE},
         CASE WHEN journaled THEN id END, CASE WHEN journaled THEN header END,
         CASE WHEN journaled THEN new.result END
     FROM jobqueue_job WHERE seq = new.seq AND (admission <> 0 OR journaled);

@@ -2,7 +2,6 @@
 --
 -- Queue capacities and the size estimates that enforce them (capacity.c). A size delta is a row
 -- that records how many jobs one push added. Compaction deletes the deltas and recounts the queue.
--- Names in braces are defined here or in common.sql.
 
 -- A queue's size deltas are compacted when there are more than this many.
 -- constant: MAX_SIZE_DELTAS = 64

@@ -4,8 +4,8 @@
 --
 -- The control version counts pauses, restarts and cancel requests, so that workers notice them. The
 -- generation counts only restarts. A successor is a job that waits for a reserved job to release
--- its unique key. Names in braces are defined in common.sql.
--- `key_state` says whether a job owns its unique key or waits for it; NULL means neither.
+-- its unique key. `key_state` says whether a job owns its unique key or waits for it; NULL means
+-- neither.
 
 -- name: control_get
 SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at

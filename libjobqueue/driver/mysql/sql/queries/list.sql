@@ -6,12 +6,12 @@
 -- job that waits for a reserved job to release its unique key. ../schema.sql describes the columns.
 
 -- fragment: api_state
-CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {API_RESERVED}
-     WHEN j.state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) THEN {API_READY}
-     WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_SUCCESSOR}) THEN {API_DELAYED}
-     WHEN j.state_or_worker = {STATE_BLOCKED} THEN {API_BLOCKED}
-     WHEN j.state_or_worker = {STATE_DONE} THEN {API_DONE}
-     WHEN j.state_or_worker = {STATE_DEAD} THEN {API_DEAD} END
+CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {RESERVED}
+     WHEN j.state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) THEN {READY}
+     WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_SUCCESSOR}) THEN {DELAYED}
+     WHEN j.state_or_worker = {STATE_BLOCKED} THEN {BLOCKED}
+     WHEN j.state_or_worker = {STATE_DONE} THEN {DONE}
+     WHEN j.state_or_worker = {STATE_DEAD} THEN {DEAD} END
 
 -- fragment: payload
 j.header, j.body, j.error, j.history, j.result
@@ -24,7 +24,7 @@ NULL, NULL, NULL, NULL, NULL
 -- are reported as ready, even before maintenance has moved them.
 j.queue,
 IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
-    OR j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL, {API_READY}, {api_state}),
+    OR j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL, {READY}, {api_state}),
 j.ranking, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel, {payload_columns},
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
@@ -177,9 +177,9 @@ FROM (
              WHEN j.state_or_worker = {STATE_SUCCESSOR}
                  AND NOT (j.key_state <=> {KEY_SUCCESSOR} AND {key_has_owner(j)}) THEN 0
              ELSE IFNULL(1 << {api_state}, 0) | IFNULL(1 << CASE
-                 WHEN j.due < 0 THEN {API_DEAD}
-                 WHEN j.due < {DUE_DONE} THEN {API_DELAYED}
-                 WHEN j.due >= {DUE_DONE} THEN {API_DONE} END, 0)
+                 WHEN j.due < 0 THEN {DEAD}
+                 WHEN j.due < {DUE_DONE} THEN {DELAYED}
+                 WHEN j.due >= {DUE_DONE} THEN {DONE} END, 0)
         END AS state_mask
     FROM (SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
           WHERE queue = :queue

@@ -2,10 +2,9 @@
 --
 -- Maintenance (maintain.c): makes due jobs ready (promotion), makes the jobs of workers whose lease
 -- has expired ready again (rescue), and deletes jobs whose retention has ended. A rescue counts as
--- a crash if the job was running. Otherwise it is a stall, which uses up no attempt.
--- `due` is the due time of a delayed job, or the expiry time + {DUE_DONE} of a done job.
--- jobqueue_expiry holds the expiry times of dead jobs. A reserved job has its worker's key in
--- state_or_worker. Names in braces are defined here or in common.sql.
+-- a crash if the job was running. Otherwise it is a stall, which uses up no attempt. `due` is the
+-- due time of a delayed job, or the expiry time + {DUE_DONE} of a done job. jobqueue_expiry holds
+-- the expiry times of dead jobs. A reserved job has its worker's key in state_or_worker.
 
 -- How long a worker's record is kept after its lease has expired.
 -- constant: WORKER_RETENTION_MS = 3600000

@@ -3,10 +3,9 @@
 -- Inserting jobs, and replacing the job that owns a unique key (push.c, unique.c).
 --
 -- A successor is a job that waits for a reserved job to release its unique key. `ranking` is 9
--- minus the priority. A section in [brackets] is repeated for each job. Names in braces are defined
--- here or in common.sql.
--- `key_state` says whether a job owns its unique key or waits for it; NULL means neither.
--- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
+-- minus the priority. A section in [brackets] is repeated for each job. `key_state` says whether a
+-- job owns its unique key or waits for it; NULL means neither. `deadline_base` is the time from
+-- which relative deadlines, such as the expiry, count.
 
 -- fragment: job_columns
 id, queue, name, version, ranking, unique_key, header, body, enqueued_at, deadline_base, key_state,

@@ -3,10 +3,8 @@
 -- Stores the outcomes of reserved jobs (settle.c). `seq` is a job's primary key, and the nonce is a
 -- random number that identifies one reservation. A successor is a job that waits for a reserved job
 -- to release its unique key. A rescued job is one that became ready again because its worker's
--- lease expired.
--- `key_state` says whether a job owns its unique key or waits for it; NULL means neither.
--- A reserved job has its worker's key in state_or_worker. Names in braces are defined here or in
--- common.sql.
+-- lease expired. `key_state` says whether a job owns its unique key or waits for it; NULL means
+-- neither. A reserved job has its worker's key in state_or_worker.
 
 -- name: complete_list
 -- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that

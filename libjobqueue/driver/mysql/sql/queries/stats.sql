@@ -3,10 +3,9 @@
 -- Job counts, queue names and metrics (stats.c, metrics.c).
 --
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
--- job that waits for a reserved job to release its unique key.
--- The column state_or_worker holds a job's state or, for a reserved job, the primary key of its
--- worker's row (FIRST_WORKER or higher). A ranking is 9 minus the priority. Names in braces are
--- defined here or in common.sql.
+-- job that waits for a reserved job to release its unique key. The column state_or_worker holds a
+-- job's state or, for a reserved job, the primary key of its worker's row (FIRST_WORKER or higher).
+-- A ranking is 9 minus the priority.
 
 -- fragment: count(condition)
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)

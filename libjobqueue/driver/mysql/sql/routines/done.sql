@@ -14,25 +14,7 @@ CREATE PROCEDURE jobqueue_done(
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN
-    DECLARE STATE_READY INT DEFAULT 0;
-    DECLARE STATE_DELAYED INT DEFAULT 2;
-    DECLARE STATE_DONE INT DEFAULT 3;
-    DECLARE STATE_BLOCKED INT DEFAULT 6;
-    -- A reserved job has its worker's key, which is at least this value, in state_or_worker.
-    DECLARE FIRST_WORKER INT DEFAULT 16;
-    -- The values of key_state: the job owns its unique key, or waits for it.
-    DECLARE KEY_OWNER INT DEFAULT 1;
-    DECLARE KEY_SUCCESSOR INT DEFAULT 2;
-    -- For a done job, `due` is its expiry time plus this offset.
-    DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
-    DECLARE HISTORY_MAX INT DEFAULT 10;
-    -- Values of `kind` and `event` in the coordinator's journal.
-    DECLARE JOURNAL_ARRIVAL INT DEFAULT 0;
-    DECLARE JOURNAL_CHANGE INT DEFAULT 1;
-    DECLARE EVENT_DONE INT DEFAULT 1;
-
-    DECLARE v_now BIGINT DEFAULT
-        TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
+    DECLARE v_now BIGINT DEFAULT {now};
     DECLARE v_own_transaction, v_has_successor, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
     DECLARE v_id, v_group, v_successor_group VARBINARY(128);
@@ -55,7 +37,7 @@ BEGIN
     INTO v_has_successor, v_queue, v_key, v_history, v_group, v_admission, v_journaled, v_id,
         v_header
     FROM jobqueue_job
-    WHERE seq = p_seq AND nonce = p_nonce AND state_or_worker >= FIRST_WORKER
+    WHERE seq = p_seq AND nonce = p_nonce AND state_or_worker >= {FIRST_WORKER}
     FOR UPDATE;
     IF v_queue IS NULL THEN
         SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'jobqueue: the lease of the job is lost';
@@ -70,15 +52,15 @@ BEGIN
                 v_second_entry = IF(v_entries = 1, v_offset, v_second_entry);
         END WHILE;
         SET v_history = CONCAT(
-            SUBSTRING(IFNULL(v_history, ''), IF(v_entries >= HISTORY_MAX, v_second_entry, 1)),
+            SUBSTRING(IFNULL(v_history, ''), IF(v_entries >= {HISTORY_MAX}, v_second_entry, 1)),
             UNHEX(LPAD(HEX(LENGTH(p_history_entry)), 8, '0')),
             p_history_entry);
     END IF;
 
     IF p_keep_ms > 0 THEN
         UPDATE jobqueue_job
-        SET state_or_worker = STATE_DONE, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
-            due = v_now + p_keep_ms + DUE_DONE, result = IFNULL(p_result, result),
+        SET state_or_worker = {STATE_DONE}, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
+            due = v_now + p_keep_ms + {DUE_DONE}, result = IFNULL(p_result, result),
             admission = 0, history = v_history, body = IF(p_drop_body, '', body)
         WHERE seq = p_seq;
     ELSE
@@ -88,42 +70,43 @@ BEGIN
     -- Pass the unique key to the job that waits for it (the successor).
     IF v_has_successor THEN
         SELECT group_name, ranking, available_at,
-            CASE WHEN available_at > v_now THEN STATE_DELAYED
-                 WHEN group_name IS NULL THEN STATE_READY ELSE STATE_BLOCKED END
+            CASE WHEN available_at > v_now THEN {STATE_DELAYED}
+                 WHEN group_name IS NULL THEN {STATE_READY} ELSE {STATE_BLOCKED} END
         INTO v_successor_group, v_successor_ranking, v_successor_time, v_successor_state
         FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
-        WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR
+        WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR}
         FOR UPDATE;
     END IF;
     -- Keep the group's order if the clock has stepped back, as store_job.sql does.
-    IF v_successor_state = STATE_BLOCKED AND
+    IF v_successor_state = {STATE_BLOCKED} AND
         /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
     THEN
         SELECT IFNULL(MAX(available_at), v_successor_time) INTO v_successor_time
         FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-        WHERE state_or_worker = STATE_BLOCKED AND queue = v_queue
+        WHERE state_or_worker = {STATE_BLOCKED} AND queue = v_queue
             AND block_key = CONCAT(v_successor_group, X'00') AND ranking = v_successor_ranking
             AND available_at > v_now;
     END IF;
     IF v_successor_state IS NOT NULL THEN
         UPDATE jobqueue_job FORCE INDEX (jobqueue_job_unique)
-        SET key_state = KEY_OWNER, state_or_worker = v_successor_state,
+        SET key_state = {KEY_OWNER}, state_or_worker = v_successor_state,
             available_at = v_successor_time,
-            due = IF(v_successor_state = STATE_DELAYED, available_at, NULL),
-            block_key = IF(v_successor_state = STATE_BLOCKED, CONCAT(group_name, X'00'), X'')
-        WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR;
+            due = IF(v_successor_state = {STATE_DELAYED}, available_at, NULL),
+            block_key = IF(v_successor_state = {STATE_BLOCKED}, CONCAT(group_name, X'00'), X'')
+        WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR};
     END IF;
 
     -- Tell the coordinator. These inserts lock no row that another transaction needs.
     IF v_admission <> 0 OR v_journaled THEN
         INSERT INTO jobqueue_journal
-        SET queue = v_queue, kind = JOURNAL_CHANGE, group_name = v_group,
-            old_admission = v_admission, event = IF(v_journaled, EVENT_DONE, 0), job_id = v_id,
+        SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
+            old_admission = v_admission, event = IF(v_journaled, {JOB_EVENT_DONE}, 0),
+                job_id = v_id,
             header = v_header, data = IF(v_journaled, p_result, NULL);
     END IF;
-    IF v_successor_state = STATE_BLOCKED THEN
+    IF v_successor_state = {STATE_BLOCKED} THEN
         INSERT INTO jobqueue_journal
-        SET queue = v_queue, kind = JOURNAL_ARRIVAL, arrival_group = v_successor_group,
+        SET queue = v_queue, kind = {JOURNAL_ARRIVAL}, arrival_group = v_successor_group,
             job_count = 1;
     END IF;
 

@@ -49,31 +49,12 @@ CREATE PROCEDURE jobqueue_store_job(
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN
-    DECLARE STATE_READY INT DEFAULT 0;
-    DECLARE STATE_RESCUED INT DEFAULT 1;
-    DECLARE STATE_DELAYED INT DEFAULT 2;
-    DECLARE STATE_DONE INT DEFAULT 3;
-    DECLARE STATE_DEAD INT DEFAULT 4;
-    DECLARE STATE_SUCCESSOR INT DEFAULT 5;
-    DECLARE STATE_BLOCKED INT DEFAULT 6;
-    -- A reserved job has its worker's key, which is at least this value, in state_or_worker.
-    DECLARE FIRST_WORKER INT DEFAULT 16;
-    -- The values of key_state: the job owns its unique key, or waits for it.
-    DECLARE KEY_OWNER INT DEFAULT 1;
-    DECLARE KEY_SUCCESSOR INT DEFAULT 2;
-    -- For a done job, `due` is its expiry time plus this offset.
-    DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
-    -- Values of `kind` and `event` in the journal.
-    DECLARE JOURNAL_ARRIVAL INT DEFAULT 0;
-    DECLARE JOURNAL_CHANGE INT DEFAULT 1;
-    DECLARE EVENT_DEAD_DELETED INT DEFAULT 5;
     DECLARE MAX_ATTEMPTS INT DEFAULT 5;
     -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14
     -- are then the deduplication window, and byte 17 is the flag for keeping the job's result.
     DECLARE RETENTION_TAG BINARY(3) DEFAULT X'a169d3';
 
-    DECLARE v_now BIGINT DEFAULT
-        TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
+    DECLARE v_now BIGINT DEFAULT {now};
     DECLARE v_has_retention BOOLEAN DEFAULT SUBSTRING(p_header, 4, 3) <=> RETENTION_TAG;
     -- The output. The defaults apply if the id already exists.
     DECLARE v_id VARBINARY(128) DEFAULT p_id;
@@ -109,7 +90,7 @@ BEGIN
     -- and overwritten in step 4, because deleting and inserting the same id would take gap locks. A
     -- dead job's row in jobqueue_expiry is locked first, which makes maintenance skip the job
     -- instead of trying to delete it.
-    SELECT seq, keep_until, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until)
+    SELECT seq, keep_until, IF(state_or_worker = {STATE_DONE}, due - {DUE_DONE}, keep_until)
     INTO v_old_seq, v_old_keep_until, v_old_expires_at
     FROM jobqueue_job WHERE id = p_id;
     IF v_old_expires_at <= v_now THEN
@@ -119,8 +100,8 @@ BEGIN
             FROM jobqueue_expiry WHERE keep_until = v_old_keep_until AND seq = v_snapshot_seq
             FOR UPDATE;
         END IF;
-        SELECT seq, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until),
-            journaled AND state_or_worker = STATE_DEAD, queue, group_name, header
+        SELECT seq, IF(state_or_worker = {STATE_DONE}, due - {DUE_DONE}, keep_until),
+            journaled AND state_or_worker = {STATE_DEAD}, queue, group_name, header
         INTO v_old_seq, v_old_expires_at, v_old_needs_entry, v_old_queue, v_old_group, v_old_header
         FROM jobqueue_job WHERE seq = v_snapshot_seq
         FOR UPDATE;
@@ -139,7 +120,8 @@ BEGIN
         IF p_key IS NOT NULL AND p_replace THEN
             SELECT seq INTO v_snapshot_seq
             FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
-            WHERE queue = p_queue AND unique_key = p_key AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
+            WHERE queue = p_queue AND unique_key = p_key
+                AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
             ORDER BY key_state DESC LIMIT 1;
             IF v_snapshot_seq IS NOT NULL AND NOT v_stale THEN
                 -- Lock the job that the snapshot showed. v_stale stays true if that job no longer
@@ -148,7 +130,7 @@ BEGIN
                 -- locking read.
                 SET v_stale = TRUE;
                 SELECT seq, state_or_worker, id, enqueued_at, group_name, admission,
-                    has_successor AND key_state = KEY_OWNER
+                    has_successor AND key_state = {KEY_OWNER}
                 INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at, v_other_group,
                     v_other_admission, v_stale
                 FROM jobqueue_job FORCE INDEX (PRIMARY)
@@ -162,14 +144,14 @@ BEGIN
                     v_other_admission
                 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
                 WHERE queue = p_queue AND unique_key = p_key
-                    AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
+                    AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
                 ORDER BY key_state DESC LIMIT 1
                 FOR UPDATE;
             END IF;
         ELSEIF p_key IS NOT NULL THEN
             SELECT id INTO v_other_id
             FROM jobqueue_job
-            WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER;
+            WHERE queue = p_queue AND unique_key = p_key AND key_state = {KEY_OWNER};
             -- Confirm the owner with a locking read if the snapshot may be old, as it may under
             -- REPEATABLE READ. MariaDB executes only the first versioned comment, and MySQL only
             -- the second.
@@ -179,7 +161,7 @@ BEGIN
                 SET v_other_id = NULL;
                 SELECT id INTO v_other_id
                 FROM jobqueue_job
-                WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER
+                WHERE queue = p_queue AND unique_key = p_key AND key_state = {KEY_OWNER}
                 LOCK IN SHARE MODE;
             END IF;
             IF v_other_id IS NOT NULL THEN
@@ -191,7 +173,7 @@ BEGIN
 
         -- Step 2: decide what to store. If the push overwrites a waiting job, that job keeps its
         -- id, and p_id is not stored.
-        SET v_overwrite = (v_other_state < FIRST_WORKER) IS TRUE,
+        SET v_overwrite = (v_other_state < {FIRST_WORKER}) IS TRUE,
             v_available_at = GREATEST(v_now, IF(p_at > 0, p_at, v_now + p_delay_ms));
         IF v_overwrite AND p_max_wait_ms > 0 THEN
             SET v_available_at =
@@ -199,25 +181,25 @@ BEGIN
         END IF;
         SET v_job_group = IF(v_overwrite, IFNULL(v_other_group, p_group), p_group),
             v_job_state = CASE
-                WHEN v_other_state = STATE_SUCCESSOR OR v_other_state >= FIRST_WORKER
-                    THEN STATE_SUCCESSOR
-                WHEN v_available_at > v_now THEN STATE_DELAYED
-                WHEN v_job_group IS NULL THEN STATE_READY
-                ELSE STATE_BLOCKED END,
-            v_block_key = IF(v_job_state = STATE_BLOCKED, CONCAT(v_job_group, X'00'), X'');
+                WHEN v_other_state = {STATE_SUCCESSOR} OR v_other_state >= {FIRST_WORKER}
+                    THEN {STATE_SUCCESSOR}
+                WHEN v_available_at > v_now THEN {STATE_DELAYED}
+                WHEN v_job_group IS NULL THEN {STATE_READY}
+                ELSE {STATE_BLOCKED} END,
+            v_block_key = IF(v_job_state = {STATE_BLOCKED}, CONCAT(v_job_group, X'00'), X'');
         -- A blocked job is in the future only if the clock has stepped back. This job must not
         -- overtake it. In a serializable transaction the read would lock the end of the group.
-        IF v_job_state = STATE_BLOCKED AND
+        IF v_job_state = {STATE_BLOCKED} AND
             /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ <> 'SERIALIZABLE'
         THEN
             SELECT IFNULL(MAX(available_at), v_available_at) INTO v_available_at
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-            WHERE state_or_worker = STATE_BLOCKED AND queue = p_queue AND block_key = v_block_key
+            WHERE state_or_worker = {STATE_BLOCKED} AND queue = p_queue AND block_key = v_block_key
                 AND ranking = p_ranking AND available_at > v_now;
         END IF;
-        SET v_due = IF(v_job_state = STATE_DELAYED, v_available_at, NULL),
-            v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN KEY_SUCCESSOR
-                               WHEN p_key IS NOT NULL THEN KEY_OWNER END;
+        SET v_due = IF(v_job_state = {STATE_DELAYED}, v_available_at, NULL),
+            v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN {KEY_SUCCESSOR}
+                               WHEN p_key IS NOT NULL THEN {KEY_OWNER} END;
         IF NOT v_overwrite THEN
             SELECT capacity, remaining INTO v_capacity, v_remaining
             FROM jobqueue_capacity WHERE queue = p_queue;
@@ -231,9 +213,10 @@ BEGIN
             IF v_remaining <= 0 THEN
                 SELECT v_capacity - COUNT(*) INTO v_remaining
                 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-                WHERE queue = p_queue AND (state_or_worker >= FIRST_WORKER OR state_or_worker IN (
-                    STATE_READY, STATE_RESCUED, STATE_DELAYED, STATE_DEAD, STATE_SUCCESSOR,
-                    STATE_BLOCKED));
+                WHERE queue = p_queue AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
+                    {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD},
+                        {STATE_SUCCESSOR},
+                    {STATE_BLOCKED}));
             END IF;
             IF v_remaining <= 0 THEN
                 SET v_result = 'full';
@@ -303,17 +286,18 @@ BEGIN
         -- Step 6: tell the coordinator. These inserts lock no row that another transaction needs.
         IF v_old_needs_entry AND NOT v_overwrite THEN
             INSERT INTO jobqueue_journal
-            SET queue = v_old_queue, kind = JOURNAL_CHANGE, group_name = v_old_group,
-                event = EVENT_DEAD_DELETED, job_id = p_id, header = v_old_header;
+            SET queue = v_old_queue, kind = {JOURNAL_CHANGE}, group_name = v_old_group,
+                event = {JOB_EVENT_DEAD_DELETED}, job_id = p_id, header = v_old_header;
         END IF;
         IF v_overwrite AND v_other_admission <> 0 THEN
             INSERT INTO jobqueue_journal
-            SET queue = p_queue, kind = JOURNAL_CHANGE, group_name = v_job_group,
+            SET queue = p_queue, kind = {JOURNAL_CHANGE}, group_name = v_job_group,
                 old_admission = v_other_admission;
         END IF;
-        IF v_job_state = STATE_BLOCKED THEN
+        IF v_job_state = {STATE_BLOCKED} THEN
             INSERT INTO jobqueue_journal
-            SET queue = p_queue, kind = JOURNAL_ARRIVAL, arrival_group = v_job_group, job_count = 1;
+            SET queue = p_queue, kind = {JOURNAL_ARRIVAL}, arrival_group = v_job_group,
+                job_count = 1;
         END IF;
         SET v_result = IF(v_other_seq IS NULL, 'stored', 'replaced');
         LEAVE attempts;

@@ -4,7 +4,6 @@
 -- entry is a job's row in one of the tables that record its state: ready, rescued (ready again
 -- after its worker's lease expired), delayed, blocked or reserved.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 

@@ -8,7 +8,6 @@
 -- From then on, the sum of the rows is the queue's size. Before a push is rejected, the queue is
 -- counted again and the sum is corrected.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 CREATE OR REPLACE FUNCTION @.get_capacity(queue_name text) RETURNS bigint

@@ -7,8 +7,6 @@
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- The view jobqueue_jobs inlines the next three functions under its reader's search path, so they
 -- qualify every name.

@@ -3,7 +3,6 @@
 -- Pausing, restarting, cancelling and clearing. The control version counts pauses, restarts and
 -- cancel requests, so that workers notice them. The generation counts only restarts.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
@@ -69,14 +68,14 @@ BEGIN
         IF @.remove_entry(job.seq) THEN
             now_ms := @.now_ms();
             IF deletes <> 0 THEN
-                IF @.journal_changes(ARRAY[job.seq], {EVENT_CLEARED}) THEN
+                IF @.journal_changes(ARRAY[job.seq], {JOB_EVENT_CLEARED}) THEN
                     PERFORM @.notify_queue(job.queue, now_ms, now_ms);
                 END IF;
                 PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
                 PERFORM @.free_capacity(job.queue, 1);
                 RETURN 0;
             END IF;
-            IF @.journal_changes(ARRAY[job.seq], {EVENT_DEAD}, dead_reason) THEN
+            IF @.journal_changes(ARRAY[job.seq], {JOB_EVENT_DEAD}, dead_reason) THEN
                 PERFORM @.notify_queue(job.queue, now_ms, now_ms);
             END IF;
             UPDATE @.job j SET
@@ -129,7 +128,7 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared);
         cleared := cleared || seqs;
     END LOOP;
-    IF @.journal_changes(cleared, {EVENT_CLEARED}) THEN
+    IF @.journal_changes(cleared, {JOB_EVENT_CLEARED}) THEN
         PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     END IF;
     PERFORM @.delete_jobs(cleared, @.now_ms());

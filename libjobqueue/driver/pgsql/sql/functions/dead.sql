@@ -2,7 +2,6 @@
 --
 -- Retrying or deleting dead jobs.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
@@ -12,7 +11,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     job record;
 BEGIN
-    PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_RETRIED});
+    PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
@@ -53,7 +52,7 @@ BEGIN
         ELSIF dry_run THEN
             simulated := simulated || job_id;
         ELSIF is_delete THEN
-            IF @.journal_changes(ARRAY[job.seq], {EVENT_DEAD_DELETED}) THEN
+            IF @.journal_changes(ARRAY[job.seq], {JOB_EVENT_DEAD_DELETED}) THEN
                 PERFORM @.notify_queue(job.queue, now_ms, now_ms);
             END IF;
             PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);

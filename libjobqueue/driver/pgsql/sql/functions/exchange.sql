@@ -8,7 +8,6 @@
 -- due_mark is the time at which the scan of delayed jobs starts. A rank is 9 minus the priority.
 -- new_nonce is a random number that identifies the new reservations.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 -- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the

@@ -8,8 +8,6 @@
 -- Gaps are changed only under the queue's lock (lock_coordinator() in kv.sql). An arrival is a
 -- journal entry that counts the jobs of a group that have become blocked. The claim is the lock
 -- that a run of the coordinator takes.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Returns whether scans took much longer than finding the first live row should.
 CREATE OR REPLACE FUNCTION @.were_scans_slow(started timestamptz, scan_count int) RETURNS boolean

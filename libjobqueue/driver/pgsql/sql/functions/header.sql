@@ -2,7 +2,6 @@
 --
 -- Validating the options of push() and encoding them as a job header (doc/reference/payload.md).
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- In a job header, each option has a one-letter key.
 
 -- The pack_ functions encode the subset of MessagePack that headers use. Hexadecimal literals are

@@ -13,8 +13,6 @@
 -- later. Each round therefore stores a transaction id, the floor, and a list of older transactions
 -- that are pending: they are still open or have unprocessed entries. Reads look only at the entries
 -- of pending transactions and of those from the floor onwards.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- ---- writing ------------------------------------------------------------------------------------
 
@@ -35,7 +33,7 @@ BEGIN
         CASE WHEN j.has_event THEN u.result END
     FROM unnest(seqs, results) u(seq, result), LATERAL (
         SELECT x.queue, x.group_name, x.admission, x.id, x.header,
-            x.journaled AND job_event <> {EVENT_NONE} AS has_event,
+            x.journaled AND job_event <> {JOB_EVENT_NONE} AS has_event,
             CASE WHEN x.admission = 0 THEN 0 ELSE (x.admission & kept_flags) | added_flags END
                 AS new_admission
         -- `OFFSET 0` keeps the planner from turning the subquery into a join, so it stays one index
@@ -99,7 +97,7 @@ BEGIN
     )
     SELECT array_agg(j.seq) INTO admitted FROM jobs j WHERE j.admission <> 0;
     IF admitted IS NOT NULL THEN
-        PERFORM @.journal_changes(admitted, {EVENT_NONE});
+        PERFORM @.journal_changes(admitted, {JOB_EVENT_NONE});
         UPDATE @.job j SET admission = 0 WHERE j.seq = ANY (admitted);
     END IF;
 END $$;

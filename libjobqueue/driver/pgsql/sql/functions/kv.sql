@@ -9,7 +9,6 @@
 -- not wait for locked jobs. Pushes, settlements, cancel and clear therefore cannot deadlock with an
 -- admission, and an application's open transaction does not delay one.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
@@ -275,7 +274,7 @@ BEGIN
     IF own_claim <> 0 AND own_claim <> state.claim THEN
         summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
     ELSIF must_fit > 0 AND @.remaining_capacity(queue_name, must_fit) < must_fit THEN
-        summary := ARRAY[{PUSH_FULL}, @.now_ms()];
+        summary := ARRAY[{EFULL}, @.now_ms()];
     END IF;
     IF summary IS NOT NULL THEN
         RETURN NEXT;

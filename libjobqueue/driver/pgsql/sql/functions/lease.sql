@@ -4,7 +4,6 @@
 -- makes them ready again. A reservation is identified by the job's primary key (seq) and a random
 -- number (nonce).
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 -- Returns NULLs for an unknown worker. If the lease has expired, this locks the worker's row.

@@ -6,7 +6,6 @@
 --
 -- The functions are STABLE, so all calls in one statement share its snapshot.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 

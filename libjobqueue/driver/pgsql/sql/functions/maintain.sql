@@ -4,7 +4,6 @@
 -- lease has expired ready again (rescue), and deletes jobs whose retention has ended. Earlier calls
 -- have handled everything that was due up to the time `due_mark`.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
@@ -171,7 +170,7 @@ BEGIN
     ), reported AS (
         -- journal_changes() cannot be used, because only the DELETE tells which jobs have expired.
         INSERT INTO @.journal (queue, kind, event, group_name, id, header)
-        SELECT d.queue, {JOURNAL_CHANGE}, {EVENT_DEAD_DELETED}, d.group_name, d.id, d.header
+        SELECT d.queue, {JOURNAL_CHANGE}, {JOB_EVENT_DEAD_DELETED}, d.group_name, d.id, d.header
         FROM deleted d WHERE d.journaled AND d.state = {DEAD}
         RETURNING queue
     )

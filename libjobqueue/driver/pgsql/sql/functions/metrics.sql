@@ -2,7 +2,6 @@
 --
 -- Per-minute metrics.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 -- `all_counters` is the concatenation of one metric.counters array per minute and queue.

@@ -5,7 +5,6 @@
 -- listener to fetch. A low-water mark is the index position at which a scan starts, so that it
 -- skips deleted rows (scan_start.c).
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 

@@ -3,7 +3,6 @@
 -- Inserting jobs. A rank is 9 minus the priority. `result` is a PUSH_* code, and `owner_id` is the
 -- job that owns the unique key.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
@@ -47,7 +46,7 @@ BEGIN
             PERFORM @.purge_expired(ARRAY[existing.seq], now_ms);
             CONTINUE;
         ELSIF FOUND THEN
-            result := {PUSH_ID_EXISTS};
+            result := {EEXISTS};
         ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
             SELECT r.result, r.owner_id INTO result, owner_id
             FROM @.replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
@@ -59,7 +58,7 @@ BEGIN
         END IF;
 
         IF result IS NULL AND remaining <= 0 THEN
-            result := {PUSH_FULL};
+            result := {EFULL};
         END IF;
         IF result <> {PUSH_RETRY} THEN
             RETURN;
@@ -84,7 +83,7 @@ DECLARE
 BEGIN
     result := pushed.result;
     owner_id := pushed.owner_id;
-    IF result IN ({PUSH_CONFLICT}, {PUSH_ID_EXISTS}) THEN
+    IF result IN ({PUSH_CONFLICT}, {EEXISTS}) THEN
         -- The existing job may come from an earlier attempt of this push, and may not have reached
         -- the synchronous standbys. The client will rely on that job, so do not answer until it has
         -- reached them.
@@ -326,7 +325,7 @@ BEGIN
     result := CASE pushed.result
         WHEN {PUSH_STORED} THEN 'stored'
         WHEN {PUSH_CONFLICT} THEN 'conflict'
-        WHEN {PUSH_ID_EXISTS} THEN CASE WHEN idempotent = 1 THEN 'conflict' ELSE 'duplicate' END
-        WHEN {PUSH_FULL} THEN 'full'
+        WHEN {EEXISTS} THEN CASE WHEN idempotent = 1 THEN 'conflict' ELSE 'duplicate' END
+        WHEN {EFULL} THEN 'full'
         WHEN {PUSH_REPLACED} THEN 'replaced' END;
 END $$;

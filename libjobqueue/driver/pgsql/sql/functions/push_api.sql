@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- push(), the documented function for pushing in the application's own transaction.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Rejects payloads that a worker could not decode. The checks are expensive, so each runs only if a
 -- quick test of the JSON text shows that it could fail.

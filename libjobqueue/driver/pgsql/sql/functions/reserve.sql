@@ -4,8 +4,6 @@
 -- UPDATE SKIP LOCKED and moves them to `reserved`. exchange.sql calls it once per queue. Rescued
 -- jobs were recovered from workers whose lease expired. new_nonce is a random number that
 -- identifies the new reservations.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Reserves jobs of one queue in delivery order. The scan of each rank (9 minus the priority) starts
 -- after the position (mark_at, mark_seq) that the worker remembers (scan_start.c), or at the

@@ -9,7 +9,6 @@
 -- is a delivery count that is never reset. A successor is a job that waits for a reserved job to
 -- release its unique key.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
@@ -67,7 +66,7 @@ BEGIN
         RETURN true;
 
     WHEN {OP_STARTED} THEN
-        IF @.journal_changes(ARRAY[job_seq], {EVENT_NONE},
+        IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
             kept_flags => -1, added_flags => {ADMISSION_STARTED})
         THEN
             UPDATE @.job j SET admission = j.admission | {ADMISSION_STARTED} WHERE j.seq = job_seq;
@@ -83,7 +82,7 @@ BEGIN
         WHERE j.seq = job_seq;
 
     WHEN {OP_DONE} THEN
-        PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_DONE}, results => ARRAY[job_result]);
+        PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_DONE}, results => ARRAY[job_result]);
         PERFORM @.free_capacity(queue_name, 1);
         IF keep_ms <= 0 THEN
             PERFORM @.delete_jobs(ARRAY[job_seq], now_ms);
@@ -97,7 +96,7 @@ BEGIN
         WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
 
     WHEN {OP_DEAD} THEN
-        PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_DEAD}, dead_reason);
+        PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_DEAD}, dead_reason);
         UPDATE @.job j SET
             state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
             admission = 0, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
@@ -109,7 +108,8 @@ BEGIN
         WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
 
     WHEN {OP_RETRY} THEN
-        PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
+        PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
+            kept_flags => {ADMISSION_ORDERED});
         UPDATE @.job j SET
             -- A job with a cancel request is delivered at once, so that a worker cancels it.
             available_at =
@@ -241,7 +241,7 @@ BEGIN
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
     IF deleted_count < cardinality(seqs) THEN
         -- If the call repeats a settlement, the first one counts.
-        PERFORM @.journal_changes(array_agg(s.seq ORDER BY s.ordinal), {EVENT_DONE},
+        PERFORM @.journal_changes(array_agg(s.seq ORDER BY s.ordinal), {JOB_EVENT_DONE},
             results => array_agg(s.result ORDER BY s.ordinal))
         FROM (
             SELECT DISTINCT ON (u.seq) u.*

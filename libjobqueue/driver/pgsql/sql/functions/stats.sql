@@ -3,7 +3,6 @@
 -- Job counts and queue names. A job that is due or whose lease has expired counts as ready, even
 -- before maintenance has moved it.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 CREATE OR REPLACE FUNCTION @.queue_counts(

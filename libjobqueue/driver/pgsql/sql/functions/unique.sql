@@ -7,7 +7,6 @@
 -- acknowledging the owner therefore waits and then sees the successor, or fails with a
 -- serialization error.
 --
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- A {LIVE} job is neither done nor dead.
 
 -- The retention flags are at fixed offsets in the header (driver/retention_flags.h). Bytes 4 to 6
@@ -27,7 +26,7 @@ CREATE OR REPLACE FUNCTION @.overwrite(
 DECLARE
     job record;
 BEGIN
-    PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_NONE});
+    PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE});
     UPDATE @.job j SET
         group_name = coalesce(j.group_name, job_group), admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
@@ -68,7 +67,7 @@ BEGIN
     -- Check the id again. While the SELECT above waited for its lock, another attempt of the same
     -- push may have committed.
     IF EXISTS (SELECT FROM @.job j WHERE j.id = job_id) THEN
-        result := {PUSH_ID_EXISTS};
+        result := {EEXISTS};
         RETURN;
     END IF;
 
@@ -83,7 +82,7 @@ BEGIN
     ELSIF NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
         result := {PUSH_RETRY};
     ELSIF remaining <= 0 THEN
-        result := {PUSH_FULL};
+        result := {EFULL};
     ELSE
         INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
             header, body, group_name, predecessor)
@@ -91,7 +90,7 @@ BEGIN
             job_header, job_body, job_group, key_owner.seq)
         ON CONFLICT DO NOTHING RETURNING seq INTO target;
         IF NOT FOUND THEN
-            result := {PUSH_ID_EXISTS};
+            result := {EEXISTS};
             RETURN;
         END IF;
         -- has_detail makes the deletion of the owner look for its successor. SUCCESSOR_DELAY is so

@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Administrative calls of the stored functions in ../functions/, which describe their parameters.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: now
 SELECT @.now_ms();

@@ -5,8 +5,6 @@
 --
 -- tx_push and tx_done are the statements that the application executes in its own transaction.
 -- Their casts are for clients that send every value as a string.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: before_guard
 SAVEPOINT jobqueue_guard;

@@ -2,8 +2,6 @@
 --
 -- Session setup and transactions. Behind a pooler the search path is unknown and may contain
 -- another role's objects, so these queries qualify every function and operator.
---
--- template.c replaces {NAME} with a constant or a setting of the store.
 
 -- name: init_session
 -- Sets a safe search path, unless the backend is not the expected one and thus belongs to a pooler.

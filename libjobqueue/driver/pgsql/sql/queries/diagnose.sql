@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Queries for `jobqueue doctor`.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: begin_diagnosis
 BEGIN;

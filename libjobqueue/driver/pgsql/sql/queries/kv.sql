@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Calls of the stored functions in ../functions/kv.sql, which describes their parameters.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: kv_read
 -- params: queue, claim, claim_ms, force, keys, range_starts, range_ends, range_limits

@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Calls of the stored functions in ../functions/push.sql, which describes their parameters.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: push_plain
 -- params: id, queue, name, version, rank, due, header, body

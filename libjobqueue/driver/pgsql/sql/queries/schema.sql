@@ -1,8 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Inspecting the schema and preparing a migration.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: get_schema_state
 -- Reads only the catalog, so it also works if the schema does not exist. It can run under any

@@ -2,8 +2,6 @@
 --
 -- A worker's calls of the stored functions in ../functions/, which describe their parameters. The
 -- main one is exchange(), which acknowledges finished jobs and reserves new ones.
---
--- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: exchange
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results

@@ -2,7 +2,7 @@
 --
 -- Checks that jobs and their index entries agree, and deletes entries that do not. Manual edits and
 -- partial restores can cause such differences. The audit queries return the columns of
--- jobq__sql_read_audit. Names in braces are defined here or in common.sql.
+-- jobq__sql_read_audit.
 --
 -- An index entry is a job's row in one of the tables that record its state: ready, rescued (ready
 -- again after its worker's lease expired), delayed, blocked or reserved. A live job is one that is

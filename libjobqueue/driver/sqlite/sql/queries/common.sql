@@ -9,12 +9,6 @@
 -- jobqueue_job.state is LIVE, DONE or DEAD. A live job is reported as READY, DELAYED, RESERVED or
 -- BLOCKED.
 -- constant: LIVE = 0
--- constant: READY = 0
--- constant: DELAYED = 1
--- constant: RESERVED = 2
--- constant: DONE = 3
--- constant: DEAD = 4
--- constant: BLOCKED = 5
 
 -- jobqueue_job.key_state: the job owns its unique key, has released it, or waits for it. A job that
 -- waits for the key is called the successor.
@@ -22,26 +16,8 @@
 -- constant: KEY_RELEASED = 1
 -- constant: KEY_AWAITED = 2
 
--- constant: TOP_PRIORITY = 9
--- constant: HISTORY_MAX = 10
-
 -- Subtracted from the rank in jobqueue_blocked to put a job ahead of all priorities.
 -- constant: FRONT_OF_GROUP = 10
-
--- An admission stores its time minus this offset (2^50) in available_at. The result is negative, so
--- the job sorts before the other ready jobs of its priority.
--- constant: ADMITTED_OFFSET = 1125899906842624
-
--- Values from driver/interface.h.
--- constant: ADMITTED = 1
--- constant: HAS_RUNNABLE = 1
--- constant: JOURNAL_ARRIVAL = 0
--- constant: JOURNAL_CHANGE = 1
--- constant: JOURNAL_SHORTFALL = 2
--- constant: JOURNAL_MESSAGE = 3
--- constant: EVENT_DONE = 1
--- constant: EVENT_DEAD = 2
--- constant: EVENT_DEAD_DELETED = 5
 
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.
 -- constant: MAX_COUNTER = 2305843009213693951

@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pausing, restarting, cancelling and clearing. Names in braces are defined in common.sql. The
--- control version counts pauses, restarts and cancel requests, so that workers notice them. The
--- generation counts only restarts. A successor is a job that waits for a reserved job to release
--- its unique key.
+-- Pausing, restarting, cancelling and clearing. The control version counts pauses, restarts and
+-- cancel requests, so that workers notice them. The generation counts only restarts. A successor is
+-- a job that waits for a reserved job to release its unique key.
 
 -- name: get_control_version
 SELECT {control_version};

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Retrying dead jobs. Names in braces are defined in common.sql. A dead job cannot be retried if
--- its retention has ended or another job now owns its unique key.
--- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
+-- Retrying dead jobs. A dead job cannot be retried if its retention has ended or another job now
+-- owns its unique key. `deadline_base` is the time from which relative deadlines, such as the
+-- expiry, count.
 
 -- name: find_dead_job
 -- params: id, now

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Steps that several operations share: looking up a queue, adding and removing a job's index entry,
--- storing its details, and deleting it. Names in braces are defined here or in common.sql. A job's
--- index entry is its row in jobqueue_ready, jobqueue_rescued, jobqueue_delayed or jobqueue_blocked.
--- Its details are its error, history and result. `seq` is its primary key.
--- `key_state` says whether it owns its unique key, has released it, or waits for it.
+-- storing its details, and deleting it. A job's index entry is its row in jobqueue_ready,
+-- jobqueue_rescued, jobqueue_delayed or jobqueue_blocked. Its details are its error, history and
+-- result. `seq` is its primary key. `key_state` says whether it owns its unique key, has released
+-- it, or waits for it.
 
 -- name: find_queue
 -- params: name
@@ -21,7 +21,7 @@ SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
 -- Inserts nothing if the job must be blocked instead.
 -- params: seq
 INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
-{entry_of_job} AND (group_name IS NULL OR admission & {ADMITTED});
+{entry_of_job} AND (group_name IS NULL OR admission & {ADMISSION_ADMITTED});
 
 -- name: schedule_rescued
 -- params: seq

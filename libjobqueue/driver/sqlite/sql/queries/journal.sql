@@ -2,8 +2,8 @@
 --
 -- The journal and blocked jobs (doc/internals/coordination.md). A job that has a group is blocked
 -- until the coordinator admits it. An arrival counts the jobs of a group that became blocked. The
--- trigger jobqueue_job_blocked records it. Names in braces are defined here or in common.sql.
--- `rank` is 9 minus the priority, and `seq` is a primary key.
+-- trigger jobqueue_job_blocked records it. `rank` is 9 minus the priority, and `seq` is a primary
+-- key.
 
 -- fragment: new_admission
 (admission & :kept_flags) | iif(admission, :added_flags, 0)
@@ -16,7 +16,7 @@ INSERT INTO jobqueue_journal (
     queue, kind, group_name, old_admission, new_admission, event, reason, job_id, header, data
 )
 SELECT queue, {JOURNAL_CHANGE}, group_name, admission, {new_admission}, journaled * :event,
-    iif(journaled AND :event = {EVENT_DEAD}, reason, 0), iif(journaled AND :event, id, NULL),
+    iif(journaled AND :event = {JOB_EVENT_DEAD}, reason, 0), iif(journaled AND :event, id, NULL),
     iif(journaled AND :event, header, NULL), iif(journaled AND :event, :data, NULL)
 FROM jobqueue_job
 WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (journaled AND :event));

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The coordinator's keys, and the claim and status of a queue (doc/internals/coordination.md). The
--- claim is a lock with an expiry. Names in braces are defined in common.sql.
+-- claim is a lock with an expiry.
 
 -- name: get_status
 -- params: queue, now

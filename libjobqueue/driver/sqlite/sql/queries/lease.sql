@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and their leases. :uptime is the time since the boot whose id is :boot. Names in
--- braces are defined in common.sql. `running` holds the tokens of the jobs that the worker is
--- running. `rescued` is set if its lease expired and its jobs were made ready again.
+-- Worker records and their leases. :uptime is the time since the boot whose id is :boot. `running`
+-- holds the tokens of the jobs that the worker is running. `rescued` is set if its lease expired
+-- and its jobs were made ready again.
 
 -- name: find_worker
 -- params: boot, uptime, id

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Finding and listing jobs. A job that is due or whose lease has expired is reported as ready, even
--- before maintenance has moved it. Names in braces are defined here or in common.sql. `rank` is 9
--- minus the priority, and `seq` is the job's primary key. :keys_only omits the payload, error,
--- history and result. A successor is a job that waits for a reserved job to release its unique key.
--- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
+-- before maintenance has moved it. `rank` is 9 minus the priority, and `seq` is the job's primary
+-- key. :keys_only omits the payload, error, history and result. A successor is a job that waits for
+-- a reserved job to release its unique key. `deadline_base` is the time from which relative
+-- deadlines, such as the expiry, count.
 
 -- fragment: counter(column)
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.

@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Making due jobs ready (promotion), making the jobs of workers whose lease has expired ready again
--- (rescue), and deleting expired data. :uptime is the time since the boot whose id is :boot. Names
--- in braces are defined here or in common.sql.
+-- (rescue), and deleting expired data. :uptime is the time since the boot whose id is :boot.
 
 -- name: next_due_times
 SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs and their index entries. Names in braces are defined in common.sql. An index entry
--- is a job's row in jobqueue_ready, jobqueue_delayed or jobqueue_blocked. `rank` is 9 minus the
--- priority, and `seq` is the job's primary key.
--- `deadline_base` is the time from which relative deadlines, such as the expiry, count. `key_state`
--- says whether the job owns its unique key or waits for another job to release it.
+-- Inserting jobs and their index entries. An index entry is a job's row in jobqueue_ready,
+-- jobqueue_delayed or jobqueue_blocked. `rank` is 9 minus the priority, and `seq` is the job's
+-- primary key. `deadline_base` is the time from which relative deadlines, such as the expiry,
+-- count. `key_state` says whether the job owns its unique key or waits for another job to release
+-- it.
 
 -- name: insert_job
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state

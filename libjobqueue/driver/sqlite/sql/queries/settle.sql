@@ -2,7 +2,7 @@
 --
 -- Recording the outcome of reserved jobs: done, retry, requeue, block or dead. `seq` is the job's
 -- primary key, and :nonce is the random number that identifies its reservation. has_detail says
--- that the job has an error, history or result. Names in braces are defined here or in common.sql.
+-- that the job has an error, history or result.
 
 -- name: delete_reservation
 -- params: seq, nonce, worker

@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queue names, job counts, capacities and metrics. Names in braces are defined in common.sql.
--- Rescued jobs were recovered from workers whose lease expired. A successor is a job that waits for
--- a reserved job to release its unique key.
+-- Queue names, job counts, capacities and metrics. Rescued jobs were recovered from workers whose
+-- lease expired. A successor is a job that waits for a reserved job to release its unique key.
 
 -- name: list_queues
 SELECT name FROM jobqueue_queue ORDER BY name;

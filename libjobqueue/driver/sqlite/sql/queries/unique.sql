@@ -1,10 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes that replace a job with the same unique key. Names in braces are defined in common.sql.
--- The owner is the job that holds the key. While it is reserved, one more job, the successor, can
--- wait for the key.
--- `key_state` tells the two apart. `deadline_base` is the time from which relative deadlines, such
--- as the expiry, count.
+-- Pushes that replace a job with the same unique key. The owner is the job that holds the key.
+-- While it is reserved, one more job, the successor, can wait for the key. `key_state` tells the
+-- two apart. `deadline_base` is the time from which relative deadlines, such as the expiry, count.
 
 -- name: find_job_to_replace
 -- Selects the key's successor if there is one, and otherwise its owner.

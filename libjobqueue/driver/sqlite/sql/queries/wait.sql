@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The checks of a client that waits for jobs. Names in braces are defined in common.sql.
+-- The checks of a client that waits for jobs.
 
 -- name: poll_queue
 -- Checks for work, the next due time, and the control version (a counter of pauses, restarts and
@@ -11,7 +11,7 @@ SELECT (
         SELECT EXISTS (SELECT 1 FROM jobqueue_ready WHERE queue = q.id)
             OR EXISTS (SELECT 1 FROM jobqueue_rescued WHERE queue = q.id)
             OR CASE WHEN :include_rounds AND NOT {is_claimed(q)} THEN
-                q.wake_at BETWEEN 1 AND :now OR q.flags & {HAS_RUNNABLE} OR {has_journal(q)}
+                q.wake_at BETWEEN 1 AND :now OR q.flags & {QUEUE_HAS_RUNNABLE} OR {has_journal(q)}
             ELSE false END
         FROM jobqueue_queue q WHERE q.name = :queue_name
     ) AS has_work,

@@ -1,0 +1,33 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Constants and fragments for the driver's other SQL files. libjobqueue/embed-sql.sh inserts them,
+-- and the constants of the C headers, at build time. At run time, template.c replaces `@.` with the
+-- store's schema and table prefix, and {SCHEMA}, {PREFIX} and {CHANNEL} with the store's names.
+
+-- job.state of a job that is neither done nor dead.
+-- constant: LIVE = 0
+
+-- job.predecessor of a job that has released its unique key.
+-- constant: KEY_RELEASED = 0
+
+-- A result of a push that never leaves the server. The others are those of jobq_push.result.
+-- constant: PUSH_RETRY = 3
+
+-- Added to the due time of a job that waits for a unique key, so that it never becomes due (2^60).
+-- constant: SUCCESSOR_DELAY = 1152921504606846976
+
+-- Limits a corrupt counter, so that arithmetic on it cannot overflow (2^61).
+-- constant: MAX_COUNTER = 2305843009213693952
+
+-- Ten years.
+-- constant: MAX_SECONDS = 315619200
+
+-- A job that becomes ready this late may sort before the position at which the workers' scans start
+-- (LAG_MS in scan_start.c).
+-- constant: LATE_MS = 800
+
+-- fragment: ENTRY_POINT
+-- The settings of a function that clients call. The functions that it calls inherit them.
+SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off
+SET enable_bitmapscan = off SET max_parallel_workers_per_gather = 0
+SET plan_cache_mode = force_generic_plan
