@@ -53,7 +53,7 @@ embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.
 # The Redis driver includes its Lua scripts as string literals.
 EMBEDDED_LUA = embedded/driver/redis/scripts.inc
 $(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_LUA)
-$(EMBEDDED_LUA): $(LIBRARY_LUA) libjobqueue/embed-lua.sh
+$(EMBEDDED_LUA): $(LIBRARY_LUA) $(CONSTANT_FILES) libjobqueue/embed-lua.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh embedded
 
 # The server includes its static files. The dashboard is among them only if it has been built.

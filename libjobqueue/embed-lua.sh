@@ -13,13 +13,17 @@
 # A shared file consists of top-level `local` definitions. Redis evaluates these again on every
 # call, so a script receives only the definitions that it uses, each just before the first
 # statement that needs it.
+#
+# A name that starts with JOBQ_ or RDS_ is a constant of the C headers (embed-constants.sh), and is
+# replaced with its value.
 set -eu
+constants=$(sh "$(dirname "$0")/embed-constants.sh" redis)
 mkdir -p "$1/driver/redis"
 output=$(cd "$1/driver/redis" && pwd)/scripts.inc
 cd "$(dirname "$0")/driver/redis/scripts"
 export LC_ALL=C
 
-awk '
+constants=$constants awk '
 function fail(message) {
     print "embed-lua.sh: " message | "cat >&2"
     exit 1
@@ -30,6 +34,17 @@ function identifiers(code, names) {
     gsub(/\047[^\047\n]*\047|"[^"\n]*"/, " ", code)
     gsub(/[.:][A-Za-z_][A-Za-z0-9_]*/, " ", code)
     return split(code, names, /[^A-Za-z0-9_]+/)
+}
+
+function replace_constants(code,    done, name) {
+    while (match(code, /(JOBQ|RDS)_[A-Z0-9_]+/)) {
+        name = substr(code, RSTART, RLENGTH)
+        if (!(name in constant))
+            fail(FILENAME ":" FNR ": unknown constant " name)
+        done = done substr(code, 1, RSTART - 1) constant[name]
+        code = substr(code, RSTART + RLENGTH)
+    }
+    return done code
 }
 
 # Records the names that a `local` statement defines. Shared names must be unique.
@@ -64,6 +79,13 @@ function emit(statement, script,    names, count, i, needed, lines) {
     }
 }
 
+BEGIN {
+    count = split(ENVIRON["constants"], rows, "\n")
+    for (n = 1; n <= count; n++)
+        if (split(rows[n], words, " ") == 2)
+            constant[words[1]] = words[2]
+}
+
 FNR == 1 { includes[FILENAME, FILENAME] = 1 }
 /^--- @include / { split($0, quoted, "\""); includes[FILENAME, quoted[2] ".lua"] = 1 }
 { sub(/(^| +)--.*/, "") }
@@ -72,7 +94,7 @@ $0 == "" { next }
 # An unindented line starts a top-level statement, unless it continues or closes a block.
 !/^( |end$|else$|elseif |until |[})])/ { file_of[++statements] = FILENAME }
 /^local / { define(statements, $0) }
-{ sub(/^ +/, ""); source[statements] = source[statements] $0 "\n" }
+{ sub(/^ +/, ""); source[statements] = source[statements] replace_constants($0) "\n" }
 
 END {
     for (statement = 1; statement <= statements; statement++) {

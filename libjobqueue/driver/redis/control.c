@@ -99,11 +99,10 @@ static void add_cancel_script(const rds_visit *visit)
 /* At most one of the candidate queues has the job. */
 static int read_cancel(const rds_visit *visit, const rds_reply *reply)
 {
-    enum { CANCELLED, REQUESTED, NOT_FOUND }; /* the results of cancel.lua */
     jobq_cancel_params *params = visit->context;
 
-    if (reply->integer != NOT_FOUND)
-        params->result = reply->integer == REQUESTED ? JOBQ_EEXISTS : 0;
+    if (reply->integer != RDS_CANCEL_NOT_FOUND)
+        params->result = reply->integer == RDS_CANCEL_REQUESTED ? JOBQ_EEXISTS : 0;
     return 0;
 }
 

@@ -33,8 +33,10 @@ static void add_update_scripts(rds_store *store, const jobq_update_dead_params *
 
 int jobq__redis_update_dead(void *handle, jobq_update_dead_params *params)
 {
-    /* Indexed by the results of update_dead.lua. */
-    static const int results[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS, JOBQ_ELIMIT};
+    static const int results[] = {[RDS_UPDATE_OK] = 0,
+                                  [RDS_UPDATE_NOT_FOUND] = JOBQ_ENOTFOUND,
+                                  [RDS_UPDATE_KEY_IN_USE] = JOBQ_EEXISTS,
+                                  [RDS_UPDATE_EXPIRED] = JOBQ_ELIMIT};
     rds_store *store = handle;
     rds_routes routes = {0};
     rds_reply **replies;

@@ -10,7 +10,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { JOB_FORMAT = 1, JOB_PREFIX_SIZE = 15, METADATA_SIZE = 97, RESCUE_COUNTERS_SIZE = 16 };
+enum { RESCUE_COUNTERS_SIZE = 16 };
 
 /* ---- little-endian integers ------------------------------------------------------------------ */
 
@@ -38,7 +38,7 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0) |
                 (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0);
 
-    jobq__buf_addc(out, JOB_FORMAT);
+    jobq__buf_addc(out, RDS_JOB_FORMAT);
     jobq__buf_addc(out, (char)flags);
     jobq__redis_write_le(out, item->id.n, 1);
     jobq__redis_write_le(out, item->name.n, 1);
@@ -109,7 +109,7 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     const char *p = stored->job.p;
     size_t n = stored->job.n, id_size, name_size, key_size, group_size, header_size, keys_size;
 
-    if (n < JOB_PREFIX_SIZE || prefix[0] != JOB_FORMAT)
+    if (n < RDS_JOB_PREFIX_SIZE || prefix[0] != RDS_JOB_FORMAT)
         return read_malformed(stored, keys_only, out, record);
     id_size = prefix[2];
     name_size = prefix[3];
@@ -117,13 +117,13 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     header_size = keys_only ? 0 : jobq__redis_read_le(p + 10, 4);
     group_size = prefix[14];
     keys_size = id_size + name_size + key_size + group_size;
-    if (n - JOB_PREFIX_SIZE < keys_size || n - JOB_PREFIX_SIZE - keys_size < header_size)
+    if (n - RDS_JOB_PREFIX_SIZE < keys_size || n - RDS_JOB_PREFIX_SIZE - keys_size < header_size)
         return read_malformed(stored, keys_only, out, record);
     *flags = prefix[1] & RDS_JOB_FLAGS;
     record->journaled = *flags & RDS_JOURNALED;
     record->version = (int32_t)jobq__redis_read_le(p + 6, 4);
-    p += JOB_PREFIX_SIZE;
-    n -= JOB_PREFIX_SIZE + keys_size + header_size;
+    p += RDS_JOB_PREFIX_SIZE;
+    n -= RDS_JOB_PREFIX_SIZE + keys_size + header_size;
     if (!copy_field(out, &record->id, p, id_size, /* present */ true) ||
         !copy_field(out, &record->name, p + id_size, name_size, /* present */ true) ||
         !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE) ||
@@ -150,7 +150,7 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     const uint8_t *meta = stored->meta.p;
     rds_entry_id entry = {0, 0};
 
-    if (stored->meta.n != METADATA_SIZE) {
+    if (stored->meta.n != RDS_META_SIZE) {
         jobq__redis_parse_entry_id(stored->entry, &entry);
         record->counters.deliveries = record->fence = stored->deliveries;
         record->enqueued_at_ms = record->deadline_base_ms = record->available_at_ms =
@@ -178,7 +178,7 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
     record->priority = stored->priority % RDS_PRIORITIES;
     if (stored->cancel_request > record->cancel)
         record->cancel = stored->cancel_request;
-    if (stored->meta.n == METADATA_SIZE)
+    if (stored->meta.n == RDS_META_SIZE)
         flags |= RDS_HAS_METADATA;
     if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {
         record->counters.crashes = (int64_t)jobq__redis_read_le(stored->rescue_counters.p, 8);

@@ -110,8 +110,7 @@ int jobq__redis_kv_read(void *handle, jobq_kv_read *params)
 
 /* ---- committing ------------------------------------------------------------------------------ */
 
-enum { COMMITTED, CLAIM_LOST, DOES_NOT_FIT }; /* the results of kv_commit.lua */
-enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in its reply */
+enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in kv_commit.lua's reply */
 enum { FIXED_ARGS = 6, LIST_COUNT = 7, PUSH_ARGS = RDS_ITEM_ARGS + 1, ADMISSION_ARGS = 4 };
 
 static size_t count_deletions(const jobq_kv_commit *commit)
@@ -201,8 +200,8 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
         return RDS_NOT_STORED;
     commit->now_ms = jobq__redis_next_int(&iter);
     result = jobq__redis_next_int(&iter);
-    if (result != COMMITTED) {
-        commit->result = result == CLAIM_LOST ? JOBQ_COMMIT_CLAIM_LOST : JOBQ_EFULL;
+    if (result != RDS_COMMIT_OK) {
+        commit->result = result == RDS_COMMIT_CLAIM_LOST ? JOBQ_COMMIT_CLAIM_LOST : JOBQ_EFULL;
         return 0;
     }
     if (reply->count != COMMIT_REPLY_SIZE)

@@ -274,7 +274,7 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
     record->priority = token.priority % RDS_PRIORITIES;
-    record->state = RDS_RESERVED;
+    record->state = JOBQ_RESERVED;
     return record->id.p && record->queue.p ? 0 : jobq__error_nomem();
 }
 

@@ -86,7 +86,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
         record->reserved_by = jobq_batch_copy(out, worker.p, worker.n);
         rc = record->reserved_by.p ? 0 : jobq__error_nomem();
     }
-    if (record->state != RDS_DEAD)
+    if (record->state != JOBQ_DEAD)
         record->died_at_ms = 0; /* the stored field has other meanings in other states */
     rc = rc ? rc : read_optional_string(result, out, &record->stored_result);
     rc = rc ? rc : read_optional_string(error, out, &record->error);
@@ -187,7 +187,7 @@ static void add_page_script(const rds_visit *visit)
     const page_state *state = visit->context;
     rds_conn *conn = &visit->store->conn;
 
-    if (state->params->state == RDS_DEAD) {
+    if (state->params->state == JOBQ_DEAD) {
         add_dead_script(visit->store, state, visit->queues, visit->count);
         return;
     }
@@ -317,7 +317,7 @@ int jobq__redis_list(void *handle, jobq_list_params *params)
     int rc;
 
     params->next = params->last = jobq__slice(NULL, 0);
-    if (params->after.p && !is_cursor(params->after, params->state == RDS_DEAD ? 1 : 2))
+    if (params->after.p && !is_cursor(params->after, params->state == JOBQ_DEAD ? 1 : 2))
         return jobq__error_invalid_cursor();
     rc = jobq__redis_begin_operation(store);
     if (rc == 0 && !params->queue.p)

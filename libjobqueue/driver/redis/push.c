@@ -14,10 +14,6 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Larger jobs go through push_checked.lua, which marks their queue so that workers read it in
- * smaller batches. Must match store_job.lua. */
-enum { LARGE_JOB_SIZE = 16384 };
-
 #define PARTLY_STORED "other queues of the batch were stored"
 
 /* ---- ids on a Cluster ------------------------------------------------------------------------ */
@@ -103,10 +99,11 @@ typedef struct {
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n)
 {
-    enum { STORED, KEY_CONFLICT, REPLACED }; /* jobq_push.result, unless it is an error */
-    /* Indexed by the results in scripts/includes/push_item.lua. */
-    static const int results[] = {STORED,       KEY_CONFLICT, REPLACED,
-                                  JOBQ_EEXISTS, JOBQ_EFULL,   JOBQ_EGUARD};
+    static const int results[] = {
+        [RDS_PUSH_STORED] = JOBQ_PUSH_STORED,     [RDS_PUSH_CONFLICT] = JOBQ_PUSH_CONFLICT,
+        [RDS_PUSH_REPLACED] = JOBQ_PUSH_REPLACED, [RDS_PUSH_ID_EXISTS] = JOBQ_EEXISTS,
+        [RDS_PUSH_QUEUE_FULL] = JOBQ_EFULL,       [RDS_PUSH_GUARD_FALSE] = JOBQ_EGUARD,
+    };
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
@@ -216,7 +213,7 @@ static bool need_no_checks(const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (items[i].unique.p || items[i].guard || is_delayed(&items[i]) ||
-            items[i].body.n > LARGE_JOB_SIZE || items[i].priority != items[0].priority ||
+            items[i].body.n > RDS_LARGE_JOB_SIZE || items[i].priority != items[0].priority ||
             !items[i].group.p != !items[0].group.p)
             return false;
     return true;

@@ -21,18 +21,14 @@
 #include "driver/common.h"
 #include "driver/queue_tag.h"
 #include "driver/redis/client/conn.h"
+#include "driver/redis/constants.h"
 #include "driver/redis/scripts.h"
 
 enum {
-    RDS_RESERVED = 2, /* values of jobq_record.state */
-    RDS_DEAD = 4,
     RDS_SCHEMA = 2,          /* current schema version */
     RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
     RDS_BATCH = 1000,        /* maximum number of jobs per script call */
     RDS_DEFAULT_PORT = 6379,
-    RDS_PRIORITIES = 10,
-    /* Where a `priority` identifies a stream, admitted jobs have theirs plus RDS_PRIORITIES. */
-    RDS_STREAMS = 2 * RDS_PRIORITIES,
 };
 
 /* The ACL rules that an account needs. */
@@ -301,16 +297,6 @@ bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, 
 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
-/* Flags of an encoded job; scripts/includes/job.lua describes the format. */
-enum {
-    RDS_CUSTOM_ID = 1,
-    RDS_UNIQUE = 2,
-    RDS_HEADER = 4,
-    RDS_BODY = 8,
-    RDS_GROUP = 16,
-    RDS_JOURNALED = 32,
-    RDS_JOB_FLAGS = 63
-};
 /* Additional flags of a lease token, the value that identifies one delivery of a job. */
 enum { RDS_HAS_METADATA = 64, RDS_RESCUED = 128 };
 
@@ -352,7 +338,6 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 /* ---- parts of operations that other files use ------------------------------------------------ */
 
 /* push.c: adds the RDS_ITEM_ARGS arguments of a push item (scripts/includes/push_item.lua). */
-enum { RDS_ITEM_ARGS = 7 };
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
 /* Sets the results of the items from a script's reply. Returns 0, an error, or RDS_NOT_STORED if
  * the script stored nothing because the queue or stream must be created first. */

@@ -11,15 +11,6 @@
 
 #include "util/error.h"
 
-/* Flags in the reply of reserve.lua. */
-enum {
-    HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
-    EXHAUSTED = 2,         /* no ready jobs remain */
-    LEASE_STARTED = 4,     /* the worker had no valid lease and was given one */
-    AVOID_DIRECT_READ = 8, /* the script saw large jobs, or reserved requeued or rescued ones */
-    JOINED_QUEUE = 16      /* the worker's existing lease was copied to a further queue */
-};
-
 bool jobq__redis_is_full(const rds_fetch *fetch)
 {
     const jobq_exchange *x = fetch->x;
@@ -64,7 +55,7 @@ static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *st
         return rc;
     record->queue = jobq_batch_copy(x->out, x->queues[queue].p, x->queues[queue].n);
     record->token = jobq__redis_token(&token);
-    record->state = RDS_RESERVED;
+    record->state = JOBQ_RESERVED;
     fetch->count++;
     fetch->bytes += record->body.n;
     fetch->rescued_count += record->was_rescued;
@@ -108,7 +99,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     flags = jobq__redis_next_int(&iter);
     /* The script has created a lease for each job that it returns, so these can be accepted. */
     fetch->has_lease = true;
-    fetch->exhausted = fetch->exhausted && flags & EXHAUSTED;
+    fetch->exhausted = fetch->exhausted && flags & RDS_EXHAUSTED;
     for (size_t i = fetch->range_start; i < fetch->range_end; i++) {
         fetch->priorities[i] = jobq__redis_next_string(&iter);
         if (fetch->x->status)
@@ -130,10 +121,10 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     }
     /* The direct read is parsed next. It creates no lease, so its entries are accepted only if the
      * script reported a lease in that queue. Otherwise they are requeued. */
-    fetch->has_lease = flags & HAS_DIRECT_LEASE;
-    fetch->script_only = fetch->script_only || flags & AVOID_DIRECT_READ;
-    fetch->lease_started = fetch->lease_started || flags & LEASE_STARTED;
-    fetch->joined_queue = fetch->joined_queue || flags & JOINED_QUEUE;
+    fetch->has_lease = flags & RDS_HAS_DIRECT_LEASE;
+    fetch->script_only = fetch->script_only || flags & RDS_AVOID_DIRECT_READ;
+    fetch->lease_started = fetch->lease_started || flags & RDS_LEASE_STARTED;
+    fetch->joined_queue = fetch->joined_queue || flags & RDS_JOINED_QUEUE;
     return rc;
 }
 

@@ -13,27 +13,6 @@
 enum { NO_GROUP = -1, REASON_COUNT = 256 };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
-/* Operation codes of settle.lua. A done job is deleted or retained; a tombstone is a retained job
- * without its body, which only keeps the id in use. A rescued job was recovered from an expired
- * lease. "Key" means the job's unique key, and "detail" its error, history and result. A
- * coordinated job has a group or is journaled. */
-enum {
-    DELETE_PLAIN = 'D',
-    DELETE_WITH_DETAIL = 'F',
-    DELETE_WITH_KEY = 'E',
-    DELETE_COORDINATED = 'J',
-    RETAIN = 'K',
-    RETAIN_TOMBSTONE = 'L',
-    RETRY = 'B',
-    MARK_DEAD = 'X',
-    REQUEUE = 'G',
-    REQUEUE_RESCUED = 'T',
-    RELEASE_KEY = 'U',
-    PROGRESS = 'P',
-    STARTED = 'S',
-    BLOCK = 'W',
-};
-
 /* The settlements of one stream. */
 typedef struct {
     jobq_slice queue;
@@ -133,7 +112,7 @@ static void write_delete(jobq__buf *out, const jobq_settlement *settlement, uint
         !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(settlement->id, settlement->queue);
 
     if (is_coordinated(flags)) {
-        jobq__buf_addc(out, DELETE_COORDINATED);
+        jobq__buf_addc(out, RDS_OP_DELETE_COORDINATED);
         if (flags & RDS_JOURNALED && settlement->stored_result.p) {
             jobq__buf_addc(out, '='); /* distinguishes an empty result from none */
             jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
@@ -141,10 +120,10 @@ static void write_delete(jobq__buf *out, const jobq_settlement *settlement, uint
         return;
     }
     if (flags & (RDS_UNIQUE | RDS_RESCUED)) {
-        jobq__buf_addc(out, DELETE_WITH_KEY);
+        jobq__buf_addc(out, RDS_OP_DELETE_WITH_KEY);
         return;
     }
-    jobq__buf_addc(out, plain ? DELETE_PLAIN : DELETE_WITH_DETAIL);
+    jobq__buf_addc(out, plain ? RDS_OP_DELETE_PLAIN : RDS_OP_DELETE_WITH_DETAIL);
     jobq__buf_add(out, settlement->id.p, settlement->id.n);
 }
 
@@ -163,7 +142,8 @@ static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t 
     switch (settlement->op) {
     case JOBQ_OP_DONE:
         if (settlement->keep_ms > 0) {
-            jobq__buf_addc(out, settlement->keep_tombstone ? RETAIN_TOMBSTONE : RETAIN);
+            jobq__buf_addc(out,
+                           settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN);
             write_changes(out, settlement, settlement->keep_ms);
             write_optional(out, settlement->stored_result);
         } else {
@@ -171,32 +151,32 @@ static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t 
         }
         break;
     case JOBQ_OP_RETRY:
-        jobq__buf_addc(out, RETRY);
+        jobq__buf_addc(out, RDS_OP_RETRY);
         write_changes(out, settlement, settlement->delay_ms);
         break;
     case JOBQ_OP_REQUEUE:
-        jobq__buf_addc(out, flags & RDS_RESCUED ? REQUEUE_RESCUED : REQUEUE);
+        jobq__buf_addc(out, flags & RDS_RESCUED ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE);
         if (has_details)
             write_changes(out, settlement, /* operand */ 0);
         break;
     case JOBQ_OP_FREE_KEY:
-        jobq__buf_addc(out, RELEASE_KEY);
+        jobq__buf_addc(out, RDS_OP_RELEASE_KEY);
         break;
     case JOBQ_OP_PROGRESS:
-        jobq__buf_addc(out, PROGRESS);
+        jobq__buf_addc(out, RDS_OP_PROGRESS);
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         break;
     case JOBQ_OP_STARTED:
-        jobq__buf_addc(out, STARTED);
+        jobq__buf_addc(out, RDS_OP_STARTED);
         break;
     case JOBQ_OP_BLOCK:
-        jobq__buf_addc(out, BLOCK);
+        jobq__buf_addc(out, RDS_OP_BLOCK);
         write_changes(out, settlement, (int64_t)settlement->group.n);
         write_optional(out, /* no result */ jobq__slice(NULL, 0));
         jobq__buf_add(out, settlement->group.p, settlement->group.n);
         break;
     default:
-        jobq__buf_addc(out, MARK_DEAD);
+        jobq__buf_addc(out, RDS_OP_MARK_DEAD);
         write_changes(out, settlement,
                       settlement->reason + REASON_COUNT * retention_ms(settlement));
         if (settlement->stored_result.p)

@@ -10,7 +10,7 @@
 
 --- @include "includes/base"
 
-local RETENTION_MINUTES = 24 * 60 + 1
+local RETENTION_MINUTES = JOBQ__METRIC_MINUTES + 1
 local queue, minute = KEYS[1], ARGV[1]
 local key = queue .. ':metrics:' .. minute
 

@@ -51,7 +51,7 @@ local function is_known_worker(worker)
 end
 
 local function entry_state(consumer)
-    return worker_of(consumer) and STATE_RESERVED or STATE_READY
+    return worker_of(consumer) and JOBQ_RESERVED or JOBQ_READY
 end
 
 -- Returns the state bit of the stream entry at a location, or 0 if there is none.
@@ -66,14 +66,14 @@ local function indexed_states(id, record)
     local mask = 0
     for state, index in pairs(INDEX_OF_STATE) do
         -- A dead job with limited retention is also in :expiry.
-        local is_retention = state == STATE_DONE and record.state == STATE_DEAD
+        local is_retention = state == JOBQ_DONE and record.state == JOBQ_DEAD
         if not is_retention and call('ZSCORE', queue .. index, id) then
             mask = mask + 2 ^ state
         end
     end
-    if record.state == STATE_BLOCKED and
+    if record.state == JOBQ_BLOCKED and
         call('ZSCORE', queue .. ':blocked', blocked_member(id, record)) then
-        mask = mask + 2 ^ STATE_BLOCKED
+        mask = mask + 2 ^ JOBQ_BLOCKED
     end
     return mask
 end
@@ -93,7 +93,7 @@ local function check_entry(priority, entry_id, fields, consumer, last_delivered)
         report(id, duplicate_bit == state_bit and state_bit or state_bit + duplicate_bit)
     elseif seen_ids[id] then
         report(id, state_bit)
-    elseif state == STATE_RESERVED and not is_known_worker(worker_of(consumer)) then
+    elseif state == JOBQ_RESERVED and not is_known_worker(worker_of(consumer)) then
         report(id, state_bit, true) -- ownerless
     elseif not consumer and not entry_precedes(last_delivered, entry_id) then
         report(id, NO_STATE) -- already read but not pending, so it would never be delivered
@@ -129,7 +129,7 @@ local function check_record(id, encoded)
     local record = decode_record(encoded)
     local mask = indexed_states(id, record)
     bytes_read = bytes_read + #encoded
-    if record.state == STATE_DELAYED and record.time == IS_SUCCESSOR and
+    if record.state == JOBQ_DELAYED and record.time == IS_SUCCESSOR and
         call('HGET', queue .. ':successor', unique_key_of(record.job) or '') ~= id then
         report(id, NO_STATE) -- it would never receive its unique key
     elseif mask == 2 ^ record.state and not record.is_corrupt then
@@ -153,12 +153,12 @@ local function check_blocked_member(member)
     local id = id_of_member(member)
     local record = read_record(queue, id)
     if not record then
-        return member_check(STATE_BLOCKED)(id)
+        return member_check(JOBQ_BLOCKED)(id)
     end
     bytes_read = bytes_read + #record.job
     if not is_member_of(member, id, record) then
-        local other_state_bit = record.state ~= STATE_BLOCKED and 2 ^ record.state or 0
-        report(id, 2 ^ STATE_BLOCKED + other_state_bit)
+        local other_state_bit = record.state ~= JOBQ_BLOCKED and 2 ^ record.state or 0
+        report(id, 2 ^ JOBQ_BLOCKED + other_state_bit)
     end
 end
 
@@ -181,9 +181,9 @@ end
 
 local SCANS = {
     r = {command = 'HSCAN', key = ':jobs', check = check_record},
-    d = {command = 'ZSCAN', key = ':delayed', check = member_check(STATE_DELAYED)},
-    o = {command = 'ZSCAN', key = ':expiry', check = member_check(STATE_DONE)},
-    x = {command = 'ZSCAN', key = ':dead', check = member_check(STATE_DEAD)},
+    d = {command = 'ZSCAN', key = ':delayed', check = member_check(JOBQ_DELAYED)},
+    o = {command = 'ZSCAN', key = ':expiry', check = member_check(JOBQ_DONE)},
+    x = {command = 'ZSCAN', key = ':dead', check = member_check(JOBQ_DEAD)},
     b = {command = 'ZSCAN', key = ':blocked', check = check_blocked_member},
     i = {command = 'HSCAN', key = ':ids', check = check_location},
     n = {command = 'HSCAN', key = ':successor', check = check_successor},
@@ -208,7 +208,7 @@ while section ~= '' and has_budget() do
     if SCANS[section] then
         position = run_scan(SCANS[section], position)
     else
-        position = check_stream(tonumber(section, STREAMS), position)
+        position = check_stream(tonumber(section, RDS_STREAMS), position)
     end
     if position == '' then
         section = SECTIONS:match(section .. '(.?)')

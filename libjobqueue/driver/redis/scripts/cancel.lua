@@ -12,7 +12,7 @@
 --   ARGV[7..]  optional push item (includes/push_item.lua) of the job that runs the
 --              failure callback
 --
--- Returns CANCELLED, REQUESTED or NOT_FOUND.
+-- Returns RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED or RDS_CANCEL_NOT_FOUND.
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
@@ -27,28 +27,27 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local CANCELLED, REQUESTED, NOT_FOUND = 0, 1, 2
 local queue, id, request, reason = KEYS[1], ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
 local history_entry, retention_ms, failure_hook_arg = ARGV[4], tonumber(ARGV[5]), 7
 local deletes = ARGV[6] == '1'
 
 local location = locate(queue, id)
 if not location then
-    return NOT_FOUND
+    return RDS_CANCEL_NOT_FOUND
 end
 
 local function finish_deletion(job, admission)
-    journal_change(queue, job, admission, 0, EVENT_CLEARED)
+    journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
     if has_waiters(queue) then
         notify_finished(queue, location, id)
     end
-    return CANCELLED
+    return RDS_CANCEL_DONE
 end
 
 local function mark_dead(priority, meta, job, admission)
-    journal_change(queue, job, admission, 0, EVENT_DEAD, reason)
+    journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_DEAD, reason)
     if history_entry ~= '' then
         meta.has_detail = true
         append_history(queue, id, history_entry)
@@ -61,7 +60,7 @@ local function mark_dead(priority, meta, job, admission)
     if ARGV[failure_hook_arg] then
         store_failure_hook(failure_hook_arg)
     end
-    return CANCELLED
+    return RDS_CANCEL_DONE
 end
 
 -- A delayed, blocked, done or dead job is a record in the hash :jobs. Other jobs are stream
@@ -69,7 +68,7 @@ end
 if location == IN_RECORDS then
     local record = read_record(queue, id)
     if not record or record.is_corrupt or not is_waiting(record) then
-        return NOT_FOUND
+        return RDS_CANCEL_NOT_FOUND
     end
     delete_waiting_record(queue, id, record)
     local admission = admission_of(record.meta)
@@ -83,7 +82,7 @@ local priority, entry_id = split_location(location)
 local stream = queue .. ':p' .. priority
 local job, encoded_meta = read_entry(stream, entry_id)
 if not job then
-    return NOT_FOUND
+    return RDS_CANCEL_NOT_FOUND
 end
 
 local consumer, delivery_count = read_pending(stream, entry_id)
@@ -91,7 +90,7 @@ if worker_of(consumer) then
     local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
     allow_writes_at_maxmemory(queue)
     call('HSET', queue .. ':delivery', location, strongest)
-    return REQUESTED
+    return RDS_CANCEL_REQUESTED
 end
 
 -- The job is ready. It may have progress and counters from a delivery whose lease expired.

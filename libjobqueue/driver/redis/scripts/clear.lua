@@ -44,7 +44,7 @@ local function delete_pages(read_page, delete_item)
 end
 
 local function finish_deletion(location, id, job, admission)
-    journal_change(queue, job, admission, 0, EVENT_CLEARED)
+    journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
     if must_notify then

@@ -5,7 +5,7 @@
 -- that tells workers to read this state again.
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
---   ARGV[1]  0 read, 1 pause, 2 resume, 3 restart, 4 only increment the version
+--   ARGV[1]  a JOBQ_CONTROL_* action. Any other number only increments the version.
 --   ARGV[2]  queue name ('': all queues)
 --   ARGV[3]  length of a pause in milliseconds (0: until resumed)
 --
@@ -14,8 +14,8 @@
 
 --- @include "includes/base"
 
-local READ, PAUSE, RESUME, RESTART = '0', '1', '2', '3'
-local operation, name, pause_ms, now = ARGV[1], ARGV[2], tonumber(ARGV[3]), current_time()
+local operation, name, pause_ms = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3])
+local now = current_time()
 local pauses_key, control_key = PREFIX .. ':pauses', PREFIX .. ':control'
 
 -- Readers take a damaged counter for 0, so it continues from there.
@@ -26,13 +26,13 @@ local function increment(key)
     end
 end
 
-if operation ~= READ then
+if operation ~= JOBQ_CONTROL_READ then
     allow_writes_at_maxmemory(PREFIX)
-    if operation == PAUSE then
+    if operation == JOBQ_CONTROL_PAUSE then
         call('HSET', pauses_key, name, pause_ms > 0 and now + pause_ms or 0)
-    elseif operation == RESUME then
+    elseif operation == JOBQ_CONTROL_RESUME then
         call('HDEL', pauses_key, name)
-    elseif operation == RESTART then
+    elseif operation == JOBQ_CONTROL_RESTART then
         increment(PREFIX .. ':generation')
     end
     increment(control_key)
@@ -45,7 +45,7 @@ for i = 1, #pauses, 2 do
     local paused_queue, ends_at = pauses[i], pauses[i + 1]
     if ends_at == '0' or (tonumber(ends_at) or 0) > now then
         append_all(reply, {paused_queue, ends_at})
-    elseif operation ~= READ then
+    elseif operation ~= JOBQ_CONTROL_READ then
         call('HDEL', pauses_key, paused_queue)
     end
 end

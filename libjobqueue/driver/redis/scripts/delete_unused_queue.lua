@@ -18,7 +18,7 @@ if flags > 0 or due_at > 0 or claimed_until > 0 or call('EXISTS', queue .. ':val
     (call('GET', queue .. ':capacity') or '0') ~= '0' then
     return 1
 end
-for priority = 0, STREAMS - 1 do
+for priority = 0, RDS_STREAMS - 1 do
     streams[#streams + 1] = queue .. ':p' .. priority
     if call('XLEN', streams[#streams]) > 0 then
         return 1

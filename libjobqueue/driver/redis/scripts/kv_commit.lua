@@ -22,7 +22,8 @@
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a list:
 --   - the current time
---   - COMMITTED, CLAIM_LOST or DOES_NOT_FIT; the remaining values follow only after COMMITTED
+--   - RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST or RDS_COMMIT_DOES_NOT_FIT; the remaining values follow
+--     only after RDS_COMMIT_OK
 --   - the queue's flags, its due time and the end of its claim (includes/queue_status.lua)
 --   - the results of the pushes, as push_checked.lua returns them
 
@@ -38,7 +39,6 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local COMMITTED, CLAIM_LOST, DOES_NOT_FIT = 0, 1, 2
 local queue, token, wake_at, flags = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 7
 local helps_to_drain = ARGV[6] == '1'
@@ -59,9 +59,9 @@ local writes, deletions, entries, arrivals = next_list(), next_list(), next_list
 local messages, pushes, admissions = next_list(), next_list(), next_list()
 
 local items = {}
-for arg = pushes.first, pushes.last, ITEM_ARGS + 1 do
+for arg = pushes.first, pushes.last, RDS_ITEM_ARGS + 1 do
     local item = read_item(arg)
-    item.ignores_capacity = ARGV[arg + ITEM_ARGS] == '1'
+    item.ignores_capacity = ARGV[arg + RDS_ITEM_ARGS] == '1'
     items[#items + 1] = item
 end
 
@@ -85,9 +85,9 @@ end
 
 local current_token, old_wake_at = unpack(call('HMGET', state_key, 'claim', 'wake_at'))
 if has_claim and current_token ~= token then
-    return {now, CLAIM_LOST}
+    return {now, RDS_COMMIT_CLAIM_LOST}
 elseif must_fit and not pushes_fit() then
-    return {now, DOES_NOT_FIT}
+    return {now, RDS_COMMIT_DOES_NOT_FIT}
 end
 
 -- The key :priorities exists as long as the queue is in the store-wide list of queues.
@@ -137,24 +137,24 @@ local function delete_arrivals()
     call_in_chunks('ZREM', queue .. ':arrivals', finished_groups, 1, #finished_groups)
 end
 
--- Returns the result and, for CONFLICT, the id of the unique key's owner.
+-- Returns the result and, for RDS_PUSH_CONFLICT, the id of the unique key's owner.
 local function push_item(item)
     local owner = item.unique_key and call('HGET', queue .. ':unique', item.unique_key)
     if has_duplicate_id(item) then
-        return ID_EXISTS
+        return RDS_PUSH_ID_EXISTS
     elseif owner then
-        return CONFLICT, owner
+        return RDS_PUSH_CONFLICT, owner
     elseif not has_capacity(item) and not item.ignores_capacity then
-        return QUEUE_FULL
+        return RDS_PUSH_QUEUE_FULL
     end
     store_item(item)
-    return STORED
+    return RDS_PUSH_STORED
 end
 
 local admitted_ids, ids_and_locations = {}, {}
 
 local function admit_job(id, record, admission)
-    local priority = PRIORITIES + record.priority -- the stream for admitted jobs
+    local priority = RDS_PRIORITIES + record.priority -- the stream for admitted jobs
     ensure_stream(queue, priority)
     admitted_ids[#admitted_ids + 1] = id
     append_all(ids_and_locations, {id, append_entry(queue, priority, record.job, 'm',
@@ -213,7 +213,7 @@ end
 local push_results = {}
 for i, item in ipairs(items) do
     local result, owner = push_item(item)
-    if result ~= STORED then
+    if result ~= RDS_PUSH_STORED then
         append_all(push_results, {i - 1, result, owner or ''})
     end
 end
@@ -228,8 +228,8 @@ call_in_chunks('HSET', queue .. ':ids', ids_and_locations, 1, #ids_and_locations
 local new_flags, due_at, claimed_until = queue_status(queue, now)
 local old_time, new_time = tonumber(old_wake_at or 0), tonumber(wake_at)
 local is_earlier = new_time > 0 and (old_time == 0 or new_time < old_time)
-local needs_round = has_flag(new_flags, HAS_RUNNABLE) or (due_at > 0 and due_at <= now)
+local needs_round = has_flag(new_flags, JOBQ_QUEUE_HAS_RUNNABLE) or (due_at > 0 and due_at <= now)
 if has_claim and (needs_round or is_earlier) then
     wake_worker(queue, 'ready')
 end
-return {now, COMMITTED, new_flags, due_at, claimed_until, push_results}
+return {now, RDS_COMMIT_OK, new_flags, due_at, claimed_until, push_results}

@@ -129,8 +129,8 @@ local function list_records(record_state, min_time, max_time, after, rank, secti
 end
 
 local function list_due(rank, priority, after)
-    if priority < PRIORITIES then
-        list_records(STATE_DELAYED, nil, now, after, rank, SECTION_DUE, priority)
+    if priority < RDS_PRIORITIES then
+        list_records(JOBQ_DELAYED, nil, now, after, rank, SECTION_DUE, priority)
     end
 end
 
@@ -140,7 +140,7 @@ local function list_ready()
     }
     local first_rank, first_section = tonumber(after_rank or 0), tonumber(after_section or 0)
     for _, priority in ipairs(priorities(queue)) do
-        local rank = STREAMS - 1 - precedence(priority)
+        local rank = RDS_STREAMS - 1 - precedence(priority)
         for section = SECTION_RETURNED, SECTION_DUE do
             if rank == first_rank and section == first_section then
                 list_section[section](rank, priority, after_position)
@@ -217,15 +217,15 @@ local function list_blocked(group)
     end
 end
 
-if state == STATE_READY then
+if state == JOBQ_READY then
     list_ready()
-elseif state == STATE_DELAYED then
-    list_records(STATE_DELAYED, now, '+inf', after_position, 0, 0)
-elseif state == STATE_RESERVED then
+elseif state == JOBQ_DELAYED then
+    list_records(JOBQ_DELAYED, now, '+inf', after_position, 0, 0)
+elseif state == JOBQ_RESERVED then
     list_reserved()
-elseif state == STATE_BLOCKED then
+elseif state == JOBQ_BLOCKED then
     list_blocked(ARGV[6])
 else
-    list_records(STATE_DONE, nil, '+inf', after_position, 0, 0)
+    list_records(JOBQ_DONE, nil, '+inf', after_position, 0, 0)
 end
 return infos

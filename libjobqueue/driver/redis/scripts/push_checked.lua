@@ -15,10 +15,10 @@
 --              the arguments
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a flat list with three
--- values for each item whose result is not STORED:
+-- values for each item whose result is not RDS_PUSH_STORED:
 --   - the index of the item (from 0)
 --   - the result (see includes/push_item.lua)
---   - for CONFLICT and REPLACED, the id of the job that will run; otherwise ''
+--   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
@@ -43,9 +43,9 @@ end
 -- Returns the job with another id, marked as custom so that it is checked for duplicates.
 local function with_id(job, id)
     local format, flags, id_size = job:byte(1, 3)
-    flags = has_custom_id(job) and flags or flags + FLAG_CUSTOM_ID
-    return string.char(format, flags, #id) .. job:sub(4, JOB_PREFIX_SIZE) .. id ..
-        job:sub(JOB_PREFIX_SIZE + id_size + 1)
+    flags = has_custom_id(job) and flags or flags + RDS_CUSTOM_ID
+    return string.char(format, flags, #id) .. job:sub(4, RDS_JOB_PREFIX_SIZE) .. id ..
+        job:sub(RDS_JOB_PREFIX_SIZE + id_size + 1)
 end
 
 -- The header of a job that may be replaced starts with two MessagePack fields of fixed size (see
@@ -81,13 +81,13 @@ end
 
 local function add_successor(item, now)
     if not has_capacity(item) then
-        return QUEUE_FULL
+        return RDS_PUSH_QUEUE_FULL
     end
     local encoded_meta = encode_new_meta(item, now, capped_due_time(item, now, now))
     store_successor(item.queue, item.id, item.priority, encoded_meta, item.job)
     add_route(item.queue, item.id)
     call('HSET', item.queue .. ':successor', item.unique_key, item.id)
-    return REPLACED, item.id
+    return RDS_PUSH_REPLACED, item.id
 end
 
 -- Gives the waiting job with the item's unique key the item's payload and due time. If the key's
@@ -130,7 +130,7 @@ local function replace(item, owner)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
     if successor_record then
         store_successor(queue, id, item.priority, encode_meta(meta), job)
-        return REPLACED, id
+        return RDS_PUSH_REPLACED, id
     end
     if record then
         delete_waiting_record(queue, id, record)
@@ -142,19 +142,19 @@ local function replace(item, owner)
     else
         store_ready_or_blocked(queue, id, item.priority, encode_meta(meta), job)
     end
-    return REPLACED, id
+    return RDS_PUSH_REPLACED, id
 end
 
--- Returns the result and, for CONFLICT and REPLACED, a job id.
+-- Returns the result and, for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, a job id.
 local function push_item(item, guard_result)
     if has_duplicate_id(item) then
-        return ID_EXISTS
+        return RDS_PUSH_ID_EXISTS
     elseif guard_result then
         return guard_result
     end
     local owner = item.unique_key and call('HGET', item.queue .. ':unique', item.unique_key)
     if owner and not item.max_wait then -- only a replacing push has max_wait
-        return CONFLICT, owner
+        return RDS_PUSH_CONFLICT, owner
     elseif owner then
         local result, id = replace(item, owner)
         if result then
@@ -162,26 +162,26 @@ local function push_item(item, guard_result)
         end
     end
     if not has_capacity(item) then
-        return QUEUE_FULL
+        return RDS_PUSH_QUEUE_FULL
     end
     store_item(item)
-    return STORED
+    return RDS_PUSH_STORED
 end
 
-local guard_results, arg = {}, first_item_arg + ITEM_ARGS * item_count
+local guard_results, arg = {}, first_item_arg + RDS_ITEM_ARGS * item_count
 while ARGV[arg] do
     local index, source, arg_count = tonumber(ARGV[arg]), ARGV[arg + 1], tonumber(ARGV[arg + 2])
-    local item = read_item(first_item_arg + ITEM_ARGS * index)
+    local item = read_item(first_item_arg + RDS_ITEM_ARGS * index)
     if has_duplicate_id(item) then
         -- This result is final even if the id expires meanwhile, because the guard has not run.
-        guard_results[index] = ID_EXISTS
+        guard_results[index] = RDS_PUSH_ID_EXISTS
     else
         local args = {unpack(ARGV, arg + 3, arg + 2 + arg_count)}
         local ok, value = run_user_script('guard', source, item.queue, args)
         if not ok then
             return value
         elseif not value or value == 0 then
-            guard_results[index] = GUARD_FALSE
+            guard_results[index] = RDS_PUSH_GUARD_FALSE
         end
     end
     arg = arg + 3 + arg_count
@@ -190,9 +190,9 @@ end
 fail_at_maxmemory(KEYS[1])
 local reply = {}
 for index = 0, item_count - 1 do
-    local item = read_item(first_item_arg + ITEM_ARGS * index)
+    local item = read_item(first_item_arg + RDS_ITEM_ARGS * index)
     local result, id = push_item(item, guard_results[index])
-    if result ~= STORED then
+    if result ~= RDS_PUSH_STORED then
         append_all(reply, {index, result, id or ''})
     end
 end

@@ -10,7 +10,7 @@
 
 --- @include "includes/base"
 
-local RETENTION_MINUTES = 24 * 60 + 1
+local RETENTION_MINUTES = JOBQ__METRIC_MINUTES + 1
 local queue, first_minute, now = KEYS[1], tonumber(ARGV[1]), current_time()
 local last_minute, reply = math.floor(now / MINUTE_MS) + 1, {now}
 

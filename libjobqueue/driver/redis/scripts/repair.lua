@@ -41,13 +41,13 @@ local function restore_blocked_member(id, record)
 end
 
 local function restore_index_entry(id, record)
-    if record.state == STATE_BLOCKED and group_of(record.job) then
+    if record.state == JOBQ_BLOCKED and group_of(record.job) then
         return restore_blocked_member(id, record)
     end
     local index = not record.is_corrupt and INDEX_OF_STATE[record.state]
     if index and not call('ZSCORE', queue .. index, id) then
         local score = record.time
-        if record.state == STATE_DELAYED then
+        if record.state == JOBQ_DELAYED then
             score = record.time == IS_SUCCESSOR and NEVER or decode_meta(record.meta).available_at
         end
         call('ZADD', queue .. index, score, id)
@@ -89,7 +89,7 @@ local function restore_unique_keys()
 end
 
 allow_writes_at_maxmemory(queue)
-for priority = 0, STREAMS - 1 do
+for priority = 0, RDS_STREAMS - 1 do
     if call('EXISTS', queue .. ':p' .. priority) == 1 then
         ensure_stream(queue, priority)
         restore_leases(queue .. ':p' .. priority)

@@ -43,12 +43,6 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local HAS_DIRECT_LEASE = 1 -- the worker has a lease in the queue of the direct read
-local EXHAUSTED = 2 -- no ready jobs remain
-local LEASE_STARTED = 4 -- the worker had no valid lease and was given one
-local AVOID_DIRECT_READ = 8 -- the worker's next reservation should use only this script
-local JOINED_QUEUE = 16 -- the worker's lease now covers a further queue
-
 local worker, new_lease_ms, current_lease_ms = ARGV[1], ARGV[2], ARGV[3]
 local current_expiry, jobs_left = tonumber(ARGV[4]), tonumber(ARGV[5])
 local rescued_left, max_bytes = tonumber(ARGV[6]), tonumber(ARGV[7])
@@ -237,7 +231,8 @@ for _, empty in ipairs(empty_streams) do
 end
 
 reply[2] = next_due_time(1, queue_count, server_started_at, worker)
-reply[3] = (direct_queue and has_lease(direct_queue) and HAS_DIRECT_LEASE or 0) +
-    ((is_full() or skipped_rescued) and 0 or EXHAUSTED) + (lease_started and LEASE_STARTED or 0) +
-    (avoid_direct_read and AVOID_DIRECT_READ or 0) + (joined_queue and JOINED_QUEUE or 0)
+reply[3] = (direct_queue and has_lease(direct_queue) and RDS_HAS_DIRECT_LEASE or 0) +
+    ((is_full() or skipped_rescued) and 0 or RDS_EXHAUSTED) +
+    (lease_started and RDS_LEASE_STARTED or 0) +
+    (avoid_direct_read and RDS_AVOID_DIRECT_READ or 0) + (joined_queue and RDS_JOINED_QUEUE or 0)
 return reply

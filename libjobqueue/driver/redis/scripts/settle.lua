@@ -40,22 +40,7 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
--- The operations. Each comment has the form "data after the letter: the job's new state". The first
--- part is missing if the operation has no data.
-local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an index entry
-local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
-local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
-local DELETE_COORDINATED = 'J' -- optional '=' and result: done, and it is a coordinated job
-local RETAIN = 'K' -- changes: done, and retained for `operand` milliseconds
-local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body (only to keep the id in use)
-local RETRY = 'B' -- changes: ready again after `operand` milliseconds
-local MARK_DEAD = 'X' -- changes: dead; `operand` is the reason + 256 * the retention
-local REQUEUE = 'G' -- optional changes: ready again, without using an attempt
-local REQUEUE_RESCUED = 'T' -- optional changes: the same, for a job that had been rescued
-local RELEASE_KEY = 'U' -- still reserved, but no longer owns its unique key
-local PROGRESS = 'P' -- progress: still reserved
-local STARTED = 'S' -- still reserved, and marked as started if it was admitted
-local BLOCK = 'W' -- changes, then a group of `operand` bytes: blocked until it is admitted
+-- The operations are RDS_OP_* in ../constants.h.
 local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 58 -- positions in an operation
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
@@ -107,10 +92,10 @@ for _ = 1, stream_count do
         local entry_id, delivery_count, data = ARGV[arg], tonumber(ARGV[arg + 1]), ARGV[arg + 2]
         local op, id = data:sub(1, 1), nil
         local is_valid = delivery_counts[entry_id] == delivery_count
-        if is_valid and (op == DELETE_PLAIN or op == DELETE_WITH_DETAIL) then
+        if is_valid and (op == RDS_OP_DELETE_PLAIN or op == RDS_OP_DELETE_WITH_DETAIL) then
             id = data:sub(2)
             deleted_ids[#deleted_ids + 1] = id
-            if op == DELETE_WITH_DETAIL then
+            if op == RDS_OP_DELETE_WITH_DETAIL then
                 routed_ids[#routed_ids + 1] = id
                 append_all(stale_details, {detail_fields(id)})
             end
@@ -118,7 +103,8 @@ for _ = 1, stream_count do
             local job, encoded_meta, unique_key
             if fields_of and fields_of[entry_id] then
                 job, encoded_meta = decode_entry(fields_of[entry_id])
-            elseif data ~= REQUEUE and data ~= REQUEUE_RESCUED and data ~= PROGRESS then
+            elseif data ~= RDS_OP_REQUEUE and data ~= RDS_OP_REQUEUE_RESCUED and
+                data ~= RDS_OP_PROGRESS then
                 job, encoded_meta = read_entry(stream, entry_id)
                 is_valid = job ~= nil
             end
@@ -134,16 +120,16 @@ for _ = 1, stream_count do
 
         if not is_valid then
             reply[#reply + 1], is_rejected[index] = index, true
-        elseif op == PROGRESS or op == STARTED then
+        elseif op == RDS_OP_PROGRESS or op == RDS_OP_STARTED then
             has_delivery_data = true
-        elseif op ~= RELEASE_KEY then
+        elseif op ~= RDS_OP_RELEASE_KEY then
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
-            if op ~= REQUEUE and op ~= REQUEUE_RESCUED then
+            if op ~= RDS_OP_REQUEUE and op ~= RDS_OP_REQUEUE_RESCUED then
                 entry_ids[#entry_ids + 1] = entry_id
                 if has_delivery_data then
                     local location = priority .. ':' .. entry_id
                     append_all(stale_delivery_data, {delivery_fields(location)})
-                    local has_finished = op ~= RETRY and op ~= BLOCK
+                    local has_finished = op ~= RDS_OP_RETRY and op ~= RDS_OP_BLOCK
                     finished[#finished + 1] = must_notify and has_finished and {location, id} or nil
                 end
             end
@@ -170,7 +156,7 @@ end
 local remaining = {}
 for _, settlement in ipairs(settlements) do
     local unique_key = settlement.unique_key
-    if settlement.op == DELETE_WITH_KEY and
+    if settlement.op == RDS_OP_DELETE_WITH_KEY and
         not (unique_key and call('HGET', queue .. ':successor', unique_key)) then
         if unique_key and call('HGET', queue .. ':unique', unique_key) == settlement.id then
             call('HDEL', queue .. ':unique', unique_key)
@@ -247,7 +233,8 @@ end
 
 local function delete_coordinated(settlement)
     local id, result = settlement.id, #settlement.data > 1 and settlement.data:sub(3) or nil
-    journal_change(queue, settlement.job, current_admission(settlement), 0, EVENT_DONE, 0, result)
+    journal_change(queue, settlement.job, current_admission(settlement), 0, JOBQ_JOB_EVENT_DONE, 0,
+        result)
     release_unique_key(queue, settlement.unique_key, id)
     if has_rescued_jobs then
         call('HDEL', queue .. ':rescued', settlement.location)
@@ -258,19 +245,19 @@ end
 
 local function mark_started(settlement)
     local admission = current_admission(settlement)
-    if admission > 0 and not has_flag(admission, ADMISSION_STARTED) then
+    if admission > 0 and not has_flag(admission, JOBQ_ADMISSION_STARTED) then
         allow_writes_at_maxmemory(queue)
         call('HSET', queue .. ':delivery', STARTED_PREFIX .. settlement.location, 1)
-        journal_change(queue, settlement.job, admission, admission + ADMISSION_STARTED)
+        journal_change(queue, settlement.job, admission, admission + JOBQ_ADMISSION_STARTED)
     end
 end
 
 local function retain(settlement, meta, retention_ms, result)
     local id, expires_at, count = settlement.id, now + retention_ms, #retained.ids + 1
-    local job = settlement.op == RETAIN and settlement.job or without_body(settlement.job)
+    local job = settlement.op == RDS_OP_RETAIN and settlement.job or without_body(settlement.job)
     local record =
-        encode_record(encode_meta(meta), settlement.priority, STATE_DONE, 0, expires_at, job)
-    journal_change(queue, job, current_admission(settlement), 0, EVENT_DONE, 0, result)
+        encode_record(encode_meta(meta), settlement.priority, JOBQ_DONE, 0, expires_at, job)
+    journal_change(queue, job, current_admission(settlement), 0, JOBQ_JOB_EVENT_DONE, 0, result)
     release_unique_key(queue, settlement.unique_key, id)
     retained.ids[count] = id
     retained.records[2 * count - 1], retained.records[2 * count] = id, record
@@ -290,7 +277,7 @@ local function retry(settlement, meta, delay_ms)
     local cancel = cancel_request(queue, settlement.location, settlement.meta)
     meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
     local encoded_meta, admission = encode_meta(meta, cancel), current_admission(settlement)
-    local kept = has_flag(admission, ADMISSION_ORDERED) and ADMISSION_ORDERED or 0
+    local kept = has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
     if meta.available_at > now then
         journal_change(queue, settlement.job, admission, kept)
         store_delayed(queue, settlement.id, settlement.priority, with_admission(encoded_meta, kept),
@@ -312,7 +299,8 @@ local function block(settlement, meta, group_size)
 end
 
 local function mark_dead(settlement, meta, reason, retention_ms)
-    journal_change(queue, settlement.job, current_admission(settlement), 0, EVENT_DEAD, reason)
+    journal_change(queue, settlement.job, current_admission(settlement), 0, JOBQ_JOB_EVENT_DEAD,
+        reason)
     release_unique_key(queue, settlement.unique_key, settlement.id)
     store_dead(queue, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
         now, retention_ms)
@@ -320,36 +308,36 @@ end
 
 for _, settlement in ipairs(remaining) do
     local op, data, id = settlement.op, settlement.data, settlement.id
-    if op == REQUEUE or op == REQUEUE_RESCUED then
+    if op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then
         -- A pseudo-consumer holds the entry until a worker reserves it again.
         call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
-            op == REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
+            op == RDS_OP_REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
         store_details(id, data)
         has_requeued = true
-    elseif op == RELEASE_KEY then
+    elseif op == RDS_OP_RELEASE_KEY then
         release_unique_key(queue, settlement.unique_key, id)
-    elseif op == PROGRESS then
+    elseif op == RDS_OP_PROGRESS then
         allow_writes_at_maxmemory(queue)
         call('HSET', queue .. ':delivery', PROGRESS_PREFIX .. settlement.location, data:sub(2))
-    elseif op == STARTED then
+    elseif op == RDS_OP_STARTED then
         mark_started(settlement)
-    elseif op == DELETE_COORDINATED then
+    elseif op == RDS_OP_DELETE_COORDINATED then
         delete_coordinated(settlement)
-    elseif op == DELETE_WITH_KEY then
+    elseif op == RDS_OP_DELETE_WITH_KEY then
         call('HDEL', queue .. ':rescued', settlement.location)
         release_unique_key(queue, settlement.unique_key, id)
         delete_job_data(queue, id)
     else
         local meta, result = finish_delivery(settlement)
         local operand = struct.unpack('<i8', data, OPERAND_START)
-        if op == RETRY or op == MARK_DEAD then
+        if op == RDS_OP_RETRY or op == RDS_OP_MARK_DEAD then
             meta.counters = data:sub(COUNTERS_START, STRINGS_START - 1)
         end
-        if op == RETRY then
+        if op == RDS_OP_RETRY then
             retry(settlement, meta, operand)
-        elseif op == MARK_DEAD then
+        elseif op == RDS_OP_MARK_DEAD then
             mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
-        elseif op == BLOCK then
+        elseif op == RDS_OP_BLOCK then
             block(settlement, meta, operand)
         else
             retain(settlement, meta, operand, result)
@@ -378,7 +366,7 @@ end
 for _, location_and_id in ipairs(finished) do
     notify_finished(queue, unpack(location_and_id))
 end
-for hook_job_arg = arg, #ARGV, 1 + ITEM_ARGS do
+for hook_job_arg = arg, #ARGV, 1 + RDS_ITEM_ARGS do
     if not is_rejected[tonumber(ARGV[hook_job_arg])] then
         store_failure_hook(hook_job_arg + 1)
     end

@@ -7,7 +7,8 @@
 --   ARGV[2]    1 for a dry run
 --   ARGV[3..]  job ids
 --
--- Returns one result per id: OK, NOT_FOUND, KEY_IN_USE (another job has its unique key) or EXPIRED
+-- Returns one result per id: RDS_UPDATE_OK, RDS_UPDATE_NOT_FOUND, RDS_UPDATE_KEY_IN_USE (another
+-- job has its unique key) or RDS_UPDATE_EXPIRED
 -- (its retention has ended).
 
 --- @include "includes/base"
@@ -18,18 +19,17 @@
 --- @include "includes/records"
 --- @include "includes/store_job"
 
-local OK, NOT_FOUND, KEY_IN_USE, EXPIRED = 0, 1, 2, 3
 local queue, is_retry, dry_run, now = KEYS[1], ARGV[1] == '0', ARGV[2] == '1', current_time()
 local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
 
 local function retry(id, record)
     local unique_key = unique_key_of(record.job)
     if tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER) <= now then
-        return EXPIRED
+        return RDS_UPDATE_EXPIRED
     end
     if unique_key then
         if acquired_keys[unique_key] or call('HEXISTS', queue .. ':unique', unique_key) == 1 then
-            return KEY_IN_USE
+            return RDS_UPDATE_KEY_IN_USE
         end
         acquired_keys[unique_key] = true
     end
@@ -37,25 +37,25 @@ local function retry(id, record)
         local meta = decode_meta(record.meta)
         reset_attempts(meta, now, now)
         delete_finished_record(queue, id)
-        journal_change(queue, record.job, 0, 0, EVENT_RETRIED)
+        journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
         store_ready_or_blocked(queue, id, record.priority, encode_meta(meta), record.job)
         if unique_key then
             call('HSET', queue .. ':unique', unique_key, id)
         end
     end
-    return OK
+    return RDS_UPDATE_OK
 end
 
 local function update(id)
     local record = call('ZSCORE', queue .. ':dead', id) and read_record(queue, id)
     if not record then
-        return NOT_FOUND
+        return RDS_UPDATE_NOT_FOUND
     elseif is_retry then
         return retry(id, record)
     elseif not dry_run then
         delete_finished_job(queue, id)
     end
-    return OK
+    return RDS_UPDATE_OK
 end
 
 local reply = {}

@@ -5,13 +5,6 @@
 -- A variable named `queue` holds the base key of a queue, "{prefix:name}". The queue's keys are
 -- formed by appending a suffix; doc/operations/redis.md lists them.
 
--- Job states, as in jobq_record.state.
-local STATE_READY, STATE_DELAYED, STATE_RESERVED, STATE_DONE, STATE_DEAD = 0, 1, 2, 3, 4
-local STATE_BLOCKED = 5
-
--- The number of job priorities, and of a queue's streams (includes/streams.lua).
-local PRIORITIES, STREAMS = 10, 20
-
 -- A time later than any other: the largest integer that a Lua number holds exactly.
 local NEVER = 9007199254740991
 local MINUTE_MS, HOUR_MS = 60000, 3600000

@@ -20,7 +20,8 @@ local ORDER_FIELDS, ORDER_SIZE = '>BBBi8i8', 19
 local function blocked_member(id, record)
     local _, _, _, _, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
     return (group_of(record.job) or '') .. struct.pack(ORDER_FIELDS, 0,
-        record.time == GOES_FIRST and 0 or 1, 9 - record.priority, available_at, sequence) .. id
+        record.time == GOES_FIRST and 0 or 1, JOBQ__TOP_PRIORITY - record.priority,
+        available_at, sequence) .. id
 end
 
 local function id_of_member(member)
@@ -29,7 +30,7 @@ end
 
 -- Whether a member of :blocked is the current one for a record.
 local function is_member_of(member, id, record)
-    return record.state == STATE_BLOCKED and blocked_member(id, record) == member
+    return record.state == JOBQ_BLOCKED and blocked_member(id, record) == member
 end
 
 -- Returns the bounds of a group's members for ZRANGE BYLEX.
@@ -40,7 +41,7 @@ end
 -- Returns the latest available time of a group's blocked jobs of one priority if that is in the
 -- future, which means that the clock has stepped back. Otherwise returns 0.
 local function future_of_group(queue, group, priority)
-    local prefix = group .. struct.pack('BBB', 0, 1, 9 - priority)
+    local prefix = group .. struct.pack('BBB', 0, 1, JOBQ__TOP_PRIORITY - priority)
     local last = call('ZRANGE', queue .. ':blocked', '(' .. prefix .. '\127',
         '[' .. prefix .. struct.pack('>i8', current_time() + 1), 'BYLEX', 'REV', 'LIMIT', 0, 1)[1]
     return last and #last >= #prefix + 8 and struct.unpack('>i8', last, #prefix + 1) or 0
@@ -52,7 +53,7 @@ local function block_jobs(queue, records)
     local ids, fields, members, arrivals, futures = {}, {}, {}, {}, {}
     for i, record in ipairs(records) do
         local id, group, admission = record.id, group_of(record.job), admission_of(record.meta)
-        record.priority = record.priority % PRIORITIES
+        record.priority = record.priority % RDS_PRIORITIES
         local key = record.priority .. group
         futures[key] = futures[key] or future_of_group(queue, group, record.priority)
         if futures[key] > available_time_of(record.meta) then
@@ -65,7 +66,7 @@ local function block_jobs(queue, records)
         end
         ids[i], arrivals[group] = id, (arrivals[group] or 0) + 1
         fields[2 * i - 1], fields[2 * i] = id,
-            encode_record(record.meta, record.priority, STATE_BLOCKED, 0, record.time, record.job)
+            encode_record(record.meta, record.priority, JOBQ_BLOCKED, 0, record.time, record.job)
         members[2 * i - 1], members[2 * i] = '0', blocked_member(id, record)
     end
     if #ids == 0 then

@@ -17,7 +17,7 @@
 
 -- Deletes the record of a delayed or blocked job, and its index entry.
 local function delete_waiting_record(queue, id, record)
-    if record.state == STATE_BLOCKED then
+    if record.state == JOBQ_BLOCKED then
         call('ZREM', queue .. ':blocked', blocked_member(id, record))
     else
         call('ZREM', queue .. ':delayed', id)
@@ -82,6 +82,6 @@ local function delete_finished_job(queue, id)
     delete_finished_record(queue, id)
     delete_job_data(queue, id)
     if dead_record then
-        journal_change(queue, dead_record.job, 0, 0, EVENT_DEAD_DELETED)
+        journal_change(queue, dead_record.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
     end
 end

@@ -7,7 +7,7 @@
 --              'r' .. job id    the result
 --   :delivery  location         the cancel request of a reserved job
 --              'p' .. location  the progress of a reserved job
---              's' .. location  set once an admitted job has started (ADMISSION_STARTED)
+--              's' .. location  set once an admitted job has started (JOBQ_ADMISSION_STARTED)
 --
 -- A location is "priority:entry id", the position of a job in the queue's streams.
 
@@ -17,7 +17,6 @@
 
 local ERROR_PREFIX, HISTORY_PREFIX, RESULT_PREFIX, PROGRESS_PREFIX = 'e', 'h', 'r', 'p'
 local STARTED_PREFIX = 's'
-local MAX_HISTORY = 10
 
 local function detail_fields(id)
     return ERROR_PREFIX .. id, HISTORY_PREFIX .. id, RESULT_PREFIX .. id
@@ -35,8 +34,8 @@ local function append_history(queue, id, entry)
         starts[#starts + 1] = offset
         offset = offset + 4 + struct.unpack('<I4', history, offset)
     end
-    if #starts >= MAX_HISTORY then -- keep the newest MAX_HISTORY - 1 entries
-        history = history:sub(starts[#starts - MAX_HISTORY + 2])
+    if #starts >= JOBQ__HISTORY_MAX then -- keep the newest JOBQ__HISTORY_MAX - 1 entries
+        history = history:sub(starts[#starts - JOBQ__HISTORY_MAX + 2])
     end
     history = history .. struct.pack('<I4', #entry) .. entry
     call('HSET', queue .. ':detail', HISTORY_PREFIX .. id, history)
@@ -51,12 +50,12 @@ local function cancel_request(queue, location, encoded_meta)
 end
 
 -- Returns the metadata of a stream entry with its current admission flags. An entry cannot be
--- changed, so ADMISSION_STARTED is stored separately.
+-- changed, so JOBQ_ADMISSION_STARTED is stored separately.
 local function current_meta(queue, location, encoded_meta)
     local admission = admission_of(encoded_meta)
-    if admission > 0 and not has_flag(admission, ADMISSION_STARTED) and
+    if admission > 0 and not has_flag(admission, JOBQ_ADMISSION_STARTED) and
         call('HEXISTS', queue .. ':delivery', STARTED_PREFIX .. location) == 1 then
-        return with_admission(encoded_meta, admission + ADMISSION_STARTED)
+        return with_admission(encoded_meta, admission + JOBQ_ADMISSION_STARTED)
     end
     return encoded_meta
 end

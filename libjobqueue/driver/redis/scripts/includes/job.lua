@@ -9,20 +9,20 @@
 
 --- @include "includes/base"
 
-local JOB_PREFIX, JOB_PREFIX_SIZE = '<BBBBI2I4I4B', 15
-local FLAG_CUSTOM_ID, FLAG_HEADER, FLAG_BODY, FLAG_GROUP, FLAG_JOURNALED = 1, 4, 8, 16, 32
+local JOB_PREFIX = '<BBBBI2I4I4B'
 
 -- Returns the positions at which the id, name, unique key, group and header end, or nil if the job
 -- is malformed.
 local function field_ends(job)
-    if #job >= JOB_PREFIX_SIZE then
+    if #job >= RDS_JOB_PREFIX_SIZE then
         local format, _, id_size, name_size, key_size, _, header_size, group_size =
             struct.unpack(JOB_PREFIX, job)
-        local name_end = JOB_PREFIX_SIZE + id_size + name_size
+        local name_end = RDS_JOB_PREFIX_SIZE + id_size + name_size
         local group_end = name_end + key_size + group_size
         local header_end = group_end + header_size
-        if format == 1 and header_end <= #job then
-            return JOB_PREFIX_SIZE + id_size, name_end, name_end + key_size, group_end, header_end
+        if format == RDS_JOB_FORMAT and header_end <= #job then
+            return RDS_JOB_PREFIX_SIZE + id_size, name_end, name_end + key_size, group_end,
+                header_end
         end
     end
 end
@@ -34,7 +34,7 @@ local function id_and_key(job, priority, entry_id)
         return 'malformed-' .. priority .. '-' .. entry_id
     end
     local unique_key = key_end > name_end and job:sub(name_end + 1, key_end) or nil
-    return job:sub(JOB_PREFIX_SIZE + 1, id_end), unique_key
+    return job:sub(RDS_JOB_PREFIX_SIZE + 1, id_end), unique_key
 end
 
 local function unique_key_of(job)
@@ -48,12 +48,12 @@ end
 
 -- Whether the application chose the id. Only such ids can collide with an existing job.
 local function has_custom_id(job)
-    return has_flag(flags_of(job), FLAG_CUSTOM_ID)
+    return has_flag(flags_of(job), RDS_CUSTOM_ID)
 end
 
 -- Whether the end of the job is reported in the queue's journal.
 local function is_journaled(job)
-    return has_flag(flags_of(job) or 0, FLAG_JOURNALED) and field_ends(job) ~= nil
+    return has_flag(flags_of(job) or 0, RDS_JOURNALED) and field_ends(job) ~= nil
 end
 
 -- Returns nil if the job has no group.
@@ -65,7 +65,7 @@ end
 -- Returns nil if the job has no header. The job must be well-formed.
 local function header_of(job)
     local _, _, _, group_end, header_end = field_ends(job)
-    return has_flag(flags_of(job), FLAG_HEADER) and job:sub(group_end + 1, header_end) or nil
+    return has_flag(flags_of(job), RDS_HEADER) and job:sub(group_end + 1, header_end) or nil
 end
 
 -- Returns the job with the given group. A malformed job has no place for one, so it is first
@@ -73,12 +73,13 @@ end
 local function with_group(job, id, group)
     if not field_ends(job) then
         local name = 'malformed'
-        job = struct.pack(JOB_PREFIX, 1, FLAG_BODY, #id, #name, 0, 1, 0, 0) .. id .. name .. job
+        job = struct.pack(JOB_PREFIX, RDS_JOB_FORMAT, RDS_BODY, #id, #name, 0, 1, 0, 0) ..
+            id .. name .. job
     end
     local _, _, key_end, group_end = field_ends(job)
-    local flags = flags_of(job) + (has_flag(flags_of(job), FLAG_GROUP) and 0 or FLAG_GROUP)
-    return job:sub(1, 1) .. string.char(flags) .. job:sub(3, JOB_PREFIX_SIZE - 1) ..
-        string.char(#group) .. job:sub(JOB_PREFIX_SIZE + 1, key_end) .. group ..
+    local flags = flags_of(job) + (has_flag(flags_of(job), RDS_GROUP) and 0 or RDS_GROUP)
+    return job:sub(1, 1) .. string.char(flags) .. job:sub(3, RDS_JOB_PREFIX_SIZE - 1) ..
+        string.char(#group) .. job:sub(RDS_JOB_PREFIX_SIZE + 1, key_end) .. group ..
         job:sub(group_end + 1)
 end
 
@@ -89,8 +90,8 @@ end
 
 local function without_body(job)
     local _, _, _, _, header_end = field_ends(job)
-    if not header_end or not has_flag(flags_of(job), FLAG_BODY) then
+    if not header_end or not has_flag(flags_of(job), RDS_BODY) then
         return job
     end
-    return job:sub(1, 1) .. string.char(flags_of(job) - FLAG_BODY) .. job:sub(3, header_end)
+    return job:sub(1, 1) .. string.char(flags_of(job) - RDS_BODY) .. job:sub(3, header_end)
 end

@@ -56,7 +56,7 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
     local expires_at = worker and lease_expiry(queue, worker) or 0
     local is_reserved = expires_at > source.now
     return {
-        cursor, is_reserved and STATE_RESERVED or STATE_READY, source.name, id, priority, entry_id,
+        cursor, is_reserved and JOBQ_RESERVED or JOBQ_READY, source.name, id, priority, entry_id,
         count, is_reserved and worker or '', expires_at,
         current_meta(queue, location, encoded_meta), 0, 0,
         visible_part(source, job), call('HGET', queue .. ':rescued', location) or '',
@@ -70,9 +70,9 @@ local function record_info(source, cursor, id, record)
     local last_error, history, result = read_details(source, id)
     local state = record.state
     local expires_at = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
-    if state == STATE_DELAYED and record.time ~= IS_SUCCESSOR and
+    if state == JOBQ_DELAYED and record.time ~= IS_SUCCESSOR and
         decode_meta(record.meta).available_at <= source.now then
-        state = STATE_READY
+        state = JOBQ_READY
     end
     return {
         cursor, state, source.name, id, record.priority, '', 0, '', 0, record.meta, record.reason,

@@ -16,10 +16,6 @@
 --- @include "includes/job"
 --- @include "includes/notify"
 
--- The values of jobq_journal_kind and jobq_job_event.
-local KIND_CHANGE, KIND_SHORTFALL, KIND_MESSAGE = 1, 2, 3
-local EVENT_DONE, EVENT_DEAD, EVENT_CLEARED, EVENT_RETRIED, EVENT_DEAD_DELETED = 1, 2, 3, 4, 5
-
 local ENTRY_PREFIX, NO_MARK, ABSENT = '<BBBBBi4', '\0\0\0\0\0\0\0\0', '\255\255\255\255'
 
 -- One worker handles all entries of a script in one round, so only the first entry wakes a worker.
@@ -64,18 +60,20 @@ local function journal_change(queue, job, old_admission, new_admission, event, r
         return
     end
     local prefix =
-        struct.pack(ENTRY_PREFIX, KIND_CHANGE, old_admission, new_admission, event, reason or 0, 0)
+        struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_CHANGE, old_admission, new_admission, event,
+            reason or 0, 0)
     append_to_journal(queue, prefix .. NO_MARK .. with_length(group_of(job)) .. with_length(id) ..
         with_length(header) .. with_length(data))
 end
 
 -- `mark` is a string of 8 bytes, because a Lua number cannot hold 64 bits.
 local function journal_shortfall(queue, group, admission, count, mark)
-    append_to_journal(queue, struct.pack(ENTRY_PREFIX, KIND_SHORTFALL, admission, 0, 0, 0, count) ..
+    append_to_journal(queue,
+        struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, 0, 0, 0, count) ..
         mark .. with_length(group) .. ABSENT .. ABSENT .. ABSENT)
 end
 
 local function journal_message(queue, message)
-    append_to_journal(queue, struct.pack(ENTRY_PREFIX, KIND_MESSAGE, 0, 0, 0, 0, 0) .. NO_MARK ..
-        ABSENT .. ABSENT .. ABSENT .. with_length(message))
+    append_to_journal(queue, struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_MESSAGE, 0, 0, 0, 0, 0) ..
+        NO_MARK .. ABSENT .. ABSENT .. ABSENT .. with_length(message))
 end

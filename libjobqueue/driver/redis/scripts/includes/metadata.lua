@@ -15,9 +15,8 @@
 --
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
-local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8i8', 49, 97
-local ZERO_COUNTERS = string.rep('\0', META_SIZE - META_PREFIX_SIZE)
-local ADMISSION_ORDERED, ADMISSION_STARTED = 2, 8
+local META_PREFIX, META_PREFIX_SIZE = '<Bi8i8i8i8i8i8', 49
+local ZERO_COUNTERS = string.rep('\0', RDS_META_SIZE - META_PREFIX_SIZE)
 
 local function new_meta(enqueued_at, available_at, sequence)
     return {

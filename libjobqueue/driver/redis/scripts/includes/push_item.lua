@@ -20,14 +20,9 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local ITEM_ARGS = 7
-
--- The results of pushing an item. They must match push.c.
-local STORED, CONFLICT, REPLACED, ID_EXISTS, QUEUE_FULL, GUARD_FALSE = 0, 1, 2, 3, 4, 5
-
 local function read_item(first_arg)
     local queue, priority, id, due_at, delay, unique_key, job =
-        unpack(ARGV, first_arg, first_arg + ITEM_ARGS - 1)
+        unpack(ARGV, first_arg, first_arg + RDS_ITEM_ARGS - 1)
     return {
         queue = queue, priority = priority:sub(1, 1), id = id, job = job,
         due_at = tonumber(due_at), delay = tonumber(delay),

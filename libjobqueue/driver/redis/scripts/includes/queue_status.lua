@@ -11,8 +11,6 @@
 
 --- @include "includes/base"
 
-local HAS_RUNNABLE = 1 -- JOBQ_QUEUE_HAS_RUNNABLE
-
 -- Returns the fields of jobq_queue_status: the flags, the due time and the end of the claim.
 local function queue_status(queue, now)
     local key = queue .. ':coordinator'
@@ -32,7 +30,7 @@ end
 -- Returns when an idle worker could next run a round. The time may be in the past, or NEVER.
 local function next_round_time(queue, now)
     local flags, due_at, claimed_until = queue_status(queue, now)
-    if has_flag(flags, HAS_RUNNABLE) then
+    if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then
         due_at = now
     end
     return due_at > 0 and math.max(due_at, claimed_until) or NEVER

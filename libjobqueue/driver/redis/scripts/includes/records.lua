@@ -11,7 +11,7 @@
 --- @include "includes/base"
 --- @include "includes/metadata"
 
-local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', META_SIZE + 11
+local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', RDS_META_SIZE + 11
 local IS_SUCCESSOR, GOES_FIRST = 1, 1
 
 -- The location of a job that is a record. Other jobs are at "priority:entry id" in a stream.
@@ -20,32 +20,32 @@ local IN_RECORDS = 'r'
 -- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
 -- index (includes/blocked.lua).
 local INDEX_OF_STATE = {
-    [STATE_DELAYED] = ':delayed', [STATE_DONE] = ':expiry', [STATE_DEAD] = ':dead',
+    [JOBQ_DELAYED] = ':delayed', [JOBQ_DONE] = ':expiry', [JOBQ_DEAD] = ':dead',
 }
 
 local function encode_record(encoded_meta, priority, state, reason, time, job)
     return encoded_meta ..
-        struct.pack(RECORD_FIELDS, priority % PRIORITIES, state, reason, time) .. job
+        struct.pack(RECORD_FIELDS, priority % RDS_PRIORITIES, state, reason, time) .. job
 end
 
 -- A corrupt record is decoded as a delayed job that consists of the whole record. It is then
 -- delivered as a malformed job, and cannot abort a script.
 local function decode_record(encoded)
-    if #encoded < RECORD_PREFIX_SIZE or encoded:byte(META_SIZE + 1) > 9 then -- invalid priority
+    if #encoded < RECORD_PREFIX_SIZE or encoded:byte(RDS_META_SIZE + 1) > JOBQ__TOP_PRIORITY then
         return {
-            meta = encode_meta(new_meta(0, 0)), priority = 0, state = STATE_DELAYED, reason = 0,
+            meta = encode_meta(new_meta(0, 0)), priority = 0, state = JOBQ_DELAYED, reason = 0,
             time = 0, job = encoded, is_corrupt = true,
         }
     end
-    local priority, state, reason, time = struct.unpack(RECORD_FIELDS, encoded, META_SIZE + 1)
+    local priority, state, reason, time = struct.unpack(RECORD_FIELDS, encoded, RDS_META_SIZE + 1)
     return {
-        meta = encoded:sub(1, META_SIZE), priority = priority, state = state, reason = reason,
+        meta = encoded:sub(1, RDS_META_SIZE), priority = priority, state = state, reason = reason,
         time = time, job = encoded:sub(RECORD_PREFIX_SIZE + 1),
     }
 end
 
 local function is_waiting(record)
-    return record.state == STATE_DELAYED or record.state == STATE_BLOCKED
+    return record.state == JOBQ_DELAYED or record.state == JOBQ_BLOCKED
 end
 
 local function read_record(queue, id)

@@ -13,8 +13,6 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
-local LARGE_JOB_SIZE = 16384 -- must match push.c
-
 -- Also adds the queue to the store-wide list of queues. On a Cluster the client has done that.
 local function store_priorities(queue, digits)
     call('SET', queue .. ':priorities', digits)
@@ -42,7 +40,7 @@ end
 -- Appends a job, and any further fields, to an existing stream. Returns the job's location.
 local function append_entry(queue, priority, job, ...)
     local entry_id = call('XADD', queue .. ':p' .. priority, '*', 'j', job, ...)
-    if #job > LARGE_JOB_SIZE then
+    if #job > RDS_LARGE_JOB_SIZE then
         call('SET', queue .. ':has_large_jobs', 1)
     end
     wake_worker(queue, 'ready')
@@ -78,7 +76,7 @@ end
 
 local function store_delayed(queue, id, priority, encoded_meta, job, due_at)
     local previous_first = lowest_score(queue .. ':delayed') or NEVER
-    store_record(queue, id, encoded_meta, priority, STATE_DELAYED, 0, 0, job)
+    store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, 0, job)
     call('ZADD', queue .. ':delayed', due_at, id)
     if due_at < previous_first then
         schedule_maintenance(queue, due_at)
@@ -89,7 +87,7 @@ end
 -- A successor is a job that waits for a running job to release its unique key. It is stored as a
 -- delayed job that never becomes due.
 local function store_successor(queue, id, priority, encoded_meta, job)
-    store_record(queue, id, encoded_meta, priority, STATE_DELAYED, 0, IS_SUCCESSOR, job)
+    store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, IS_SUCCESSOR, job)
     call('ZADD', queue .. ':delayed', NEVER, id)
 end
 
@@ -100,7 +98,7 @@ end
 
 -- A retention of 0 keeps the job until it is deleted.
 local function store_dead(queue, id, priority, encoded_meta, job, reason, now, retention_ms)
-    store_record(queue, id, encoded_meta, priority, STATE_DEAD, reason, now, job)
+    store_record(queue, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
     call('ZADD', queue .. ':dead', now, id)
     add_route(queue, id) -- if another program wrote the job, its id is not mapped to the queue yet
     if retention_ms > 0 then

@@ -57,7 +57,7 @@ local function decode_entry(fields)
     for i = 1, #fields, 2 do
         if fields[i] == 'j' then
             job = fields[i + 1]
-        elseif fields[i] == 'm' and #fields[i + 1] == META_SIZE then
+        elseif fields[i] == 'm' and #fields[i + 1] == RDS_META_SIZE then
             encoded_meta = fields[i + 1]
         end
     end
@@ -110,7 +110,7 @@ end
 
 -- Streams with a higher result are served first.
 local function precedence(priority)
-    return 2 * (priority % PRIORITIES) + math.floor(priority / PRIORITIES)
+    return 2 * (priority % RDS_PRIORITIES) + math.floor(priority / RDS_PRIORITIES)
 end
 
 -- Returns the character that stands for a stream in the key :priorities.
@@ -122,7 +122,7 @@ end
 local function priorities(queue)
     local digits, list = call('GET', queue .. ':priorities') or '', {}
     for digit in digits:gmatch('[0-9A-J]') do
-        list[#list + 1] = tonumber(digit, STREAMS)
+        list[#list + 1] = tonumber(digit, RDS_STREAMS)
     end
     if #list > 1 then
         table.sort(list, function(a, b)

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Constants that the driver's C code and its Lua scripts share. embed-lua.sh inserts their values
+ * into the scripts.
+ */
+#ifndef JOBQ_DRIVER_REDIS_CONSTANTS_H
+#define JOBQ_DRIVER_REDIS_CONSTANTS_H
+
+#include "driver/common.h"
+
+enum {
+    RDS_PRIORITIES = JOBQ__TOP_PRIORITY + 1,
+    /* Where a `priority` identifies a stream, admitted jobs have theirs plus RDS_PRIORITIES. */
+    RDS_STREAMS = 2 * RDS_PRIORITIES
+};
+
+/* The formats that scripts/includes/job.lua and metadata.lua describe. */
+enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_META_SIZE = 97 };
+
+/* Flags of an encoded job; scripts/includes/job.lua describes the format. */
+enum {
+    RDS_CUSTOM_ID = 1,
+    RDS_UNIQUE = 2,
+    RDS_HEADER = 4,
+    RDS_BODY = 8,
+    RDS_GROUP = 16,
+    RDS_JOURNALED = 32,
+    RDS_JOB_FLAGS = 63
+};
+
+/* Larger jobs go through push_checked.lua, which marks their queue so that workers read it in
+ * smaller batches. */
+enum { RDS_LARGE_JOB_SIZE = 16384 };
+
+/* The number of arguments of a push item (scripts/includes/push_item.lua), and its results. */
+enum { RDS_ITEM_ARGS = 7 };
+enum {
+    RDS_PUSH_STORED,
+    RDS_PUSH_CONFLICT,
+    RDS_PUSH_REPLACED,
+    RDS_PUSH_ID_EXISTS,
+    RDS_PUSH_QUEUE_FULL,
+    RDS_PUSH_GUARD_FALSE
+};
+
+/* Flags in the reply of reserve.lua. */
+enum {
+    RDS_HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
+    RDS_EXHAUSTED = 2,         /* no ready jobs remain */
+    RDS_LEASE_STARTED = 4,     /* the worker had no valid lease and was given one */
+    RDS_AVOID_DIRECT_READ = 8, /* the script saw large jobs, or reserved requeued or rescued ones */
+    RDS_JOINED_QUEUE = 16      /* the worker's existing lease was copied to a further queue */
+};
+
+/* The operations of settle.lua. Each comment has the form "data after the letter: the job's new
+ * state". The first part is missing if the operation has no data. */
+enum {
+    /* id: done, and the job has only a stream entry and an index entry */
+    RDS_OP_DELETE_PLAIN = 'D',
+    /* id: done, and it may also have a route and details */
+    RDS_OP_DELETE_WITH_DETAIL = 'F',
+    /* done, and it may also have a unique key or rescue counters */
+    RDS_OP_DELETE_WITH_KEY = 'E',
+    /* optional '=' and result: done, and it is a coordinated job */
+    RDS_OP_DELETE_COORDINATED = 'J',
+    /* changes: done, and retained for `operand` milliseconds */
+    RDS_OP_RETAIN = 'K',
+    /* changes: the same, without the body (only to keep the id in use) */
+    RDS_OP_RETAIN_TOMBSTONE = 'L',
+    /* changes: ready again after `operand` milliseconds */
+    RDS_OP_RETRY = 'B',
+    /* changes: dead; `operand` is the reason + 256 * the retention */
+    RDS_OP_MARK_DEAD = 'X',
+    /* optional changes: ready again, without using an attempt */
+    RDS_OP_REQUEUE = 'G',
+    /* optional changes: the same, for a job that had been rescued */
+    RDS_OP_REQUEUE_RESCUED = 'T',
+    /* still reserved, but no longer owns its unique key */
+    RDS_OP_RELEASE_KEY = 'U',
+    /* progress: still reserved */
+    RDS_OP_PROGRESS = 'P',
+    /* still reserved, and marked as started if it was admitted */
+    RDS_OP_STARTED = 'S',
+    /* changes, then a group of `operand` bytes: blocked until it is admitted */
+    RDS_OP_BLOCK = 'W',
+};
+
+/* The results of cancel.lua, kv_commit.lua and update_dead.lua. */
+enum { RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED, RDS_CANCEL_NOT_FOUND };
+enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
+enum { RDS_UPDATE_OK, RDS_UPDATE_NOT_FOUND, RDS_UPDATE_KEY_IN_USE, RDS_UPDATE_EXPIRED };
+
+#endif
