@@ -38,6 +38,7 @@
 #   the list. They become $1, $2, ... for PostgreSQL and ?1, ?2, ... for the other drivers.
 # - Constants and fragments must be defined before they are used. Those in queries/common.sql are
 #   available in every file of that driver.
+# - The arguments of a fragment may contain constants and parameters, but no other fragment.
 # - Inside single quotes, only constants are replaced.
 # - An unknown name is an error. The exceptions are {SCHEMA}, {PREFIX} and {CHANNEL}, which the
 #   PostgreSQL driver replaces at run time.
@@ -103,6 +104,8 @@ function expand_call(call,    callee, formal, actual, count, sql, i) {
     }
     if (callee in is_ambiguous)
         fail("{" callee "} matches several C constants")
+    if (call ~ /[{][^A-Z]/)
+        fail("an argument of {" callee "} contains a fragment; write the SQL out")
     count = split_list(signature[callee], formal)
     if (split_list(call_arguments(call), actual) != count)
         fail("{" callee "} takes " count " arguments")

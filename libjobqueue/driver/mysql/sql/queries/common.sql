@@ -102,19 +102,17 @@ queue = {queue} AND block_key = X''
 -- Selects the blocked jobs of a group. Names contain no zero byte, so no other group is in between.
 block_key BETWEEN {name} AND CONCAT({name}, X'00')
 
--- fragment: available_state(is_delayed)
-CASE WHEN {is_delayed} THEN {STATE_DELAYED}
-     WHEN group_name IS NULL THEN {STATE_READY} ELSE {STATE_BLOCKED} END
+-- fragment: ready_or_blocked
+IF(group_name IS NULL, {STATE_READY}, {STATE_BLOCKED})
 
 -- fragment: new_block_key
 -- A job that was admitted before goes ahead of the rest of its group.
 IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(admission, X'', X'00')), X'')
 
--- fragment: make_available(is_delayed)
--- Makes a job ready, or blocked if it has a group, unless the condition says to delay it until
--- available_at. Each assignment sees the results of those before it. The caller must report a job
--- with a group in the journal (journal.c).
-state_or_worker = {available_state({is_delayed})},
+-- fragment: match_new_state
+-- Follows the assignment that makes a job delayed, ready or blocked, and updates the columns that
+-- depend on the state. Each assignment sees the results of those before it. The caller must report
+-- a job with a group in the journal (journal.c).
 due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), block_key = {new_block_key},
 admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission)
 
@@ -131,15 +129,6 @@ queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reason = :reason,
 admission = 0, block_key = X'',
 died_at = {now}, due = {now} - {DUE_DEAD}, keep_until = IF(:retention > 0, {now} + :retention, NULL)
-
--- fragment: for_each_ranking(query, condition)
--- jobqueue_job_state is sorted by ranking (9 minus the priority) before available_at. To read it in
--- order of time, this combines one copy of the fragment `query` for each ranking.
-{{query}(ranking = 0 AND {condition})} UNION ALL {{query}(ranking = 1 AND {condition})} UNION ALL
-{{query}(ranking = 2 AND {condition})} UNION ALL {{query}(ranking = 3 AND {condition})} UNION ALL
-{{query}(ranking = 4 AND {condition})} UNION ALL {{query}(ranking = 5 AND {condition})} UNION ALL
-{{query}(ranking = 6 AND {condition})} UNION ALL {{query}(ranking = 7 AND {condition})} UNION ALL
-{{query}(ranking = 8 AND {condition})} UNION ALL {{query}(ranking = 9 AND {condition})}
 
 -- name: now
 SELECT {now};

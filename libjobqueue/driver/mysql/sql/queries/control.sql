@@ -71,7 +71,8 @@ SELECT 1 FROM jobqueue_job j WHERE j.seq = :seq AND {key_has_owner(j)};
 -- params: seq
 UPDATE jobqueue_job
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, available_at = {now},
-    {make_available(FALSE)}, reason = 0, died_at = 0, keep_until = NULL
+    state_or_worker = {ready_or_blocked}, {match_new_state},
+    reason = 0, died_at = 0, keep_until = NULL
 WHERE seq = :seq;
 
 -- name: expiry_delete

@@ -13,20 +13,15 @@ CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {RESERVED}
      WHEN j.state_or_worker = {STATE_DONE} THEN {DONE}
      WHEN j.state_or_worker = {STATE_DEAD} THEN {DEAD} END
 
--- fragment: payload
-j.header, j.body, j.error, j.history, j.result
-
--- fragment: no_payload
-NULL, NULL, NULL, NULL, NULL
-
--- fragment: job_columns(payload_columns)
+-- fragment: job_columns(header, body, error, history, result)
 -- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
 -- are reported as ready, even before maintenance has moved them.
 j.queue,
 IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
     OR j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL, {READY}, {api_state}),
 j.ranking, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
-j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel, {payload_columns},
+j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
+{header}, {body}, {error}, {history}, {result},
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
                        WHEN {STATE_DEAD} THEN j.keep_until END,
 j.group_name, j.admission, j.journaled
@@ -36,7 +31,8 @@ LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)
 
 -- name: job_find
 -- params: server_start, id, queue
-SELECT {job_columns({payload})} FROM jobqueue_job j {join_live_worker}
+SELECT {job_columns(j.header, j.body, j.error, j.history, j.result)}
+FROM jobqueue_job j {join_live_worker}
 WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
 
 -- A listing is page_select or page_select_without_payload, followed by one of the page_from_*
@@ -44,14 +40,15 @@ WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
 
 -- name: page_select
 -- params: server_start
-SELECT {job_columns({payload})}, sort_rank, sort_time, sort_seq
+SELECT {job_columns(j.header, j.body, j.error, j.history, j.result)},
+    sort_rank, sort_time, sort_seq
 
 -- name: page_select_without_payload
 -- params: server_start
-SELECT {job_columns({no_payload})}, sort_rank, sort_time, sort_seq
+SELECT {job_columns(NULL, NULL, NULL, NULL, NULL)}, sort_rank, sort_time, sort_seq
 
--- fragment: page_from(sort_keys)
-FROM ({sort_keys}) page
+-- fragment: join_page_jobs
+-- Follows the derived table `page`, which has the sort keys.
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
 ORDER BY sort_rank, sort_time, sort_seq LIMIT :limit
 
@@ -67,36 +64,51 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 -- fragment: is_after_cursor
 (available_at > :after_time OR (available_at = :after_time AND seq > :after_seq))
 
--- fragment: ready(source, condition)
-(SELECT {sort_key(ranking, available_at, seq)} FROM {source}
- WHERE {in_queue(:queue)} AND {condition}
-    AND (ranking > :after_rank OR (ranking = :after_rank AND {is_after_cursor}))
- ORDER BY ranking, available_at, seq LIMIT :limit)
+-- fragment: next_in_delivery_order
+-- Ends a WHERE clause.
+(ranking > :after_rank OR (ranking = :after_rank AND {is_after_cursor}))
+ORDER BY ranking, available_at, seq LIMIT :limit
 
 -- name: page_from_ready
 -- The condition `ranking IN (0, ..., 9)` is always true. The index is sorted by ranking (9 minus
 -- the priority) before available_at, and naming each ranking lets the server seek to the due jobs
 -- instead of reading all delayed jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
-{page_from(
-    {ready({by_state}, state_or_worker = {STATE_READY})} UNION ALL
-    {ready({by_state}, state_or_worker = {STATE_RESCUED})} UNION ALL
-    {ready({by_state}, state_or_worker = {STATE_DELAYED}
-        AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at <= {now})} UNION ALL
-    {ready({by_worker}, {lease_expiry(w)} <= {now})}
-)};
+FROM (
+    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_state}
+     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_READY} AND {next_in_delivery_order})
+    UNION ALL
+    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_state}
+     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_RESCUED} AND {next_in_delivery_order})
+    UNION ALL
+    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_state}
+     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DELAYED}
+        AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at <= {now}
+        AND {next_in_delivery_order})
+    UNION ALL
+    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_worker}
+     WHERE {in_queue(:queue)} AND {lease_expiry(w)} <= {now} AND {next_in_delivery_order})
+) page {join_page_jobs};
 
--- fragment: delayed(condition)
+-- fragment: delayed_of_rank(rank)
+-- jobqueue_job_state is in order of time only within a rank, so each rank is read separately.
 (SELECT {sort_key(0, available_at, seq)} FROM {by_state}
- WHERE {in_queue(:queue)} AND {condition} AND {is_after_cursor}
+ WHERE {in_queue(:queue)} AND ranking = {rank} AND state_or_worker = {STATE_DELAYED}
+    AND available_at > {now} AND {is_after_cursor}
  ORDER BY available_at, seq LIMIT :limit)
 
 -- name: page_from_delayed
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
-{page_from(
-    {for_each_ranking(delayed, state_or_worker = {STATE_DELAYED} AND available_at > {now})}
-    UNION ALL {delayed(state_or_worker = {STATE_SUCCESSOR})}
-)};
+FROM (
+    {delayed_of_rank(0)} UNION ALL {delayed_of_rank(1)} UNION ALL
+    {delayed_of_rank(2)} UNION ALL {delayed_of_rank(3)} UNION ALL
+    {delayed_of_rank(4)} UNION ALL {delayed_of_rank(5)} UNION ALL
+    {delayed_of_rank(6)} UNION ALL {delayed_of_rank(7)} UNION ALL
+    {delayed_of_rank(8)} UNION ALL {delayed_of_rank(9)} UNION ALL
+    (SELECT {sort_key(0, available_at, seq)} FROM {by_state}
+     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_SUCCESSOR} AND {is_after_cursor}
+     ORDER BY available_at, seq LIMIT :limit)
+) page {join_page_jobs};
 
 -- fragment: cursor_block_key
 CONCAT(:after_group, IF(:after_rank < 10, X'', X'00'))
@@ -122,23 +134,23 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 -- name: page_from_blocked_in_group
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
 -- params: after_group, group
-{page_from_blocked({in_group(:group)})};
+{page_from_blocked(block_key BETWEEN :group AND CONCAT(:group, X'00'))};
 
 -- name: page_from_reserved
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
-{page_from(
+FROM (
     SELECT {sort_key(0, 0, seq)} FROM {by_worker}
     WHERE {lease_expiry(w)} > {now} AND queue = :queue AND seq > :after_seq
     ORDER BY seq LIMIT :limit
-)};
+) page {join_page_jobs};
 
 -- name: page_from_done
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
-{page_from(
+FROM (
     SELECT {sort_key(0, 0, seq)} FROM {by_state}
     WHERE state_or_worker = {STATE_DONE} AND queue = :queue AND seq > :after_seq
     ORDER BY seq LIMIT :limit
-)};
+) page {join_page_jobs};
 
 -- fragment: dead(index, condition, time, offset)
 -- `time` is the column by which `index` sorts dead jobs: died_at with an `offset` of 0, or due with
@@ -152,11 +164,11 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 
 -- name: page_from_dead
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
-{page_from({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at, 0)})};
+FROM ({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at, 0)}) page {join_page_jobs};
 
 -- name: page_from_dead_in_all_queues
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
-{page_from({dead(jobqueue_job_due, due < 0, due, {DUE_DEAD})})};
+FROM ({dead(jobqueue_job_due, due < 0, due, {DUE_DEAD})}) page {join_page_jobs};
 
 -- name: audit_page
 -- state_mask has one bit for the state that state_or_worker implies, and one for the state that

@@ -20,7 +20,8 @@ ORDER BY due, seq LIMIT :limit;
 
 -- name: due_jobs_promote
 -- params: seqs
-UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {make_available(FALSE)} WHERE seq IN (:seqs);
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET state_or_worker = {ready_or_blocked}, {match_new_state} WHERE seq IN (:seqs);
 
 -- name: expired_done_lock
 -- params: now, limit

@@ -22,10 +22,10 @@ IF(unique_key IS NULL, NULL, {KEY_OWNER})
 -- fragment: due_time
 GREATEST(enqueued_at, IF(:at > 0, :at, enqueued_at + :delay))
 
--- fragment: validated(state)
--- Makes the INSERT fail with MYSQL_NULL_NOT_ALLOWED if the connection's cached capacities are stale
--- or the server is read-only.
-IF({capacity_version} = :capacity_version AND NOT {is_read_only}, {state}, NULL)
+-- fragment: may_insert
+-- False if the connection's cached capacities are stale or the server is read-only. The state is
+-- then NULL, which makes the INSERT fail with MYSQL_NULL_NOT_ALLOWED.
+{capacity_version} = :capacity_version AND NOT {is_read_only}
 
 -- name: insert_ready
 -- params: id, queue, name, version, ranking, key, header, body
@@ -35,7 +35,7 @@ VALUES [({job_values}, {new_key_state}, enqueued_at),];
 -- name: insert_ready_validated
 -- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
 INSERT INTO jobqueue_job ({job_columns}, state_or_worker)
-VALUES [({job_values}, {new_key_state}, enqueued_at, {validated({STATE_READY})}),];
+VALUES [({job_values}, {new_key_state}, enqueued_at, IF({may_insert}, {STATE_READY}, NULL)),];
 
 -- name: insert_scheduled
 -- params: id, queue, name, version, ranking, key, header, body, at, delay
@@ -48,7 +48,7 @@ VALUES [({job_values}, {new_key_state}, {due_time},
 -- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
 INSERT INTO jobqueue_job ({job_columns}, state_or_worker, due)
 VALUES [({job_values}, {new_key_state}, {due_time},
-    {validated(IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}))},
+    IF({may_insert}, IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}), NULL),
     IF(available_at > enqueued_at, available_at, NULL)),];
 
 -- name: insert_coordinated
@@ -57,11 +57,11 @@ VALUES [({job_values}, {new_key_state}, {due_time},
 -- params: group, journaled
 INSERT INTO jobqueue_job ({job_columns}, group_name, journaled, state_or_worker, due, block_key)
 VALUES [({job_values}, {new_key_state}, {due_time}, :group, :journaled,
-    {validated({available_state(available_at > enqueued_at)})},
+    IF({may_insert}, IF(available_at > enqueued_at, {STATE_DELAYED}, {ready_or_blocked}), NULL),
     IF(available_at > enqueued_at, available_at, NULL), {new_block_key}),];
 
 -- name: insert_successor
--- The INSERT fails, like those that use `validated`, if the cached capacities are stale.
+-- The INSERT fails, like those that use `may_insert`, if the cached capacities are stale.
 -- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
 -- params: group
 INSERT INTO jobqueue_job ({job_columns}, group_name, state_or_worker)
@@ -139,7 +139,9 @@ group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 -- Matches no row if the owner is no longer waiting.
 -- params: seq, name, version, ranking, header, body, at, delay, max_wait, group, uses_journal
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET {replace_payload}, {make_available(available_at > {now})}
+SET {replace_payload},
+    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
+    {match_new_state}
 WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER}
     AND {group_is_expected};
 
@@ -156,7 +158,9 @@ WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_SUCCESSOR};
 -- name: successor_promote
 -- params: seq, uses_journal
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET key_state = {KEY_OWNER}, {make_available(available_at > {now})}
+SET key_state = {KEY_OWNER},
+    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
+    {match_new_state}
 WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND {group_is_expected};
 
 -- name: successors_without_owner

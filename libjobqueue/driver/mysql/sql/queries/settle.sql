@@ -53,7 +53,8 @@ SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (
 -- params: seqs, group
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET group_name = IFNULL(group_name, :group), rescued = 0, nonce = 0,
-    available_at = {available_time(available_at)}, {make_available(FALSE)}
+    available_at = {available_time(available_at)},
+    state_or_worker = {ready_or_blocked}, {match_new_state}
 WHERE seq IN (:seqs);
 
 -- name: job_release_key
@@ -85,7 +86,8 @@ WHERE seq = :seq;
 UPDATE jobqueue_job
 SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
     available_at = {now} + IF(:delay > 0 AND cancel = 0, :delay, 0),
-    {make_available(:delay > 0 AND cancel = 0)}
+    state_or_worker = IF(:delay > 0 AND cancel = 0, {STATE_DELAYED}, {ready_or_blocked}),
+    {match_new_state}
 WHERE seq = :seq;
 
 -- name: job_bury

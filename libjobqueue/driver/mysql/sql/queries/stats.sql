@@ -7,9 +7,8 @@
 -- job's state or, for a reserved job, the primary key of its worker's row (FIRST_WORKER or higher).
 -- A ranking is 9 minus the priority.
 
--- fragment: count(condition)
-(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE queue = :queue AND {condition})
+-- fragment: queue_jobs
+jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE queue = :queue
 
 -- fragment: reserved_jobs
 jobqueue_worker w STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state)
@@ -19,31 +18,46 @@ jobqueue_worker w STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state)
 -- Jobs that are due and jobs whose lease has expired count as ready.
 -- params: server_start, queue
 SELECT {now},
-    {count(state_or_worker IN ({STATE_READY}, {STATE_RESCUED}))}
-        + {count(state_or_worker = {STATE_DELAYED} AND available_at <= {now})}
-        + {count(state_or_worker >= {FIRST_WORKER})} - leased.total,
-    {count((state_or_worker = {STATE_SUCCESSOR}
-        OR state_or_worker = {STATE_DELAYED} AND available_at > {now}))},
+    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker IN ({STATE_READY}, {STATE_RESCUED}))
+        + (SELECT COUNT(*) FROM {queue_jobs}
+           AND state_or_worker = {STATE_DELAYED} AND available_at <= {now})
+        + (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker >= {FIRST_WORKER}) - leased.total,
+    (SELECT COUNT(*) FROM {queue_jobs} AND (state_or_worker = {STATE_SUCCESSOR}
+        OR state_or_worker = {STATE_DELAYED} AND available_at > {now})),
     leased.total,
-    {count(state_or_worker = {STATE_DEAD})},
+    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_DEAD}),
     NULL, -- filled in by oldest_ready
     (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue),
-    {count(state_or_worker = {STATE_BLOCKED})}
+    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_BLOCKED})
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
--- fragment: oldest(condition)
-SELECT MIN(available_at) AS ready_at FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE {in_queue(:queue)} AND {condition}
+-- fragment: oldest_of_rank(rank)
+-- jobqueue_job_state is sorted by rank before available_at, so the earliest time takes one index
+-- lookup for each state and rank. Admitted jobs, whose times are negative, need their own.
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+    AND state_or_worker = {STATE_READY} AND available_at < 0
+UNION ALL
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+    AND state_or_worker = {STATE_READY} AND available_at >= 0
+UNION ALL
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+    AND state_or_worker = {STATE_RESCUED} AND available_at < 0
+UNION ALL
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+    AND state_or_worker = {STATE_RESCUED} AND available_at >= 0
+UNION ALL
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+    AND state_or_worker = {STATE_DELAYED} AND available_at <= {now}
 
 -- name: oldest_ready
 -- params: server_start, queue
 SELECT MIN({available_time(ready_at)}) FROM (
-    {for_each_ranking(oldest, state_or_worker = {STATE_READY} AND available_at < 0)} UNION ALL
-    {for_each_ranking(oldest, state_or_worker = {STATE_READY} AND available_at >= 0)} UNION ALL
-    {for_each_ranking(oldest, state_or_worker = {STATE_RESCUED} AND available_at < 0)} UNION ALL
-    {for_each_ranking(oldest, state_or_worker = {STATE_RESCUED} AND available_at >= 0)} UNION ALL
-    {for_each_ranking(oldest, state_or_worker = {STATE_DELAYED} AND available_at <= {now})}
-    UNION ALL SELECT MIN({available_time(j.available_at)}) FROM {reserved_jobs}
+    {oldest_of_rank(0)} UNION ALL {oldest_of_rank(1)} UNION ALL
+    {oldest_of_rank(2)} UNION ALL {oldest_of_rank(3)} UNION ALL
+    {oldest_of_rank(4)} UNION ALL {oldest_of_rank(5)} UNION ALL
+    {oldest_of_rank(6)} UNION ALL {oldest_of_rank(7)} UNION ALL
+    {oldest_of_rank(8)} UNION ALL {oldest_of_rank(9)} UNION ALL
+    SELECT MIN({available_time(j.available_at)}) FROM {reserved_jobs}
     WHERE {lease_expiry(w)} <= {now}
 ) candidates;
 

@@ -43,26 +43,27 @@ FROM (
 )
 ORDER BY seq;
 
--- fragment: check_entries(table, state, matches_job, group)
--- Checks that each entry e belongs to a live job j. The columns are the job's id, whether the entry
--- is valid, a bit mask of states, is_ownerless (always false here) and the entry's group. The mask
--- has the bit of the entry's table and, if the job does not match the entry, the bits of the states
--- that the job is really in.
-j.id, j.state = {LIVE} AND j.queue = e.queue AND {matches_job},
-(1 << {state}) | CASE
-    WHEN j.state <> {LIVE} THEN 1 << j.state
-    WHEN NOT ({matches_job}) THEN (({ready_entry_count} > 0) << {READY})
-        | ({has_delayed_entry} << {DELAYED}) | ({is_reserved} << {RESERVED})
-        | ({has_blocked_entry} << {BLOCKED})
-    ELSE 0
-END,
-false, {group}
-FROM {table} e
-LEFT JOIN jobqueue_job j ON j.seq = e.seq
+-- The next queries check that each entry e belongs to a live job j. After the sort key, the columns
+-- are the job's id, whether the entry is valid, a bit mask of states, is_ownerless (always false
+-- here) and the entry's group. The mask has the bit of the entry's table and, if the job does not
+-- match the entry, the bits of the states that the job is really in.
+
+-- fragment: states_of_entries
+(({ready_entry_count} > 0) << {READY}) | ({has_delayed_entry} << {DELAYED})
+    | ({is_reserved} << {RESERVED}) | ({has_blocked_entry} << {BLOCKED})
 
 -- fragment: audit_ready_entries(table)
 SELECT e.rank, e.available_at, e.seq,
-    {check_entries({table}, {READY}, j.rank = e.rank AND j.available_at = e.available_at, NULL)}
+    j.id, j.state = {LIVE} AND j.queue = e.queue
+        AND j.rank = e.rank AND j.available_at = e.available_at,
+    (1 << {READY}) | CASE
+        WHEN j.state <> {LIVE} THEN 1 << j.state
+        WHEN NOT (j.rank = e.rank AND j.available_at = e.available_at) THEN {states_of_entries}
+        ELSE 0
+    END,
+    false, NULL
+FROM {table} e
+LEFT JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue AND (e.rank, e.available_at, e.seq) > (:after_rank, :after_time, :after_seq)
 ORDER BY e.rank, e.available_at, e.seq LIMIT :limit
 
@@ -77,7 +78,16 @@ ORDER BY e.rank, e.available_at, e.seq LIMIT :limit
 -- name: audit_delayed
 -- params: queue, limit, after_rank, after_time, after_seq
 SELECT 0, e.due, e.seq,
-    {check_entries(jobqueue_delayed, {DELAYED}, j.rank = e.rank AND j.available_at = e.due, NULL)}
+    j.id, j.state = {LIVE} AND j.queue = e.queue
+        AND j.rank = e.rank AND j.available_at = e.due,
+    (1 << {DELAYED}) | CASE
+        WHEN j.state <> {LIVE} THEN 1 << j.state
+        WHEN NOT (j.rank = e.rank AND j.available_at = e.due) THEN {states_of_entries}
+        ELSE 0
+    END,
+    false, NULL
+FROM jobqueue_delayed e
+LEFT JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue AND (e.due, e.seq) > (:after_time, :after_seq)
 ORDER BY e.due, e.seq LIMIT :limit;
 
@@ -85,14 +95,31 @@ ORDER BY e.due, e.seq LIMIT :limit;
 -- The rank is offset, because the audit's cursor cannot hold a negative one.
 -- params: queue, limit, after_rank, after_time, after_seq, after_group
 SELECT e.rank + {FRONT_OF_GROUP}, e.available_at, e.seq,
-    {check_entries(jobqueue_blocked, {BLOCKED}, ifnull({is_blocked_entry(e, j)}, 0), e.group_name)}
+    j.id, j.state = {LIVE} AND j.queue = e.queue
+        AND ifnull({is_blocked_entry(e, j)}, 0),
+    (1 << {BLOCKED}) | CASE
+        WHEN j.state <> {LIVE} THEN 1 << j.state
+        WHEN NOT (ifnull({is_blocked_entry(e, j)}, 0)) THEN {states_of_entries}
+        ELSE 0
+    END,
+    false, e.group_name
+FROM jobqueue_blocked e
+LEFT JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue AND (e.group_name, e.rank, e.available_at, e.seq)
     > (ifnull(:after_group, ''), :after_rank - {FRONT_OF_GROUP}, :after_time, :after_seq)
 ORDER BY e.group_name, e.rank, e.available_at, e.seq LIMIT :limit;
 
 -- name: audit_reserved
 -- params: queue, limit, after_rank, after_time, after_seq
-SELECT 0, 0, e.seq, {check_entries(jobqueue_reserved, {RESERVED}, true, NULL)}
+SELECT 0, 0, e.seq,
+    j.id, j.state = {LIVE} AND j.queue = e.queue,
+    (1 << {RESERVED}) | CASE
+        WHEN j.state <> {LIVE} THEN 1 << j.state
+        ELSE 0
+    END,
+    false, NULL
+FROM jobqueue_reserved e
+LEFT JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.seq IN (SELECT r.seq FROM {queue_reservations} WHERE r.seq > :after_seq)
 ORDER BY e.seq LIMIT :limit;
 

@@ -62,26 +62,28 @@ FROM keys k
 CROSS JOIN jobqueue_job j ON j.seq = k.seq {job_joins}
 ORDER BY k.rank, k.time, k.tiebreaker
 
--- fragment: first_entries(source, entry, time)
--- The next :limit sort keys of one table. `source` must end in a WHERE clause, and `entry` is the
--- table's alias.
+-- fragment: first_entries(table, time, condition)
+-- The next :limit sort keys of one table.
 SELECT * FROM (
-    SELECT {entry}.rank, {entry}.{time}, {entry}.seq, {entry}.seq FROM {source}
-        AND ({entry}.rank, {entry}.{time}, {entry}.seq) > (:after_rank, :after_time, :after_seq)
+    SELECT e.rank, e.{time}, e.seq, e.seq FROM {table} e
+    WHERE {condition} AND (e.rank, e.{time}, e.seq) > (:after_rank, :after_time, :after_seq)
     ORDER BY 1, 2, 3 LIMIT :limit)
 
 -- name: list_ready
 -- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
-    {first_entries(jobqueue_ready e WHERE queue = :queue, e, available_at)}
+    {first_entries(jobqueue_ready, available_at, queue = :queue)}
     UNION ALL
-    {first_entries(jobqueue_rescued e WHERE queue = :queue, e, available_at)}
+    {first_entries(jobqueue_rescued, available_at, queue = :queue)}
     UNION ALL
-    {first_entries(jobqueue_delayed e WHERE queue = :queue AND due <= :now, e, due)}
+    {first_entries(jobqueue_delayed, due, queue = :queue AND due <= :now)}
     UNION ALL
-    {first_entries(
-        {queue_reservations} CROSS JOIN jobqueue_job j ON j.seq = r.seq WHERE NOT {is_alive(w)},
-        j, available_at)}
+    SELECT * FROM (
+        SELECT j.rank, j.available_at, j.seq, j.seq
+        FROM {queue_reservations} CROSS JOIN jobqueue_job j ON j.seq = r.seq
+        WHERE NOT {is_alive(w)}
+            AND (j.rank, j.available_at, j.seq) > (:after_rank, :after_time, :after_seq)
+        ORDER BY 1, 2, 3 LIMIT :limit)
     ORDER BY 1, 2, 3 LIMIT :limit
 ) {page};
 
