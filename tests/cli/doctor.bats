@@ -182,7 +182,7 @@ damage_location_of_schedule() {
     require_command sqlite3
     jobqueue schedule report job --every=3600
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
-        "UPDATE jobqueue_key SET value = x'00' WHERE key = CAST('nreport' AS BLOB)"
+        "UPDATE jobqueue_kv SET value = x'00' WHERE key = CAST('nreport' AS BLOB)"
 }
 
 # Rule K11.

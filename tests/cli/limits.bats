@@ -47,7 +47,7 @@ load helpers
     jobqueue limit sync a --concurrency=3
     jobqueue limit sync b --concurrency=4
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
-        "UPDATE jobqueue_key SET value = x'00' WHERE CAST(key AS TEXT) IN ('L', 'la')"
+        "UPDATE jobqueue_kv SET value = x'00' WHERE CAST(key AS TEXT) IN ('L', 'la')"
     run_jobqueue 0 limits
     grep -Eq '^sync +- +unreadable ' stdout.txt
     grep -Eq '^sync +a +unreadable ' stdout.txt

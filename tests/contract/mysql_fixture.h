@@ -3,7 +3,7 @@
  * MariaDB and MySQL fixtures: a private server, one database per test, and a direct client.
  *
  * In raw SQL, state_or_worker is 0 (ready), 1 (rescued), 2 (delayed), 3 (done), 4 (dead), 5
- * (successor), 6 (blocked) or, from 16 up, the worker that reserved the job. `ranking` is 9 minus
+ * (successor), 6 (blocked) or, from 16 up, the worker that reserved the job. `rank` is 9 minus
  * the priority. `fence` increases with each delivery, and `nonce` identifies the reservation.
  *
  * `seq` is the job's primary key, and relative deadlines count from `deadline_base`. The table
@@ -194,7 +194,7 @@ static inline void check_job_states(void)
     static const char sql[] =
         "SELECT COUNT(*) FROM jobqueue_job j "
         "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
-        "WHERE (state_or_worker BETWEEN 7 AND 15) OR ranking NOT BETWEEN 0 AND 9 "
+        "WHERE (state_or_worker BETWEEN 7 AND 15) OR rank NOT BETWEEN 0 AND 9 "
         /* Exactly the blocked jobs have a block_key. A job with a group runs only if admitted. */
         "OR (state_or_worker=6)<>(block_key<>'') OR (state_or_worker IN (3, 4, 6) AND admission) "
         "OR (state_or_worker NOT BETWEEN 2 AND 6 AND (group_name IS NOT NULL)<>(admission&1)) "

@@ -152,7 +152,7 @@ static void test_diagnose_names_bad_settings(void **state)
     /* Following the advice fixes the problems. */
     run_sql(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
     run_sql(client, "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, "
-                    "block_key, ranking, available_at, seq)");
+                    "block_key, `rank`, available_at, seq)");
     run_sql(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
     run_sql(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
     run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
@@ -230,7 +230,7 @@ static void test_diagnose_finishes_without_an_index(void **state)
     assert_null(strstr(found, "no job has waited"));
     jobq_queue_free(queue);
     run_sql(client, "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, "
-                    "block_key, ranking, available_at, seq)");
+                    "block_key, `rank`, available_at, seq)");
     mysql_close(client);
 }
 

@@ -189,7 +189,7 @@ static void test_locked_rows_are_skipped(void **state)
     run_sql(client, "START TRANSACTION");
     assert_int_equal(query_int_on(client,
                                   "SELECT id='x' FROM jobqueue_job WHERE state_or_worker=0 AND "
-                                  "queue='q' AND block_key=X'' ORDER BY ranking, available_at, seq "
+                                  "queue='q' AND block_key=X'' ORDER BY `rank`, available_at, seq "
                                   "LIMIT 1 FOR UPDATE SKIP LOCKED"),
                      1);
     settle_op("w", reserve_one("w", "q", "y"), JOBQ_OP_DONE);

@@ -1583,7 +1583,7 @@ static void add_coordination_backlog(void)
         " deadline_base, id, name, group_name) "
         " SELECT i, queue, 9, 1, 1, 1, 1, 'old' || i, 'test', group_name FROM n;"
         "INSERT INTO jobqueue_blocked SELECT queue, group_name, 9, 1, i FROM n;"
-        "INSERT INTO jobqueue_key SELECT queue, CAST(i AS BLOB), x'00' FROM n;"
+        "INSERT INTO jobqueue_kv SELECT queue, CAST(i AS BLOB), x'00' FROM n;"
         "INSERT INTO jobqueue_journal(queue, kind, data) SELECT queue, 3, x'00' FROM n; COMMIT");
 }
 

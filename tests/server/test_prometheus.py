@@ -84,7 +84,7 @@ def test_unreadable_schedule_is_overdue(dsn, queue, server):
         queue.schedule(name, "job", every=3600, queue=name)
     path = dsn.removeprefix("sqlite://").partition("?")[0]
     with closing(sqlite3.connect(path, timeout=60)) as database, database:
-        database.execute("UPDATE jobqueue_key SET value = x'02' WHERE key = ?", [b"sdamaged"])
+        database.execute("UPDATE jobqueue_kv SET value = x'02' WHERE key = ?", [b"sdamaged"])
     samples = await_sample(server)
     assert samples['schedules_overdue{queue="damaged"}'] == 1
     assert samples['schedules_overdue{queue="healthy"}'] == 0
@@ -97,7 +97,7 @@ def test_unreadable_flow_is_stalled_and_can_be_cancelled(dsn, queue, server):
     path = dsn.removeprefix("sqlite://").partition("?")[0]
     with closing(sqlite3.connect(path, timeout=60)) as database, database:
         database.execute(
-            "UPDATE jobqueue_key SET value = x'02' WHERE hex(key) LIKE '66%' AND length(key) = 37"
+            "UPDATE jobqueue_kv SET value = x'02' WHERE hex(key) LIKE '66%' AND length(key) = 37"
         )
     assert await_sample(server)["flows_stalled"] == 1
     assert queue.flows()[0].state == "unreadable"

@@ -136,7 +136,7 @@ static const struct {
     {"jobqueue_job", "jobqueue_job_id", "UNIQUE KEY", "id"},
     {"jobqueue_job", "jobqueue_job_unique", "UNIQUE KEY", "queue, unique_key, key_state"},
     {"jobqueue_job", "jobqueue_job_state", "KEY",
-     "state_or_worker, queue, block_key, ranking, available_at, seq"},
+     "state_or_worker, queue, block_key, `rank`, available_at, seq"},
     {"jobqueue_job", "jobqueue_job_due", "KEY", "due, seq"},
     {"jobqueue_job", "jobqueue_job_queue", "KEY", "queue, died_at, seq"},
     {"jobqueue_worker", "PRIMARY", "PRIMARY KEY", "worker"},

@@ -13,7 +13,7 @@
 /* The columns of a reserved job. The body is NULL if it has to be fetched separately. */
 enum {
     JOB_SEQ,
-    JOB_RANKING,
+    JOB_RANK,
     JOB_AVAILABLE_AT,
     JOB_ID,
     JOB_NAME,

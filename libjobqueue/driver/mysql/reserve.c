@@ -5,7 +5,7 @@
  * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
  * for the chosen jobs only.
  *
- * `seq` is a job's primary key, and `ranking` or `rank` is 9 minus its priority. A random nonce
+ * `seq` is a job's primary key, and `rank` is 9 minus its priority. A random nonce
  * identifies each reservation.
  */
 #include "driver/mysql/exchange.h"
@@ -52,7 +52,7 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->queue = queue;
     job->was_rescued = was_rescued;
     job->state = JOBQ__SQL_RESERVED;
-    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - row->integer(row, JOB_RANKING));
+    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - row->integer(row, JOB_RANK));
     job->available_at_ms = jobq__sql_available_time(row->integer(row, JOB_AVAILABLE_AT));
     job->version = (int32_t)row->integer(row, JOB_VERSION);
     job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
@@ -85,7 +85,7 @@ static int open_scan(mysql_store *store, job_scan *scan, const char *sql, jobq_s
 
 static bool sorts_before(const jobq__sql_rows *a, const jobq__sql_rows *b)
 {
-    static const int columns[] = {JOB_RANKING, JOB_AVAILABLE_AT, JOB_SEQ};
+    static const int columns[] = {JOB_RANK, JOB_AVAILABLE_AT, JOB_SEQ};
 
     for (int i = 0; i < 3; i++)
         if (a->integer(a, columns[i]) != b->integer(b, columns[i]))

@@ -11,8 +11,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- One of the STATE_* values in queries/common.sql. From FIRST_WORKER up, the job is reserved,
     -- and the value is jobqueue_worker.worker.
     state_or_worker BIGINT NOT NULL DEFAULT {STATE_READY},
-    -- 9 - priority, so that ascending index order is delivery order.
-    ranking         TINYINT NOT NULL DEFAULT {TOP_PRIORITY},
+    -- 9 - priority, so that ascending index order is delivery order. MySQL reserves the name.
+    `rank`          TINYINT NOT NULL DEFAULT {TOP_PRIORITY},
     -- 1 if the job was rescued from a worker whose lease had expired.
     rescued         TINYINT NOT NULL DEFAULT 0,
     -- 1 if the job owns its unique key, 2 if it is the successor that waits for the key.
@@ -74,7 +74,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     result          LONGBLOB,
     UNIQUE KEY jobqueue_job_id (id),
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
-    KEY jobqueue_job_state (state_or_worker, queue, block_key, ranking, available_at, seq),
+    KEY jobqueue_job_state (state_or_worker, queue, block_key, `rank`, available_at, seq),
     KEY jobqueue_job_due (due, seq),
     KEY jobqueue_job_queue (queue, died_at, seq),
     -- A ready job with a block_key would be counted but never found.

@@ -17,7 +17,7 @@ SELECT
         ELSE 'ready'
     END AS state,
     CONVERT(w.id USING utf8mb4) COLLATE utf8mb4_bin AS reserved_by,
-    {TOP_PRIORITY} - j.ranking AS priority,
+    {TOP_PRIORITY} - j.rank AS priority,
     j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.fence,

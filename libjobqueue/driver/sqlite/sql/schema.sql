@@ -199,12 +199,12 @@ CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
 
 -- The coordinator's data: schedules, limits and flows. Values can be large, so they are not stored
 -- in the index.
-CREATE TABLE jobqueue_key(
+CREATE TABLE jobqueue_kv(
     queue INTEGER NOT NULL,
     key BLOB NOT NULL,
     value BLOB NOT NULL
 );
-CREATE UNIQUE INDEX jobqueue_key_queue ON jobqueue_key(queue, key);
+CREATE UNIQUE INDEX jobqueue_kv_queue ON jobqueue_kv(queue, key);
 
 -- What has happened since the coordinator last ran. The columns are those of jobq_journal_entry.
 CREATE TABLE jobqueue_journal(

@@ -87,7 +87,7 @@ snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
 
 -- fragment: in_queue(queue)
 -- Selects a queue's jobs that are not blocked. The server can only read them in the order of
--- jobqueue_job_state if block_key is given, because that column precedes the ranking.
+-- jobqueue_job_state if block_key is given, because that column precedes the rank.
 queue = {queue} AND block_key = X''
 
 -- fragment: try_lock(condition)

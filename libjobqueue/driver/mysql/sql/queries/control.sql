@@ -55,7 +55,7 @@ UPDATE jobqueue_job SET cancel = GREATEST(cancel, :cancel) WHERE seq = :seq;
 SELECT seq, IF(has_successor, unique_key, NULL), {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 WHERE state_or_worker = :state AND queue = :queue
-ORDER BY block_key, ranking, available_at, seq LIMIT :limit
+ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: dead_job_get

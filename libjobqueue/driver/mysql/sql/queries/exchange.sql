@@ -100,19 +100,19 @@ UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued
 
 -- fragment: job_columns(include_body)
 -- The columns listed in exchange.h.
-seq, ranking, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
+seq, `rank`, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
 admission, journaled, header, IF({include_body}, body, NULL), OCTET_LENGTH(body)
 
 -- fragment: first_jobs_locked(state, queue, limit)
 -- Locks the first jobs of a queue that no other transaction has locked. The scan reads from a
 -- snapshot, so the join reads the latest version of each chosen row.
-(SELECT ranking AS chosen_ranking, available_at AS chosen_at, seq AS chosen_seq
+(SELECT `rank` AS chosen_rank, available_at AS chosen_at, seq AS chosen_seq
  FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
  WHERE state_or_worker = {state} AND {in_queue({queue})}
      AND {try_lock(latest.state_or_worker = {state})}
- ORDER BY ranking, available_at, seq LIMIT {limit}) chosen
+ ORDER BY `rank`, available_at, seq LIMIT {limit}) chosen
 STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY) ON seq = chosen_seq
-ORDER BY chosen_ranking, chosen_at, chosen_seq
+ORDER BY chosen_rank, chosen_at, chosen_seq
 FOR UPDATE
 
 -- fragment: lock_jobs(state)

@@ -36,8 +36,8 @@ WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
 SELECT j.seq, (
     SELECT b.available_at FROM jobqueue_job b FORCE INDEX (jobqueue_job_state)
     WHERE b.state_or_worker = {STATE_BLOCKED} AND b.queue = j.queue AND b.block_key = j.block_key
-        AND b.ranking = j.ranking
-    ORDER BY b.state_or_worker DESC, b.queue DESC, b.block_key DESC, b.ranking DESC,
+        AND b.rank = j.rank
+    ORDER BY b.state_or_worker DESC, b.queue DESC, b.block_key DESC, b.rank DESC,
         b.available_at DESC
     LIMIT 1) AS latest, j.available_at
 FROM jobqueue_job j FORCE INDEX (jobqueue_job_id)

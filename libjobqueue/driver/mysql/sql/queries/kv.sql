@@ -59,7 +59,7 @@ SELECT 0, 0 FROM DUAL WHERE FALSE
 [ UNION ALL (
     SELECT CAST(:index AS SIGNED), seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
     WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {in_group(:group)}
-    ORDER BY block_key, ranking, available_at, seq LIMIT :limit
+    ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 )];
 
 -- name: blocked_lock

@@ -19,7 +19,7 @@ CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {RESERVED}
 j.queue,
 IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
     OR j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL, {READY}, {api_state}),
-j.ranking, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
+j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
 {header}, {body}, {error}, {history}, {result},
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
@@ -66,34 +66,34 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 
 -- fragment: next_in_delivery_order
 -- Ends a WHERE clause.
-(ranking > :after_rank OR (ranking = :after_rank AND {is_after_cursor}))
-ORDER BY ranking, available_at, seq LIMIT :limit
+(`rank` > :after_rank OR (`rank` = :after_rank AND {is_after_cursor}))
+ORDER BY `rank`, available_at, seq LIMIT :limit
 
 -- name: page_from_ready
--- The condition `ranking IN (0, ..., 9)` is always true. The index is sorted by ranking (9 minus
--- the priority) before available_at, and naming each ranking lets the server seek to the due jobs
+-- The condition `rank IN (0, ..., 9)` is always true. The index is sorted by rank (9 minus
+-- the priority) before available_at, and naming each rank lets the server seek to the due jobs
 -- instead of reading all delayed jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_state}
+    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_READY} AND {next_in_delivery_order})
     UNION ALL
-    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_state}
+    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_RESCUED} AND {next_in_delivery_order})
     UNION ALL
-    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_state}
+    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DELAYED}
-        AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at <= {now}
+        AND `rank` IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at <= {now}
         AND {next_in_delivery_order})
     UNION ALL
-    (SELECT {sort_key(ranking, available_at, seq)} FROM {by_worker}
+    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_worker}
      WHERE {in_queue(:queue)} AND {lease_expiry(w)} <= {now} AND {next_in_delivery_order})
 ) page {join_page_jobs};
 
 -- fragment: delayed_of_rank(rank)
 -- jobqueue_job_state is in order of time only within a rank, so each rank is read separately.
 (SELECT {sort_key(0, available_at, seq)} FROM {by_state}
- WHERE {in_queue(:queue)} AND ranking = {rank} AND state_or_worker = {STATE_DELAYED}
+ WHERE {in_queue(:queue)} AND `rank` = {rank} AND state_or_worker = {STATE_DELAYED}
     AND available_at > {now} AND {is_after_cursor}
  ORDER BY available_at, seq LIMIT :limit)
 
@@ -114,14 +114,14 @@ FROM (
 CONCAT(:after_group, IF(:after_rank < 10, X'', X'00'))
 
 -- fragment: page_from_blocked(condition)
--- The sort rank is the ranking, plus 10 unless the job goes ahead of the rest of its group.
+-- The sort rank is the rank, plus 10 unless the job goes ahead of the rest of its group.
 FROM (
-    SELECT {sort_key(ranking + IF(RIGHT(block_key, 1) = X'00', 10, 0), available_at, seq)}
+    SELECT {sort_key(`rank` + IF(RIGHT(block_key, 1) = X'00', 10, 0), available_at, seq)}
     FROM {by_state}
     WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {condition}
         AND (block_key > {cursor_block_key} OR (block_key = {cursor_block_key}
-            AND (ranking > :after_rank % 10 OR (ranking = :after_rank % 10 AND {is_after_cursor}))))
-    ORDER BY block_key, ranking, available_at, seq LIMIT :limit
+            AND (`rank` > :after_rank % 10 OR (`rank` = :after_rank % 10 AND {is_after_cursor}))))
+    ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 ) page
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
 ORDER BY j.group_name, sort_rank, sort_time, sort_seq

@@ -2,19 +2,19 @@
 --
 -- Inserting jobs, and replacing the job that owns a unique key (push.c, unique.c).
 --
--- A successor is a job that waits for a reserved job to release its unique key. `ranking` is 9
+-- A successor is a job that waits for a reserved job to release its unique key. `rank` is 9
 -- minus the priority. A section in [brackets] is repeated for each job. `key_state` says whether a
 -- job owns its unique key or waits for it; NULL means neither. `deadline_base` is the time from
 -- which relative deadlines, such as the expiry, count.
 
 -- fragment: job_columns
-id, queue, name, version, ranking, unique_key, header, body, enqueued_at, deadline_base, key_state,
+id, queue, name, version, `rank`, unique_key, header, body, enqueued_at, deadline_base, key_state,
 available_at
 
 -- fragment: job_values
 -- In VALUES, a column name stands for the value given to that column earlier in the same row. The
 -- last value therefore sets deadline_base to enqueued_at.
-:id, :queue, :name, :version, :ranking, :key, :header, :body, {now}, enqueued_at
+:id, :queue, :name, :version, :rank, :key, :header, :body, {now}, enqueued_at
 
 -- fragment: new_key_state
 IF(unique_key IS NULL, NULL, {KEY_OWNER})
@@ -28,24 +28,24 @@ GREATEST(enqueued_at, IF(:at > 0, :at, enqueued_at + :delay))
 {capacity_version} = :capacity_version AND NOT {is_read_only}
 
 -- name: insert_ready
--- params: id, queue, name, version, ranking, key, header, body
+-- params: id, queue, name, version, rank, key, header, body
 INSERT INTO jobqueue_job ({job_columns})
 VALUES [({job_values}, {new_key_state}, enqueued_at),];
 
 -- name: insert_ready_validated
--- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+-- params: id, queue, name, version, rank, key, header, body, at, delay, capacity_version
 INSERT INTO jobqueue_job ({job_columns}, state_or_worker)
 VALUES [({job_values}, {new_key_state}, enqueued_at, IF({may_insert}, {STATE_READY}, NULL)),];
 
 -- name: insert_scheduled
--- params: id, queue, name, version, ranking, key, header, body, at, delay
+-- params: id, queue, name, version, rank, key, header, body, at, delay
 INSERT INTO jobqueue_job ({job_columns}, state_or_worker, due)
 VALUES [({job_values}, {new_key_state}, {due_time},
     IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}),
     IF(available_at > enqueued_at, available_at, NULL)),];
 
 -- name: insert_scheduled_validated
--- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+-- params: id, queue, name, version, rank, key, header, body, at, delay, capacity_version
 INSERT INTO jobqueue_job ({job_columns}, state_or_worker, due)
 VALUES [({job_values}, {new_key_state}, {due_time},
     IF({may_insert}, IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}), NULL),
@@ -53,7 +53,7 @@ VALUES [({job_values}, {new_key_state}, {due_time},
 
 -- name: insert_coordinated
 -- For jobs that have a group or are journaled. Other jobs are spared these columns.
--- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+-- params: id, queue, name, version, rank, key, header, body, at, delay, capacity_version
 -- params: group, journaled
 INSERT INTO jobqueue_job ({job_columns}, group_name, journaled, state_or_worker, due, block_key)
 VALUES [({job_values}, {new_key_state}, {due_time}, :group, :journaled,
@@ -62,7 +62,7 @@ VALUES [({job_values}, {new_key_state}, {due_time}, :group, :journaled,
 
 -- name: insert_successor
 -- The INSERT fails, like those that use `may_insert`, if the cached capacities are stale.
--- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+-- params: id, queue, name, version, rank, key, header, body, at, delay, capacity_version
 -- params: group
 INSERT INTO jobqueue_job ({job_columns}, group_name, state_or_worker)
 VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time}, :group,
@@ -126,7 +126,7 @@ IF(SUBSTRING(header, 4, 3) = X'a169d3' AND SUBSTRING({new}, 4, 3) = X'a169d3',
     {new})
 
 -- fragment: replace_payload
-name = :name, version = :version, ranking = :ranking, body = :body, result = NULL,
+name = :name, version = :version, `rank` = :rank, body = :body, result = NULL,
 header = {merged_header(CAST(:header AS BINARY))}, available_at = {replaced_due_time},
 group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 
@@ -137,7 +137,7 @@ group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 
 -- name: key_owner_replace
 -- Matches no row if the owner is no longer waiting.
--- params: seq, name, version, ranking, header, body, at, delay, max_wait, group, uses_journal
+-- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {replace_payload},
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
@@ -146,7 +146,7 @@ WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER
     AND {group_is_expected};
 
 -- name: successor_replace
--- params: seq, name, version, ranking, header, body, at, delay, max_wait, group, uses_journal
+-- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
 WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND {group_is_expected};
 

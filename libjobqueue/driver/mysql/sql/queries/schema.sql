@@ -56,12 +56,13 @@ SELECT RELEASE_LOCK(CONCAT('jobqueue.', CRC32(DATABASE())));
 SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = :name;
 
 -- name: index_exists
+-- The names in :columns may be quoted.
 -- params: table, index, columns
 SELECT 1 FROM (
     SELECT GROUP_CONCAT(column_name ORDER BY seq_in_index SEPARATOR ', ') AS names
     FROM information_schema.statistics
     WHERE table_schema = DATABASE() AND table_name = :table AND index_name = :index
-) found WHERE LOWER(found.names) = :columns;
+) found WHERE LOWER(found.names) = REPLACE(:columns, '`', '');
 
 -- name: misconfigured_tables
 -- params: names

@@ -5,7 +5,7 @@
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. The column state_or_worker holds a
 -- job's state or, for a reserved job, the primary key of its worker's row (FIRST_WORKER or higher).
--- A ranking is 9 minus the priority.
+-- A rank is 9 minus the priority.
 
 -- fragment: queue_jobs
 jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE queue = :queue
@@ -34,19 +34,19 @@ FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {n
 -- fragment: oldest_of_rank(rank)
 -- jobqueue_job_state is sorted by rank before available_at, so the earliest time takes one index
 -- lookup for each state and rank. Admitted jobs, whose times are negative, need their own.
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
     AND state_or_worker = {STATE_READY} AND available_at < 0
 UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
     AND state_or_worker = {STATE_READY} AND available_at >= 0
 UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
     AND state_or_worker = {STATE_RESCUED} AND available_at < 0
 UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
     AND state_or_worker = {STATE_RESCUED} AND available_at >= 0
 UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND ranking = {rank}
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
     AND state_or_worker = {STATE_DELAYED} AND available_at <= {now}
 
 -- name: oldest_ready

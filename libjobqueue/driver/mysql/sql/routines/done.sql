@@ -18,7 +18,7 @@ BEGIN
     DECLARE v_own_transaction, v_has_successor, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
     DECLARE v_id, v_group, v_successor_group VARBINARY(128);
-    DECLARE v_admission, v_successor_state, v_successor_ranking INT;
+    DECLARE v_admission, v_successor_state, v_successor_rank INT;
     DECLARE v_successor_time BIGINT;
     DECLARE v_history, v_header LONGBLOB;
     DECLARE v_entries INT DEFAULT 0;
@@ -69,10 +69,10 @@ BEGIN
 
     -- Pass the unique key to the job that waits for it (the successor).
     IF v_has_successor THEN
-        SELECT group_name, ranking, available_at,
+        SELECT group_name, `rank`, available_at,
             CASE WHEN available_at > v_now THEN {STATE_DELAYED}
                  WHEN group_name IS NULL THEN {STATE_READY} ELSE {STATE_BLOCKED} END
-        INTO v_successor_group, v_successor_ranking, v_successor_time, v_successor_state
+        INTO v_successor_group, v_successor_rank, v_successor_time, v_successor_state
         FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
         WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR}
         FOR UPDATE;
@@ -84,7 +84,7 @@ BEGIN
         SELECT IFNULL(MAX(available_at), v_successor_time) INTO v_successor_time
         FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
         WHERE state_or_worker = {STATE_BLOCKED} AND queue = v_queue
-            AND block_key = CONCAT(v_successor_group, X'00') AND ranking = v_successor_ranking
+            AND block_key = CONCAT(v_successor_group, X'00') AND `rank` = v_successor_rank
             AND available_at > v_now;
     END IF;
     IF v_successor_state IS NOT NULL THEN

@@ -10,7 +10,7 @@
 -- (tx_statement.c).
 CREATE FUNCTION jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
-    p_ranking INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,
+    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,
     p_reject BOOLEAN, p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_group VARBINARY(128),
     p_journaled BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
 )
@@ -20,7 +20,7 @@ BEGIN
     DECLARE v_id VARBINARY(128);
     DECLARE v_result VARBINARY(16);
 
-    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_ranking, p_delay_ms, p_at, p_key,
+    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_key,
         p_replace, p_reject, p_max_wait_ms, p_idempotent, p_group, p_journaled, p_header, p_body,
         v_id, v_result);
     RETURN CONCAT(v_result, ' ', v_id);

@@ -16,7 +16,7 @@ CREATE PROCEDURE jobqueue_store_job(
     p_name VARBINARY(255),
     p_version INT,
     -- 9 minus the priority.
-    p_ranking INT,
+    p_rank INT,
     p_delay_ms BIGINT,
     -- An absolute time that overrides p_delay_ms, or 0.
     p_at BIGINT,
@@ -195,7 +195,7 @@ BEGIN
             SELECT IFNULL(MAX(available_at), v_available_at) INTO v_available_at
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
             WHERE state_or_worker = {STATE_BLOCKED} AND queue = p_queue AND block_key = v_block_key
-                AND ranking = p_ranking AND available_at > v_now;
+                AND `rank` = p_rank AND available_at > v_now;
         END IF;
         SET v_due = IF(v_job_state = {STATE_DELAYED}, v_available_at, NULL),
             v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN {KEY_SUCCESSOR}
@@ -229,7 +229,7 @@ BEGIN
             IF v_old_seq IS NULL THEN
                 INSERT INTO jobqueue_job
                 SET id = p_id, queue = p_queue, name = p_name, version = p_version,
-                    ranking = p_ranking,
+                    `rank` = p_rank,
                     state_or_worker = v_job_state, key_state = v_key_state, due = v_due,
                     enqueued_at = v_now, available_at = v_available_at,
                     deadline_base = v_now, journaled = p_journaled,
@@ -237,7 +237,7 @@ BEGIN
                     header = p_header, body = p_body;
             ELSE
                 UPDATE jobqueue_job
-                SET queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
+                SET queue = p_queue, name = p_name, version = p_version, `rank` = p_rank,
                     state_or_worker = v_job_state, key_state = v_key_state, due = v_due,
                     enqueued_at = v_now, available_at = v_available_at,
                     deadline_base = v_now, journaled = p_journaled,
@@ -265,7 +265,7 @@ BEGIN
         -- Step 5: update the other job. An overwritten job keeps its retention flags.
         IF v_overwrite THEN
             UPDATE jobqueue_job
-            SET name = p_name, version = p_version, ranking = p_ranking, body = p_body,
+            SET name = p_name, version = p_version, `rank` = p_rank, body = p_body,
                 header = IF(v_has_retention AND SUBSTRING(header, 4, 3) = RETENTION_TAG,
                     INSERT(p_header, 4, 14, CONCAT(SUBSTRING(header, 4, 13),
                         GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(p_header, 17, 1)))),

@@ -20,18 +20,18 @@ WHERE id = :queue;
 
 -- name: get_key
 -- params: queue, key
-SELECT value FROM jobqueue_key WHERE queue = :queue AND key = :key;
+SELECT value FROM jobqueue_kv WHERE queue = :queue AND key = :key;
 
 -- name: get_key_range
 -- params: queue, from, to
-SELECT key, value FROM jobqueue_key WHERE queue = :queue AND key >= :from AND key < :to
+SELECT key, value FROM jobqueue_kv WHERE queue = :queue AND key >= :from AND key < :to
 ORDER BY key;
 
 -- name: set_key
 -- params: queue, key, value
-INSERT INTO jobqueue_key (queue, key, value) VALUES (:queue, :key, :value)
+INSERT INTO jobqueue_kv (queue, key, value) VALUES (:queue, :key, :value)
 ON CONFLICT DO UPDATE SET value = excluded.value;
 
 -- name: delete_key
 -- params: queue, key
-DELETE FROM jobqueue_key WHERE queue = :queue AND key = :key;
+DELETE FROM jobqueue_kv WHERE queue = :queue AND key = :key;

@@ -120,7 +120,7 @@ UPDATE jobqueue_queue AS q SET check_at = CASE
     WHEN capacity IS NOT NULL
         OR EXISTS (SELECT 1 FROM jobqueue_job WHERE queue = q.id)
         OR EXISTS (SELECT 1 FROM jobqueue_metric WHERE queue = q.id)
-        OR EXISTS (SELECT 1 FROM jobqueue_key WHERE queue = q.id)
+        OR EXISTS (SELECT 1 FROM jobqueue_kv WHERE queue = q.id)
         OR {has_journal(q)} OR {is_claimed(q)} OR wake_at <> 0 OR flags <> 0
     THEN :next_check
     ELSE {QUEUE_UNUSED}
