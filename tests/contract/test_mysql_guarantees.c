@@ -425,7 +425,7 @@ static void test_oversized_result_is_rejected(void **state)
     assert_ok(jobq__store_exchange(store, &x));
     assert_int_equal(s[0].result, JOBQ_EINVAL);
     assert_int_equal(s[1].result, 0);
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
+    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
     s[0].stored_result.n = 12 << 20;
     assert_int_equal(settle_with("w", s), 0);
     assert_int_equal(find_job("a")->stored_result.n, 12 << 20);

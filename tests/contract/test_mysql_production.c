@@ -397,7 +397,7 @@ static void expect_cheap_admin_operations(void)
     assert_reads_few_rows(assert_non_null(find_job("a")));
     assert_reads_few_rows(count_jobs("q"));
     assert_reads_few_rows(cancel_one("a"));
-    for (int state = JOBQ__SQL_READY; state <= JOBQ__SQL_DEAD; state++) {
+    for (int state = JOBQ_READY; state <= JOBQ_DEAD; state++) {
         jobq_list_params l = {
             .queue = TEXT("q"), .state = (uint8_t)state, .limit = 10, .out = &got};
 

@@ -363,7 +363,7 @@ static void test_connection_killed_during_call(void **state)
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
     close_client(client);
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
+    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
@@ -394,7 +394,7 @@ static void test_timed_out_exchange_is_terminated(void **state)
     assert_false(has_lock_waiter());
     close_client(client);
     assert_ptr_equal(original, store);
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
+    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
     assert_ok(jobq__store_exchange(short_timeout, &x));
     assert_int_equal(s.result, 0);
     jobq__store_free(short_timeout);

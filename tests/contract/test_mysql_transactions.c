@@ -300,7 +300,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_string_equal(push_by_statement(client, &item), "d conflict");
     run_sql(client, "COMMIT");
     mysql_close(client);
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_DELAYED);
+    assert_int_equal(find_job("a")->state, JOBQ_DELAYED);
     assert_true(find_job("a")->available_at_ms < store_now() + 40000);
     assert_memory_equal(find_job("a")->body.p, "\xff\0\x80'\\", 5);
     assert_null(find_job("b"));
@@ -513,12 +513,12 @@ static void test_done_in_a_transaction(void **state)
     run_sql(client, "INSERT INTO work VALUES(1)");
     assert_null(execute_statement(client, &r.statement));
     run_sql(client, "ROLLBACK");
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
+    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
     run_sql(client, "START TRANSACTION");
     run_sql(client, "INSERT INTO work VALUES(2)");
     assert_null(execute_statement(client, &r.statement));
     run_sql(client, "COMMIT");
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_DONE);
+    assert_int_equal(find_job("a")->state, JOBQ_DONE);
     assert_memory_equal(find_job("a")->stored_result.p, "result", 6);
     assert_int_equal(find_job("a")->body.n, 0);
     assert_true(find_job("a")->keep_until_ms > store_now());

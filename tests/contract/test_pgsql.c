@@ -867,7 +867,7 @@ static void test_push_with_generated_id(void **state)
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("a key");
     pass_time(61000, 61000);
-    assert_int_equal(find_job("later")->state, JOBQ__SQL_READY);
+    assert_int_equal(find_job("later")->state, JOBQ_READY);
     assert_ok(jobq__store_queues(store, &queues));
     assert_int_equal(queues.count, 1);
     jobq__batch_free(&queues);
@@ -1012,7 +1012,7 @@ static void test_cancel_race_and_failure_hook(void **state)
     c.id = TEXT("b");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
-    assert_int_equal(find_job("b")->state, JOBQ__SQL_DEAD);
+    assert_int_equal(find_job("b")->state, JOBQ_DEAD);
     reserve_one("v", "\x01q", "hook");
 }
 

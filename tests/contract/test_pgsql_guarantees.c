@@ -650,7 +650,7 @@ static void test_statement_in_a_transaction(void **state)
     run_sql(client, "COMMIT");
     PQfinish(client);
     job = find_job("a");
-    assert_int_equal(job->state, JOBQ__SQL_DELAYED);
+    assert_int_equal(job->state, JOBQ_DELAYED);
     assert_int_equal(job->priority, 3);
     assert_true(job->available_at_ms > store_now() + 80000);
     assert_int_equal(job->body.n, 4);
@@ -737,12 +737,12 @@ static void test_done_in_a_transaction(void **state)
     run_sql(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_tx_statement(client, &r.statement), "t");
     run_sql(client, "ROLLBACK"); /* undoes both the insert and the completion */
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
+    assert_int_equal(find_job("a")->state, JOBQ_RESERVED);
     run_sql(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_tx_statement(client, &r.statement), "t");
     run_sql(client, "COMMIT");
     job = find_job("a");
-    assert_int_equal(job->state, JOBQ__SQL_DONE);
+    assert_int_equal(job->state, JOBQ_DONE);
     assert_int_equal(job->body.n, 0);
     assert_memory_equal(job->stored_result.p, "job result", 10);
     assert_int_equal(job->history_count, 1);

@@ -1014,7 +1014,7 @@ static void test_push_in_a_transaction(void **state)
     assert_string_equal(push_by_statement(db, &item), "d conflict");
     run_sql(db, "COMMIT");
     sqlite3_close(db);
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_DELAYED);
+    assert_int_equal(find_job("a")->state, JOBQ_DELAYED);
     assert_null(find_job("b"));
     assert_null(find_job("c"));
     reserve_one("w", "q", "d");
@@ -1120,7 +1120,7 @@ static void test_done_with_its_result(void **state)
         assert_non_null(execute_statement(db, &r.statement));
         sqlite3_close(db);
     }
-    assert_int_equal(find_job("a")->state, JOBQ__SQL_DONE);
+    assert_int_equal(find_job("a")->state, JOBQ_DONE);
     assert_memory_equal(find_job("a")->stored_result.p, "result", 6);
     assert_int_equal(find_job("a")->history_count, 1);
     assert_true(find_job("a")->body.n > 0);
@@ -1512,7 +1512,7 @@ static void run_every_operation(void)
     jobq_cancel_params cancel = {.id = TEXT("b"), .history = TEXT("entry")};
     jobq_clear_params clear = {.queue = item.queue, .limit = 10};
     jobq_read_metrics_params metrics = {.queue = item.queue, .out = &statements};
-    jobq_list_params dead = {.state = JOBQ__SQL_DEAD, .limit = 2, .out = &statements};
+    jobq_list_params dead = {.state = JOBQ_DEAD, .limit = 2, .out = &statements};
 
     assert_ok(jobq__store_capacity(store, &limit));
     push_job("a", "q");

@@ -14,11 +14,11 @@
  * waits for its unique key) stays delayed, and so does a job that will become blocked. */
 static uint8_t reported_state(const mem_job *job, int64_t now_ms)
 {
-    if (job->state == MEM_DELAYED && !job->is_successor && !job->group.p &&
+    if (job->state == JOBQ_DELAYED && !job->is_successor && !job->group.p &&
         job->available_at_ms <= now_ms)
-        return MEM_READY;
-    if (job->state == MEM_RESERVED && jobq__memory_lease_expired(job->worker))
-        return MEM_READY;
+        return JOBQ_READY;
+    if (job->state == JOBQ_RESERVED && jobq__memory_lease_expired(job->worker))
+        return JOBQ_READY;
     return job->state;
 }
 
@@ -50,7 +50,7 @@ static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t
     r->keep_until_ms = jobq__memory_has_ended(job) ? job->keep_until_ms : 0;
     r->reason = job->reason;
     r->state = reported_state(job, now_ms);
-    if (r->state != MEM_RESERVED)
+    if (r->state != JOBQ_RESERVED)
         return 0;
     r->reserved_until_ms = job->worker->lease_expires_at_boot_ms + now_ms - jobq__clock_boot_ms();
     return jobq__batch_copy_slice(out, &r->reserved_by, job->worker->id) ? 0 : jobq__error_nomem();
@@ -72,15 +72,15 @@ static void get_sort_key(const mem_job *job, uint8_t state, int64_t part[3])
 {
     part[0] = part[1] = 0;
     part[2] = job->seq;
-    if (state == MEM_READY || state == MEM_BLOCKED)
+    if (state == JOBQ_READY || state == JOBQ_BLOCKED)
         part[0] = JOBQ__TOP_PRIORITY - job->priority;
-    if (state == MEM_READY)
+    if (state == JOBQ_READY)
         part[0] = 2 * part[0] + !(job->admission & JOBQ_ADMISSION_ADMITTED);
-    if (state == MEM_BLOCKED && job->goes_first)
+    if (state == JOBQ_BLOCKED && job->goes_first)
         part[0] -= JOBQ__TOP_PRIORITY + 1;
-    if (state == MEM_READY || state == MEM_DELAYED || state == MEM_BLOCKED)
+    if (state == JOBQ_READY || state == JOBQ_DELAYED || state == JOBQ_BLOCKED)
         part[1] = job->available_at_ms;
-    if (state == MEM_DEAD) { /* newest first */
+    if (state == JOBQ_DEAD) { /* newest first */
         part[1] = -job->died_at_ms;
         part[2] = -job->seq;
     }
@@ -91,9 +91,9 @@ static bool matches(const mem_job *job, const jobq_list_params *l, int64_t now_m
     if (reported_state(job, now_ms) != l->state ||
         (l->queue.p && !jobq__slice_equal(job->queue, l->queue)))
         return false;
-    if (l->state == MEM_BLOCKED && l->group.p)
+    if (l->state == JOBQ_BLOCKED && l->group.p)
         return jobq__slice_equal(job->group, l->group);
-    if (l->state != MEM_DEAD)
+    if (l->state != JOBQ_DEAD)
         return true;
     return (!l->name.p || jobq__slice_equal(job->name, l->name)) &&
            (l->reason == 0 || job->reason == l->reason) &&
@@ -126,7 +126,7 @@ static const mem_job *next_job(const mem_store *store, const jobq_list_params *l
         if (!matches(job, l, now_ms))
             continue;
         get_sort_key(job, l->state, candidate.key.part);
-        if (l->state == MEM_BLOCKED)
+        if (l->state == JOBQ_BLOCKED)
             candidate.group = job->group;
         if ((cursor->key.set && compare_positions(&candidate, cursor) <= 0) ||
             (best && compare_positions(&candidate, &best_position) > 0))
@@ -179,7 +179,7 @@ int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
             continue;
         if (by_state[state])
             *by_state[state] += 1;
-        if (state == MEM_READY &&
+        if (state == JOBQ_READY &&
             (counts.oldest_ready_at_ms == 0 || job->available_at_ms < counts.oldest_ready_at_ms))
             counts.oldest_ready_at_ms = job->available_at_ms;
     }
@@ -229,7 +229,7 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
 {
     mem_job *job = jobq__memory_by_id(store, id);
 
-    if (!job || job->state != MEM_DEAD)
+    if (!job || job->state != JOBQ_DEAD)
         return JOBQ_ENOTFOUND;
     if (m->action == JOBQ_UPDATE_DEAD_RETRY && job->keep_until_ms > 0 &&
         job->keep_until_ms <= jobq__memory_now_ms(store))

@@ -116,7 +116,7 @@ static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_para
         return jobq__error_nomem();
     jobq__memory_release_key(store, job);
     job->is_successor = false;
-    job->state = MEM_DEAD;
+    job->state = JOBQ_DEAD;
     job->reason = c->reason;
     job->died_at_ms = jobq__memory_now_ms(store);
     job->keep_until_ms = c->keep_ms > 0 ? job->died_at_ms + c->keep_ms : 0;
@@ -143,7 +143,7 @@ int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
     c->result = JOBQ_ENOTFOUND;
     if (!job || jobq__memory_has_ended(job))
         return 0;
-    if (job->state == MEM_RESERVED) {
+    if (job->state == JOBQ_RESERVED) {
         if (job->cancel != JOBQ_CANCEL_HARD)
             job->cancel = c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
         store->control_version++;
@@ -163,7 +163,7 @@ int jobq__memory_clear(void *handle, jobq_clear_params *c)
     c->more = false;
     for (mem_job *job = store->first; job && !c->more; job = next) {
         next = job->next;
-        if (job->state == MEM_RESERVED || jobq__memory_has_ended(job) ||
+        if (job->state == JOBQ_RESERVED || jobq__memory_has_ended(job) ||
             !jobq__slice_equal(job->queue, c->queue))
             continue;
         c->more = c->cleared == c->limit;

@@ -12,7 +12,7 @@ static int check_job(jobq_audit *a, const mem_job *job, jobq_orphan_record ***li
 {
     jobq_slice id;
 
-    if (job->state != MEM_RESERVED || job->worker) {
+    if (job->state != JOBQ_RESERVED || job->worker) {
         a->seen[job->state]++;
         return 0;
     }

@@ -36,7 +36,7 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
     jobq__memory_release_key(store, job);
     if (s->keep_tombstone) /* keep the job only to detect a repeated push of its id */
         job->body.n = 0;
-    job->state = MEM_DONE;
+    job->state = JOBQ_DONE;
     job->cancel = JOBQ_CANCEL_NONE;
     job->keep_until_ms = now_ms + s->keep_ms;
 }
@@ -52,7 +52,7 @@ static void settle_retry(const mem_store *store, mem_job *job, const jobq_settle
     job->was_rescued = false;
     job->available_at_ms = now_ms + (is_delayed ? s->delay_ms : 0);
     if (is_delayed) {
-        job->state = MEM_DELAYED;
+        job->state = JOBQ_DELAYED;
         jobq__memory_record_change(job, admission, JOBQ_JOB_EVENT_NONE);
     } else {
         jobq__memory_make_available(store, job, admission);
@@ -65,7 +65,7 @@ static void settle_dead(mem_store *store, mem_job *job, const jobq_settlement *s
     job->keep_until_ms = s->keep_ms > 0 ? now_ms + s->keep_ms : 0;
     put_counters(job, &s->counters);
     job->was_rescued = false;
-    job->state = MEM_DEAD;
+    job->state = JOBQ_DEAD;
     job->cancel = JOBQ_CANCEL_NONE;
     job->reason = s->reason;
     job->died_at_ms = now_ms;
@@ -103,7 +103,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     mem_job *job = jobq__memory_by_id(store, s->id);
 
     s->result = JOBQ_ELEASE;
-    if (!job || job->state != MEM_RESERVED || job->worker != worker ||
+    if (!job || job->state != JOBQ_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
     if (!store_details(job, s) || !prepare_entries(job, s) ||
@@ -122,7 +122,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     else if (s->op == JOBQ_OP_BLOCK && job->group.p)
         jobq__memory_block(store, job, /* goes_first */ job->admission != 0);
     else
-        job->state = MEM_READY;
+        job->state = JOBQ_READY;
     return 0;
 }
 
@@ -144,7 +144,7 @@ static mem_job *find_next_job(const mem_store *store, jobq_slice queue, bool inc
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_READY && (include_rescued || !job->was_rescued) &&
+        if (job->state == JOBQ_READY && (include_rescued || !job->was_rescued) &&
             jobq__slice_equal(job->queue, queue) && (!best || jobq__memory_runs_before(job, best)))
             best = job;
     return best;
@@ -157,7 +157,7 @@ static bool reserve_job(mem_store *store, mem_job *job, const jobq_exchange *x)
 
     if (!worker)
         return false;
-    job->state = MEM_RESERVED;
+    job->state = JOBQ_RESERVED;
     job->worker = worker;
     job->fence++; /* a delivery count that is never reset */
     job->counters.deliveries++;
@@ -188,8 +188,8 @@ static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice que
 static void undo_reservations(mem_store *store, uint64_t nonce)
 {
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_RESERVED && job->nonce > nonce) {
-            job->state = MEM_READY;
+        if (job->state == JOBQ_RESERVED && job->nonce > nonce) {
+            job->state = JOBQ_READY;
             job->fence--;
             job->counters.deliveries--;
         }

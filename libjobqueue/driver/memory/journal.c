@@ -220,7 +220,7 @@ static void keep_group_order(const mem_store *store, mem_job *job)
     const int64_t now_ms = jobq__memory_now_ms(store);
 
     for (const mem_job *other = store->first; other; other = other->next)
-        if (other->state == MEM_BLOCKED && other->available_at_ms > now_ms &&
+        if (other->state == JOBQ_BLOCKED && other->available_at_ms > now_ms &&
             other->available_at_ms > job->available_at_ms && other->home == job->home &&
             other->priority == job->priority && jobq__slice_equal(other->group, job->group))
             job->available_at_ms = other->available_at_ms;
@@ -229,7 +229,7 @@ static void keep_group_order(const mem_store *store, mem_job *job)
 void jobq__memory_make_available(const mem_store *store, mem_job *job, uint8_t admission)
 {
     if (!job->group.p || admission & JOBQ_ADMISSION_ADMITTED)
-        job->state = MEM_READY;
+        job->state = JOBQ_READY;
     else
         jobq__memory_block(store, job, /* goes_first */ admission != 0);
 }
@@ -238,7 +238,7 @@ void jobq__memory_block(const mem_store *store, mem_job *job, bool goes_first)
 {
     keep_group_order(store, job);
     jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_NONE);
-    job->state = MEM_BLOCKED;
+    job->state = JOBQ_BLOCKED;
     job->goes_first = goes_first;
     job->was_rescued = false;
     add_arrival(job->home, job->spare_arrival);
@@ -257,7 +257,7 @@ static mem_job *first_blocked(const mem_store *store, const mem_queue *queue, jo
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_BLOCKED && job->home == queue &&
+        if (job->state == JOBQ_BLOCKED && job->home == queue &&
             (!best || is_admitted_before(job, best)) && jobq__slice_equal(job->group, group))
             best = job;
     return best;
@@ -278,7 +278,7 @@ int64_t jobq__memory_admit(mem_store *store, const mem_queue *queue,
 
         if (!job)
             break;
-        job->state = MEM_READY;
+        job->state = JOBQ_READY;
         job->admission = admission->flags;
         job->available_at_ms = now_ms;
     }

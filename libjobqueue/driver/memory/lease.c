@@ -49,7 +49,7 @@ static int64_t count_reserved(const mem_store *store, const mem_worker *worker)
     int64_t n = 0;
 
     for (const mem_job *job = store->first; job; job = job->next)
-        n += job->state == MEM_RESERVED && job->worker == worker;
+        n += job->state == JOBQ_RESERVED && job->worker == worker;
     return n;
 }
 
@@ -146,7 +146,7 @@ int jobq__memory_list_reserved(void *handle, jobq_slice id, jobq_batch *out)
     const mem_worker *worker = jobq__memory_worker(store, id);
 
     for (const mem_job *job = store->first; job && worker; job = job->next)
-        if (job->state == MEM_RESERVED && job->worker == worker &&
+        if (job->state == JOBQ_RESERVED && job->worker == worker &&
             !jobq__memory_add_delivery(job, out, /* keys_only */ true))
             return jobq__error_nomem();
     return 0;
@@ -189,7 +189,7 @@ static mem_job *first_due(const mem_store *store, int64_t now_ms)
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_DELAYED && !job->is_successor && job->available_at_ms <= now_ms &&
+        if (job->state == JOBQ_DELAYED && !job->is_successor && job->available_at_ms <= now_ms &&
             (!best || job->available_at_ms < best->available_at_ms))
             best = job;
     return best;
@@ -234,7 +234,7 @@ static void rescue_job(mem_job *job, const jobq_maintenance *m)
     } else {
         job->counters.stalls++;
     }
-    job->state = MEM_READY;
+    job->state = JOBQ_READY;
     job->was_rescued = true;
     job->worker = NULL;
     worker->lost_jobs = true;
@@ -245,7 +245,7 @@ static void rescue_expired(mem_store *store, jobq_maintenance *m)
     mem_worker *next;
 
     for (mem_job *job = store->first; job && m->handled < m->limit; job = job->next)
-        if (job->state == MEM_RESERVED && jobq__memory_lease_expired(job->worker)) {
+        if (job->state == JOBQ_RESERVED && jobq__memory_lease_expired(job->worker)) {
             rescue_job(job, m);
             m->handled++;
         }
@@ -278,7 +278,7 @@ int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const m
     int64_t due = 0, wall_minus_boot = jobq__memory_now_ms(store) - jobq__clock_boot_ms();
 
     for (const mem_job *job = store->first; job; job = job->next) {
-        if (job->state == MEM_DELAYED && !job->is_successor)
+        if (job->state == JOBQ_DELAYED && !job->is_successor)
             jobq__keep_earliest(&due, job->available_at_ms);
         if (jobq__memory_has_ended(job) && job->keep_until_ms > 0)
             jobq__keep_earliest(&due, job->keep_until_ms);

@@ -13,8 +13,6 @@
 
 #include "driver/common.h"
 
-/* The values of jobq_record.state. */
-enum { MEM_READY, MEM_DELAYED, MEM_RESERVED, MEM_DONE, MEM_DEAD, MEM_BLOCKED };
 enum { MEM_BUCKET_COUNT = 4096 };
 
 typedef struct mem_worker {
@@ -204,7 +202,7 @@ int jobq__memory_wait(void *handle, const jobq_wait *w);
 
 static inline bool jobq__memory_has_ended(const mem_job *job)
 {
-    return job->state == MEM_DONE || job->state == MEM_DEAD;
+    return job->state == JOBQ_DONE || job->state == JOBQ_DEAD;
 }
 
 static inline jobq_lease_token jobq__memory_token(const mem_job *job)

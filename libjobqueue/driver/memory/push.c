@@ -90,7 +90,7 @@ void jobq__memory_remove(mem_store *store, mem_job *job)
 
 bool jobq__memory_purge(mem_store *store, mem_job *job)
 {
-    if (job->state == MEM_DEAD) {
+    if (job->state == JOBQ_DEAD) {
         if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
             return false;
         jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DEAD_DELETED);
@@ -115,7 +115,7 @@ static mem_job *make_job(const jobq_push *item, int64_t now_ms)
         return NULL;
     job->enqueued_at_ms = job->deadline_base_ms = now_ms;
     job->available_at_ms = due_time_ms(item, now_ms);
-    job->state = job->available_at_ms > now_ms ? MEM_DELAYED : MEM_READY;
+    job->state = job->available_at_ms > now_ms ? JOBQ_DELAYED : JOBQ_READY;
     job->version = item->version;
     job->priority = item->priority;
     job->journaled = item->journaled;
@@ -185,7 +185,7 @@ static bool is_full(mem_store *store, const mem_queue *queue)
     int64_t count = 0;
 
     for (const mem_job *job = store->first; job && queue->capacity > 0; job = job->next)
-        count += job->state != MEM_DONE && jobq__slice_equal(job->queue, queue->name);
+        count += job->state != JOBQ_DONE && jobq__slice_equal(job->queue, queue->name);
     return queue->capacity > 0 && count >= queue->capacity;
 }
 
@@ -204,7 +204,7 @@ static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool is
     job->home = queue;
     job->is_successor = is_successor;
     if (is_successor)
-        job->state = MEM_DELAYED;
+        job->state = JOBQ_DELAYED;
     link_job(store, job);
     item->result = is_successor ? JOBQ_PUSH_REPLACED : JOBQ_PUSH_STORED;
     return 0;
@@ -243,7 +243,7 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     job->available_at_ms = due_ms;
     jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_NONE);
     if (job->is_successor || due_ms > now_ms)
-        job->state = MEM_DELAYED;
+        job->state = JOBQ_DELAYED;
     else
         jobq__memory_make_available(store, job, 0);
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
@@ -261,7 +261,7 @@ static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *ite
         item->result = JOBQ_PUSH_CONFLICT;
         return 0;
     }
-    if (successor || owner->state != MEM_RESERVED)
+    if (successor || owner->state != JOBQ_RESERVED)
         return replace_job(store, successor ? successor : owner, item, now_ms);
     rc = insert_job(store, item, now_ms, /* is_successor */ true);
     if (rc == 0 && item->result == JOBQ_PUSH_REPLACED) {
@@ -318,7 +318,7 @@ int jobq__memory_push_all(mem_store *store, jobq_push *items, size_t n, bool mus
     }
     /* New jobs are blocked only now, so that a failed push leaves nothing in the journal. */
     for (mem_job *job = before ? before->next : store->first; job; job = job->next)
-        if (job->state == MEM_READY)
+        if (job->state == JOBQ_READY)
             jobq__memory_make_available(store, job, 0);
     return 0;
 }

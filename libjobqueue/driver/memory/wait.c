@@ -9,7 +9,7 @@
 static bool has_ready(const mem_store *store, const jobq_wait *w)
 {
     for (const mem_job *job = store->first; job; job = job->next)
-        for (size_t i = 0; i < w->queue_count && job->state == MEM_READY; i++)
+        for (size_t i = 0; i < w->queue_count && job->state == JOBQ_READY; i++)
             if (jobq__slice_equal(job->queue, w->queues[i]))
                 return true;
     return false;

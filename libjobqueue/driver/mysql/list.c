@@ -13,11 +13,11 @@
 enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP };
 
 static const char *const page_queries[][2] = {
-    [JOBQ__SQL_READY] = {PAGE_QUERIES(SQL_PAGE_FROM_READY)},
-    [JOBQ__SQL_DELAYED] = {PAGE_QUERIES(SQL_PAGE_FROM_DELAYED)},
-    [JOBQ__SQL_RESERVED] = {PAGE_QUERIES(SQL_PAGE_FROM_RESERVED)},
-    [JOBQ__SQL_DONE] = {PAGE_QUERIES(SQL_PAGE_FROM_DONE)},
-    [JOBQ__SQL_DEAD] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD)},
+    [JOBQ_READY] = {PAGE_QUERIES(SQL_PAGE_FROM_READY)},
+    [JOBQ_DELAYED] = {PAGE_QUERIES(SQL_PAGE_FROM_DELAYED)},
+    [JOBQ_RESERVED] = {PAGE_QUERIES(SQL_PAGE_FROM_RESERVED)},
+    [JOBQ_DONE] = {PAGE_QUERIES(SQL_PAGE_FROM_DONE)},
+    [JOBQ_DEAD] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD)},
     [JOBQ_BLOCKED] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED)},
     [BLOCKED_IN_GROUP] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED_IN_GROUP)},
     [DEAD_IN_ALL_QUEUES] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD_IN_ALL_QUEUES)},
@@ -47,7 +47,7 @@ int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
 
 static int choose_listing(const jobq_list_params *params)
 {
-    if (params->state == JOBQ__SQL_DEAD && !params->queue.p)
+    if (params->state == JOBQ_DEAD && !params->queue.p)
         return DEAD_IN_ALL_QUEUES;
     return params->state == JOBQ_BLOCKED && params->group.p ? BLOCKED_IN_GROUP : params->state;
 }

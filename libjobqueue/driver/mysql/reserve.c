@@ -51,7 +51,7 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
         return jobq__error_nomem();
     job->queue = queue;
     job->was_rescued = was_rescued;
-    job->state = JOBQ__SQL_RESERVED;
+    job->state = JOBQ_RESERVED;
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - row->integer(row, JOB_RANK));
     job->available_at_ms = jobq__sql_available_time(row->integer(row, JOB_AVAILABLE_AT));
     job->version = (int32_t)row->integer(row, JOB_VERSION);

@@ -34,7 +34,7 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     const PGresult *res = rows->res;
     const int row = rows->row;
 
-    job->state = JOBQ__SQL_RESERVED;
+    job->state = JOBQ_RESERVED;
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - jobq__pgsql_integer(res, row, COLUMN_RANK));
     if (job->priority > JOBQ__TOP_PRIORITY) /* a corrupt row; the rank is used as an array index */
         job->priority = 0;

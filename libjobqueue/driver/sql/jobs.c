@@ -146,7 +146,7 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
         if (!job || !rows->copy(rows, ID, out, &job->id) ||
             !rows->copy(rows, QUEUE, out, &job->queue))
             return jobq__error_nomem();
-        job->state = JOBQ__SQL_RESERVED;
+        job->state = JOBQ_RESERVED;
         job->fence = rows->integer(rows, FENCE);
         job->cancel = (uint8_t)rows->integer(rows, CANCEL);
         job->token =

@@ -14,9 +14,6 @@
 
 #include "driver/common.h"
 
-/* The values of jobq_record.state. */
-enum { JOBQ__SQL_READY, JOBQ__SQL_DELAYED, JOBQ__SQL_RESERVED, JOBQ__SQL_DONE, JOBQ__SQL_DEAD };
-
 /* An admission stores its time minus this offset in available_at. The result is negative, so the
  * job sorts before the other ready jobs of its priority without a further index column. */
 #define JOBQ__ADMITTED_OFFSET INT64_C(1125899906842624) /* 2^50 */
@@ -72,7 +69,7 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
 
 /* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row.
  *
- * Columns: queue, state (JOBQ__SQL_READY, ...), rank (9 minus the priority), available_at, id,
+ * Columns: queue, state (JOBQ_READY, ...), rank (9 minus the priority), available_at, id,
  * name, version, unique_key, the columns of jobq__sql_read_counters, died_at, reason, rescued,
  * reserved_by, reserved_until, cancel, header, body, error, history, result, keep_until, group,
  * admission, journaled. */

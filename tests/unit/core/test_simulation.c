@@ -383,7 +383,7 @@ static int faulty_commit(void *store, jobq_kv_commit *commit)
         return finish_call(fault, 0);
     /* The last commit that finds a job blocked is the one that admits it. */
     for (const mem_job *job = ((mem_store *)store)->first; job; job = job->next)
-        if (job->state == MEM_BLOCKED)
+        if (job->state == JOBQ_BLOCKED)
             sim.admitted_ms[job->seq] = now();
     rc = sim.memory->kv_commit(store, commit);
     reached.lost_claims += commit->result == JOBQ_COMMIT_CLAIM_LOST;
