@@ -1,4 +1,4 @@
-# Runs the commands of .ci/run, one per job. ./dev installs the Debian packages that each command needs.
+# Runs the checks of .ci/run in parallel, with one job per store. ./dev installs the Debian packages that each command needs.
 name: CI
 
 on:
@@ -29,7 +29,7 @@ jobs:
       - run: '"$RUNNER_TEMP/ruff/bin/ruff" check'
 
   check:
-    name: ./dev ${{ matrix.command }}
+    name: ${{ matrix.store || matrix.command }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
@@ -39,7 +39,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [test, test --slow, lint, asan unit contract, asan --fast server integration, tsan --fast server]
+        include:
+          - store: sqlite
+          - store: redis
+          - store: postgres
+          - store: mariadb
+          - command: test frameworks docs examples unit tools fuzz dashboard package
+          - command: lint
+          - command: asan unit contract
+          - command: asan --fast server integration
+          - command: tsan --fast server
+    env:
+      JOBQUEUE_TEST_STORES: ${{ matrix.store }}
+      STORE_TESTS: test faults contract phpt interop laravel symfony integration python cli server fpm
     steps:
       - name: Install git, which the checkout and the packaging tests need
         run: |
@@ -47,9 +59,9 @@ jobs:
           apt-get install -y --no-install-recommends git ca-certificates
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
-      - if: matrix.command == 'test --slow'
+      - if: contains(matrix.command, 'frameworks')
         uses: mamba-org/setup-micromamba@v2
-      - run: ./dev ${{ matrix.command }}
+      - run: ./dev ${{ matrix.command || env.STORE_TESTS }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
