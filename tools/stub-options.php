@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Part of tools/gen-arginfo. Expands `mixed ...$options` in the class stubs into one parameter per option, so that IDEs
@@ -56,8 +57,9 @@ function options(string $file, string $section): array
     $options = [];
     foreach ($rows as [, $name, $kind, $allowed, $default, $description]) {
         [$type, $analysed] = KINDS[$kind] ?? fail("the option $name has the unknown type $kind; add it to KINDS");
-        if (str_starts_with($description, 'Python:'))
+        if (str_starts_with($description, 'Python:')) {
             continue;
+        }
         [$type, $analysed] = WIDER[$name] ?? [$type, $analysed];
         if ($kind === 'keyword' && preg_match('/^\w+(, \w+)*( or \w+)$/', $allowed)) {
             $analysed = "'" . implode("'|'", preg_split('/, | or /', $allowed)) . "'|null";
@@ -76,14 +78,15 @@ function expand(string $class, string $comment, string $signature, string $file)
     [$section, $extra] = METHODS["$class::$m[1]"] ?? fail("$class::$m[1] takes options but is not listed in METHODS");
     $tags = $parameters = '';
     foreach (options($file, $section) + $extra as $name => $option) {
-        if (preg_match("/\\$$name\\b/", $signature))
+        if (preg_match("/\\$$name\\b/", $signature)) {
             continue;
+        }
         [$type, $analysed, $description] = $option;
         $tags .= "     * @param $type \$$name $description\n" . ($analysed === $type ? '' : "     * @phpstan-param $analysed \$$name\n");
         $parameters .= ", $type \$$name = " . ($option[3] ?? 'null');
     }
     /* The description of $options may span several lines. */
-    $comment = preg_replace_callback('/^     \* @param mixed \$options .*\n(?:     \*     .*\n)*/m', fn () => $tags, $comment, 1, $count);
+    $comment = preg_replace_callback('/^     \* @param mixed \$options .*\n(?:     \*     .*\n)*/m', fn() => $tags, $comment, 1, $count);
     $count === 1 or fail("the comment of $class::$m[1] does not describe \$options");
     return $comment . str_replace(', mixed ...$options', $parameters, $signature);
 }
@@ -92,8 +95,9 @@ function expand(string $class, string $comment, string $signature, string $file)
 function item(string $file): string
 {
     $shape = 'array{0: string, 1?: mixed';
-    foreach (options($file, 'Push') as $name => [, $analysed])
+    foreach (options($file, 'Push') as $name => [, $analysed]) {
         $shape .= ", $name?: $analysed";
+    }
     return $shape . ', context?: array<string, string>, guard?: ' . GUARD[1] . '}';
 }
 

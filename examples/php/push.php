@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Pushes a few jobs into $JOBQUEUE_DSN (default: sqlite:jobqueue.db).

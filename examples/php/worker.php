@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Returns the application's worker. Both `work --bootstrap=worker.php` and the artisan script load this file.

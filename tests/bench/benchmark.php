@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The base class of the benchmarks, with helpers that start subprocesses and inspect them through /proc and strace.
@@ -45,8 +46,9 @@ final class Subprocess
 
     public function await(): void
     {
-        while ($this->isRunning())
+        while ($this->isRunning()) {
             usleep(5_000);
+        }
         proc_close($this->process);
     }
 
@@ -149,8 +151,9 @@ abstract class Benchmark
     /* Yields three repetitions, and up to two more while the time limit lasts. With --quick, yields two. */
     protected function repetitions(float $seconds): Generator
     {
-        for ($i = 1, $end = microtime(true) + $seconds; $i <= ($this->quick ? 2 : 5) && ($i <= 3 || microtime(true) < $end); $i++)
+        for ($i = 1, $end = microtime(true) + $seconds; $i <= ($this->quick ? 2 : 5) && ($i <= 3 || microtime(true) < $end); $i++) {
             yield $i;
+        }
     }
 
     /* Returns the DSN of an empty store, and clears the ledger in which the workers record their jobs. */
@@ -167,18 +170,21 @@ abstract class Benchmark
 
     protected function awaitLedgerLines(int $lines, float $seconds): void
     {
-        for ($end = microtime(true) + $seconds; count($this->ledger()) < $lines; usleep(5_000))
-            if (microtime(true) > $end)
+        for ($end = microtime(true) + $seconds; count($this->ledger()) < $lines; usleep(5_000)) {
+            if (microtime(true) > $end) {
                 throw new RuntimeException("fewer than $lines jobs were started in $seconds s");
+            }
+        }
     }
 
     /* ---- processes ------------------------------------------------------------------------------ */
 
     private function command(string $function, array $arguments): array
     {
-        if (str_starts_with($function, 'python_'))
+        if (str_starts_with($function, 'python_')) {
             return ['env', "PYTHONPATH=$this->build/bench/python", 'PYTHONDONTWRITEBYTECODE=1', getenv('PYTHON') ?: 'python3',
                 __DIR__ . '/python_subprocess.py', substr($function, 7), ...array_map('strval', $arguments)];
+        }
         $extension = $function === 'bare' ? [] : ['-d', "extension=$this->binaries/jobqueue.so"];
         return [PHP_BINARY, ...$extension, __DIR__ . '/subprocess.php', $function, ...array_map('strval', $arguments)];
     }
@@ -191,8 +197,9 @@ abstract class Benchmark
     protected function startInteractive(string $function, mixed ...$arguments): Subprocess
     {
         $subprocess = new Subprocess($this->command($function, $arguments), interactive: true);
-        if ($subprocess->line() !== 'open')
+        if ($subprocess->line() !== 'open') {
             throw new RuntimeException("$function did not start");
+        }
         return $subprocess;
     }
 
@@ -202,8 +209,9 @@ abstract class Benchmark
         $this->call('push_paced', $dsn, 1, 0);
         $this->call('drain', $dsn, 1, 0, '/dev/null');
         $worker = $this->start('serve', $dsn, $this->ledger, $processes);
-        for ($end = microtime(true) + 10; count($worker->pids()) < $processes + 2 /* master, dispatcher */ && microtime(true) < $end;)
+        for ($end = microtime(true) + 10; count($worker->pids()) < $processes + 2 /* master, dispatcher */ && microtime(true) < $end;) {
             usleep(5_000);
+        }
         usleep(300_000);
         return $worker;
     }
@@ -222,7 +230,7 @@ abstract class Benchmark
 
     protected function trace(string $file, array $pids, array $options = []): Subprocess
     {
-        $each = array_merge(...array_map(fn ($pid) => ['-p', "$pid"], $pids));
+        $each = array_merge(...array_map(fn($pid) => ['-p', "$pid"], $pids));
         $strace = new Subprocess(['strace', '-f', '-qq', '-yy', '-o', $file, ...$options, ...$each], interactive: false);
         usleep(500_000);
         return $strace;
@@ -232,8 +240,9 @@ abstract class Benchmark
     protected function execute(array $command): string
     {
         exec($line = implode(' ', array_map(escapeshellarg(...), $command)), $output, $status);
-        if ($status !== 0)
+        if ($status !== 0) {
             throw new RuntimeException("$line exited with status $status:\n" . implode("\n", $output));
+        }
         return implode("\n", $output);
     }
 
@@ -243,8 +252,9 @@ abstract class Benchmark
         $out = stream_get_contents($pipes[1]);
         $status = proc_close($process);
         $result = json_decode(trim((string) strrchr("\n" . trim($out), "\n")), true);
-        if ($status !== 0 || !is_array($result) || ($result['code'] ?? 0) !== 0)
+        if ($status !== 0 || !is_array($result) || ($result['code'] ?? 0) !== 0) {
             throw new RuntimeException("$function exited with status $status: $out");
+        }
         return $result;
     }
 
@@ -256,10 +266,11 @@ abstract class Benchmark
         $before = Proc::exitedCpu();
         $this->call($function, $dsn, $processes, $maxJobs, $this->ledger);
         $cpu = Proc::exitedCpu() - $before;
-        $rows = array_map(fn ($line) => array_map('intval', explode(' ', $line)), $this->ledger());
+        $rows = array_map(fn($line) => array_map('intval', explode(' ', $line)), $this->ledger());
         $count = array_sum(array_column($rows, 2));
-        if ($count < $minExpected)
+        if ($count < $minExpected) {
             throw new RuntimeException("$count of $minExpected jobs were run");
+        }
         $span = max(array_column($rows, 1)) - min(array_column($rows, 0));
         return [($count - 1) / $span * 1e9, $cpu];
     }
@@ -272,16 +283,18 @@ abstract class Benchmark
         $program = "$this->build/tests/bench/baseline_{$this->store->driver}";
         $command = [$program, $this->store->baselineAddress(), (string) $this->scaled(100_000), ...$phases];
         exec(implode(' ', array_map(escapeshellarg(...), $command)), $lines, $status);
-        if ($status !== 0)
+        if ($status !== 0) {
             throw new RuntimeException("baseline_{$this->store->driver} exited with status $status");
+        }
         preg_match_all('/^(\w+) ([\d.eE+-]+)/m', implode("\n", $lines), $m);
         return array_combine($m[1], array_map(floatval(...), $m[2]));
     }
 
     protected function recordBaseline(string ...$phases): void
     {
-        foreach ($this->baseline(...$phases) as $name => $value)
+        foreach ($this->baseline(...$phases) as $name => $value) {
             $this->record("baseline_$name", $value);
+        }
     }
 
     /* ---- strace output --------------------------------------------------------------------------- */
@@ -292,15 +305,17 @@ abstract class Benchmark
         $counts = ['all' => 0, 'trips' => 0];
         $sent = [];
         foreach (new SplFileObject($this->trace) as $line) {
-            if (!preg_match('/^(\d+) +(\w+)\((\d+)?(<TCP(?:v6)?:)?/', $line, $m))
+            if (!preg_match('/^(\d+) +(\w+)\((\d+)?(<TCP(?:v6)?:)?/', $line, $m)) {
                 continue;
+            }
             $counts['all']++;
-            if (!isset($m[4]))
+            if (!isset($m[4])) {
                 continue;
+            }
             $socket = "$m[1] $m[3]";
-            if (in_array($m[2], ['write', 'writev', 'sendto', 'sendmsg'], true))
+            if (in_array($m[2], ['write', 'writev', 'sendto', 'sendmsg'], true)) {
                 $sent[$socket] = true;
-            elseif (in_array($m[2], ['read', 'readv', 'recvfrom', 'recvmsg'], true)) {
+            } elseif (in_array($m[2], ['read', 'readv', 'recvfrom', 'recvmsg'], true)) {
                 $counts['trips'] += isset($sent[$socket]) ? 1 : 0;
                 unset($sent[$socket]);
             }
@@ -312,7 +327,7 @@ abstract class Benchmark
     protected function syncs(string $file): int
     {
         $count = 0;
-        foreach (new SplFileObject($file) as $line)
+        foreach (new SplFileObject($file) as $line) {
             $count += match (preg_match('~^\d+ +f(?:data)?sync\(\d+<[^>]*?(-wal|pg_wal/[0-9A-F]+|ib_logfile\d+|\.db)>~', $line, $m) ? $m[1] : '') {
                 '' => 0,
                 /* Only a checkpoint syncs the database file. It also syncs the log twice, so
@@ -320,6 +335,7 @@ abstract class Benchmark
                 '.db' => -2,
                 default => 1,
             };
+        }
         return $count;
     }
 }

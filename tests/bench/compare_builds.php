@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * ./dev bench --against=TREE: compares two builds on one store. Each repetition measures both builds, alternating
@@ -43,11 +44,12 @@ final class BuildComparison extends Benchmark
             $dsns[$name] = $this->fresh("push_$name");
             $this->call('push', $dsns[$name], 1);
         }
-        for ($i = 0; $i < self::SLICES; $i++)
+        for ($i = 0; $i < self::SLICES; $i++) {
             foreach ($i % 2 ? $builds : array_reverse($builds) as $name => $binaries) {
                 $this->useBuild($binaries);
                 $this->record("$name $function", $this->call($function, $dsns[$name], $n)['rate']);
             }
+        }
     }
 
     private function measureDrain(string $name): void
@@ -59,8 +61,9 @@ final class BuildComparison extends Benchmark
         [$rate, $cpu] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1); /* push_many adds a warm-up job */
         $this->record("$name drain", $rate);
         $this->record("$name cost", $cpu / ($n / 10_000));
-        if ($before !== null)
+        if ($before !== null) {
             $this->record("$name store_cost", ($this->store->cpu() - $before) / ($n / 10_000));
+        }
     }
 }
 
@@ -69,11 +72,17 @@ function changes(array $results): string
 {
     $text = sprintf("%-44s %14s %14s %8s\n", 'measurement', 'other', 'this', 'change');
     foreach (BuildComparison::ROWS as $name => [$description, $unit]) {
-        if (!isset($results["this $name"]))
+        if (!isset($results["this $name"])) {
             continue;
+        }
         $change = ratio($results, "this $name", "other $name") - 1;
-        $text .= sprintf("%-44s %14s %14s %+7.1f %%\n", $description, number(median($results["other $name"]), $unit),
-            number(median($results["this $name"]), $unit), $change * 100);
+        $text .= sprintf(
+            "%-44s %14s %14s %+7.1f %%\n",
+            $description,
+            number(median($results["other $name"]), $unit),
+            number(median($results["this $name"]), $unit),
+            $change * 100,
+        );
     }
     return $text;
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Measures `jobqueue serve`: the requests of each page of the dashboard on a large store against a
@@ -58,13 +59,17 @@ final class Dashboard extends Benchmark
     private function pages(array $servers, array $dsns): void
     {
         $this->log('the requests of each page');
-        $workers = array_map(fn (string $dsn) => $this->serve($dsn), $dsns);
-        foreach (self::PAGES + self::ON_DEMAND as $page => $paths)
-            for ($round = 0; $round < (isset(self::PAGES[$page]) ? self::ROUNDS : 3); $round++)
-                foreach ($servers as $size => $server)
+        $workers = array_map(fn(string $dsn) => $this->serve($dsn), $dsns);
+        foreach (self::PAGES + self::ON_DEMAND as $page => $paths) {
+            for ($round = 0; $round < (isset(self::PAGES[$page]) ? self::ROUNDS : 3); $round++) {
+                foreach ($servers as $size => $server) {
                     $this->record("{$size}_page_$page", DashboardServer::load($server->url, $paths));
-        foreach ($workers as $worker)
+                }
+            }
+        }
+        foreach ($workers as $worker) {
             $worker->stop();
+        }
     }
 
     /* Continues until the server has sampled the store again, which is much of its cost. On a slow
@@ -75,10 +80,12 @@ final class Dashboard extends Benchmark
         $browsers = $this->start('watch_dashboards', $server->url, json_encode(array_values(self::PAGES)));
         $sampledAt = $server->sampledAt();
         $times = $this->drainTimes($dsn, seconds: 30);
-        for ($end = time() + 30; time() < $end && $server->sampledAt() === $sampledAt;)
+        for ($end = time() + 30; time() < $end && $server->sampledAt() === $sampledAt;) {
             array_push($times, ...$this->drainTimes($dsn, seconds: 1));
-        if (!$browsers->isRunning())
+        }
+        if (!$browsers->isRunning()) {
             throw new RuntimeException('a request of the open dashboards failed');
+        }
         $browsers->stop();
         return $times;
     }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Starts `jobqueue serve`, fills its store and acts as a browser, for dashboard.php.
@@ -23,9 +24,11 @@ final class DashboardServer
         chmod("$build/bench/token", 0600);
         $this->process = new Subprocess(["$build/.libs/jobqueue", 'serve', "--dsn=$dsn", "--listen=$address",
             "--token-file=$build/bench/token"], interactive: false);
-        for ($end = time() + 300; !$this->sampledAt(); usleep(100_000))
-            if (time() > $end || !$this->process->isRunning())
+        for ($end = time() + 300; !$this->sampledAt(); usleep(100_000)) {
+            if (time() > $end || !$this->process->isRunning()) {
                 throw new RuntimeException('jobqueue serve did not sample the store');
+            }
+        }
     }
 
     public function __destruct()
@@ -48,10 +51,13 @@ final class DashboardServer
     public static function load(string $url, array $paths): float
     {
         $start = hrtime(true);
-        foreach ($paths as $path)
-            for ($next = $path; $next !== null; $next = self::continuation($path, $reply))
-                if (($reply = self::get($url . $next)) === false)
+        foreach ($paths as $path) {
+            for ($next = $path; $next !== null; $next = self::continuation($path, $reply)) {
+                if (($reply = self::get($url . $next)) === false) {
                     throw new RuntimeException("GET $next failed: " . error_get_last()['message']);
+                }
+            }
+        }
         return (hrtime(true) - $start) / 1e6;
     }
 
@@ -59,10 +65,11 @@ final class DashboardServer
      * the page, or null. Without it, a slow page would seem to take only 100 ms. */
     private static function continuation(string $path, string $json): ?string
     {
-        if (!preg_match('~^/api/(doctor|flows|schedules|jobs)(\?|$)(?!.*search)~', $path, $m))
+        if (!preg_match('~^/api/(doctor|flows|schedules|jobs)(\?|$)(?!.*search)~', $path, $m)) {
             return null;
+        }
         $reply = json_decode($json, true);
-        $with = fn (string $name, ?string $value) => $value === null ? null : $path . ($m[2] ? '&' : '?') . "$name=" . urlencode($value);
+        $with = fn(string $name, ?string $value) => $value === null ? null : $path . ($m[2] ? '&' : '?') . "$name=" . urlencode($value);
         return match ($m[1]) {
             'doctor' => $reply['complete'] ? null : $path,
             'flows' => $with('from_queue', $reply['next_queue']),
@@ -82,16 +89,18 @@ function fill_dashboard(string $dsn, string $jobs, string $queues): array
     ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
     $code = (new JobQueue\Worker($queue, output: 'quiet', stopWhenEmpty: true))
         /* Without an open connection, the child would reconnect to report each dead job. */
-        ->on('child.started', fn () => $queue->ping())
-        ->handle('noop', fn (JobQueue\Job $job) => $job->fail('benchmark'))
+        ->on('child.started', fn() => $queue->ping())
+        ->handle('noop', fn(JobQueue\Job $job) => $job->fail('benchmark'))
         ->run([QUEUE]);
     ini_restore('error_log');
     $queue->pushMany((function () use ($jobs, $queues, $dead) {
-        for ($i = $dead + 1; $i < $jobs; $i++)
+        for ($i = $dead + 1; $i < $jobs; $i++) {
             yield ['noop', payload($i), 'queue' => $i % 2 ? 'orders' : 'tenant' . intdiv($i, 2) % ($queues - 3)];
-    })(), fn (array $ids) => null);
-    for ($i = 0; $i < $queues - 3; $i++)
+        }
+    })(), fn(array $ids) => null);
+    for ($i = 0; $i < $queues - 3; $i++) {
         $queue->schedule("report$i", 'noop', every: 86400, queue: "tenant$i");
+    }
     for ($i = 0; $i < 60; $i++) {
         $queue->batch([['noop', payload($i), 'queue' => 'tenant' . $i % 20]]);
         $queue->push('noop', payload($i), queue: 'tenant_last', delay: 86400);

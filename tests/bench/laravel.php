@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Compares jobqueue:work with queue:work and Laravel's own driver, on the same server and in the same skeleton application.
@@ -37,8 +38,9 @@ final class Laravel extends Benchmark
                 $output = $this->execute(['env', "LARAVEL_STORAGE_PATH=$this->storage", "BENCH_APP=$this->app",
                     "BENCH_CONNECTION=$connection", 'TEST_PHP_EXECUTABLE=' . PHP_BINARY, "JOBQUEUE_EXTENSION=$this->build/bench/lib/jobqueue.so",
                     getenv('PYTHON') ?: 'python3', dirname(__DIR__) . '/fpm/fpm.py', __DIR__ . '/laravel_request.php', (string) $this->scaled(200)]);
-                if (!preg_match('/^[\d.\n]+$/', $output))
+                if (!preg_match('/^[\d.\n]+$/', $output)) {
                     throw new RuntimeException("a dispatch on the $connection connection failed: " . substr($output, 0, 1000));
+                }
                 $this->record("fpm_$connection", median(array_map(floatval(...), explode("\n", $output))));
             }
         }
@@ -58,8 +60,9 @@ final class Laravel extends Benchmark
     {
         $dsn = $this->fresh('stock');
         $driver = $this->store->name === 'redis' ? 'redis' : 'database';
-        if ($this->store->name === 'sqlite')
+        if ($this->store->name === 'sqlite') {
             touch($file = substr($dsn, strlen('sqlite:')));
+        }
         $config = match ($this->store->name) {
             'redis' => ['database.redis.default.url' => $dsn, 'database.redis.cache.url' => $dsn],
             'sqlite' => ['database.default' => 'bench', 'database.connections.bench' => ['driver' => 'sqlite', 'database' => $file,
@@ -85,8 +88,9 @@ final class Laravel extends Benchmark
         $this->execute($this->artisan($command, $connection, $limit, '--quiet'));
         $this->record("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
         $this->record("laravel_{$connection}_cpu", (Proc::exitedCpu() - $cpu) * 1000 / $jobs);
-        if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0')
+        if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0') {
             throw new RuntimeException("$command left jobs in the queue");
+        }
     }
 
     /* Measures memory while every process is running a job. The workers start one by one, because
@@ -105,11 +109,11 @@ final class Laravel extends Benchmark
                 $this->awaitLedgerLines(count($workers), 60);
             }
             $this->awaitLedgerLines(self::PROCESSES, 60);
-            $pids = array_merge(...array_map(fn (Subprocess $worker) => $worker->pids(), $workers));
-            $this->record("laravel_{$connection}_memory", array_sum(array_map(fn (int $pid) => Proc::memory($pid)['proportional'], $pids)));
+            $pids = array_merge(...array_map(fn(Subprocess $worker) => $worker->pids(), $workers));
+            $this->record("laravel_{$connection}_memory", array_sum(array_map(fn(int $pid) => Proc::memory($pid)['proportional'], $pids)));
         } finally {
             touch("$this->storage/gate");
-            array_walk($workers, fn (Subprocess $worker) => $worker->stop());
+            array_walk($workers, fn(Subprocess $worker) => $worker->stop());
         }
     }
 

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * A php-fpm request that boots Laravel, dispatches one job and prints how many milliseconds the dispatch took.

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Usage: ./dev php tests/bench/leak.php [JOBS]
@@ -17,11 +18,11 @@ $queue->pushMany((function () use ($jobs) {
     for ($i = 0; $i < $jobs; $i++) {
         yield ['mixed', ['i' => $i, 'email' => "user$i@example.com", 'deep' => [['a' => 1.5, 'b' => "\xff"]], 'long' => str_repeat('y', $i % 300)]];
     }
-})(), fn () => null);
+})(), fn() => null);
 
 $worker = new Worker($queue, processes: 1, memory: 0, output: 'quiet');
-$worker->middleware(fn (Job $job, array $payload, callable $next) => $next());
-$worker->on('job.processed', fn () => null);
+$worker->middleware(fn(Job $job, array $payload, callable $next) => $next());
+$worker->on('job.processed', fn() => null);
 $worker->handle('mixed', function (Job $job, array $payload) use ($jobs, $directory): void {
     static $count = 0;
     if ($count++ % max(1, intdiv($jobs, 20)) === 0) {
@@ -39,7 +40,7 @@ $worker->handle('mixed', function (Job $job, array $payload) use ($jobs, $direct
 $start = microtime(true);
 $worker->run(stopWhenEmpty: true);
 printf("%d jobs, %.0f per second\n%10s %14s %12s %4s\n", $jobs, $jobs / (microtime(true) - $start), 'jobs', 'private', 'php', 'fds');
-$rows = array_map(fn ($line) => array_map('intval', explode(' ', $line)), file("$directory/samples"));
+$rows = array_map(fn($line) => array_map('intval', explode(' ', $line)), file("$directory/samples"));
 foreach ($rows as [$count, $private, $php, $fds]) {
     printf("%10d %14d %12d %4d\n", $count, $private, $php, $fds);
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Measures limits, fairness and flows against plain jobs on the same store. To drain a queue is to
@@ -26,18 +27,19 @@ final class Orchestration extends Benchmark
         $this->log('drain of batch members and limited jobs');
         $count = $this->scaled(30_000);
         $fillers = [
-            'unlimited_drain' => fn (string $dsn) => $this->call('push_backlog', $dsn, $count, '{}'),
-            'batch_drain' => fn (string $dsn) => $this->call('push_batch', $dsn, $count),
+            'unlimited_drain' => fn(string $dsn) => $this->call('push_backlog', $dsn, $count, '{}'),
+            'batch_drain' => fn(string $dsn) => $this->call('push_batch', $dsn, $count),
             'limited_drain' => function (string $dsn) use ($count): void {
                 $this->call('limit_group', $dsn, 'shop', '{"concurrency": 100000}');
                 $this->call('push_backlog', $dsn, $count, '{"group": "shop"}');
             },
         ];
-        foreach ($this->repetitions(10) as $_)
+        foreach ($this->repetitions(10) as $_) {
             foreach ($fillers as $name => $fill) {
                 $fill($dsn = $this->fresh());
                 $this->record($name, $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $count)[0]);
             }
+        }
     }
 
     /* One tenant's rate limit keeps its backlog blocked while another tenant pushes single jobs. */
@@ -58,8 +60,9 @@ final class Orchestration extends Benchmark
         $this->call('push_paced', $dsn, self::LATENCY_SAMPLES, /* pause in ms */ 50, $group);
         usleep(1_000_000);
         $worker->stop();
-        if (count($this->ledger()) !== self::LATENCY_SAMPLES)
+        if (count($this->ledger()) !== self::LATENCY_SAMPLES) {
             throw new RuntimeException(count($this->ledger()) . ' of ' . self::LATENCY_SAMPLES . ' jobs were run');
+        }
         return median($this->ledger()) / 1e6;
     }
 
@@ -73,7 +76,7 @@ final class Orchestration extends Benchmark
         $worker = $this->start('log_starts', $dsn, $this->ledger, 0);
         $this->awaitLedgerLines($rate * $seconds, 10 * $seconds);
         $worker->stop();
-        $starts = array_map(fn ($line) => (int) explode(' ', $line)[1], $this->ledger());
+        $starts = array_map(fn($line) => (int) explode(' ', $line)[1], $this->ledger());
         /* The first $rate jobs start at once, so the measurement begins after them. */
         $this->record('rate_share', ($seconds - 1) * 1e9 / (end($starts) - $starts[$rate - 1]));
     }

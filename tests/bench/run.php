@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The entry point of ./dev bench [GROUP] [STORE...] [OPTION...]. Runs the benchmarks and compares each result with
@@ -143,9 +144,10 @@ function median(array $values): float
 function ratio(array $results, string $name, string $base): float
 {
     [$a, $b] = [$results[$name], $results[$base]];
-    if (count($a) !== count($b))
+    if (count($a) !== count($b)) {
         return median($a) / median($b);
-    return median(array_map(fn ($x, $y) => $x / $y, $a, $b));
+    }
+    return median(array_map(fn($x, $y) => $x / $y, $a, $b));
 }
 
 function evaluate(array $results, string $store): array
@@ -188,7 +190,9 @@ function cells(array $row): array
 {
     return [$row['description'], number($row['baseline'], $row['unit']), number($row['value'], $row['unit']),
         $row['ratio'] === null ? '' : sprintf('%.2f', $row['ratio']), $row['target'] ?? '',
-        match ($row['met']) { true => 'met', false => 'not met', null => '' }];
+        match ($row['met']) {
+            true => 'met', false => 'not met', null => '',
+        }];
 }
 
 const HEADINGS = ['Measurement', 'Baseline', 'Result', 'Ratio', 'Target', 'Status'];
@@ -196,15 +200,16 @@ const HEADINGS = ['Measurement', 'Baseline', 'Result', 'Ratio', 'Target', 'Statu
 function table(array $rows): string
 {
     $text = '';
-    foreach ([HEADINGS, ...array_map(cells(...), array_values($rows))] as $cells)
+    foreach ([HEADINGS, ...array_map(cells(...), array_values($rows))] as $cells) {
         $text .= rtrim(sprintf('%-52s %14s %14s %6s  %-14s %s', ...$cells)) . "\n";
+    }
     return $text;
 }
 
 function markdown(array $rows): string
 {
     $lines = [HEADINGS, array_fill(0, count(HEADINGS), '---'), ...array_map(cells(...), array_values($rows))];
-    return implode('', array_map(fn ($cells) => '| ' . implode(' | ', $cells) . " |\n", $lines));
+    return implode('', array_map(fn($cells) => '| ' . implode(' | ', $cells) . " |\n", $lines));
 }
 
 /* Describes the operating system, the PHP version and the processor. */
@@ -224,25 +229,30 @@ function usage_error(string $message): never
 /* Returns [options, store names, benchmark classes]. */
 function arguments(string $build, array $arguments): array
 {
-    $flags = array_values(array_filter($arguments, fn ($argument) => str_starts_with($argument, '-')));
+    $flags = array_values(array_filter($arguments, fn($argument) => str_starts_with($argument, '-')));
     $groups = array_intersect_key(GROUPS, array_flip($arguments));
     $names = array_values(array_diff($arguments, $flags, array_keys(GROUPS)));
     $options = [];
     foreach ($flags as $argument) {
         [$option, $value] = explode('=', $argument, 2) + [1 => null];
-        if (!in_array($option, OPTIONS, true))
+        if (!in_array($option, OPTIONS, true)) {
             usage_error("unknown option \"$option\" (allowed: " . implode(', ', OPTIONS) . ')');
+        }
         $options[$option] = $value;
     }
-    foreach (array_diff($names, array_keys(STORES)) as $name)
+    foreach (array_diff($names, array_keys(STORES)) as $name) {
         usage_error("unknown store or group \"$name\", expected one of " . implode(', ', array_keys(STORES + GROUPS)));
-    if ($groups && array_key_exists('--against', $options))
+    }
+    if ($groups && array_key_exists('--against', $options)) {
         usage_error('--against cannot be limited to the group "' . array_key_first($groups) . '"');
-    if (array_key_exists('--against', $options) && !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so"))
+    }
+    if (array_key_exists('--against', $options) && !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so")) {
         usage_error("--against={$options['--against']}: no build found; run ./dev build in that tree");
-    $built = array_keys(array_filter(STORES, fn ($store) => is_executable("$build/tests/bench/baseline_$store[1]")));
-    foreach (array_diff($names, $built) as $name)
+    }
+    $built = array_keys(array_filter(STORES, fn($store) => is_executable("$build/tests/bench/baseline_$store[1]")));
+    foreach (array_diff($names, $built) as $name) {
         usage_error("$name is not built: its client library was missing when the tree was configured");
+    }
     return [$options, $names ?: $built, array_values($groups ?: GROUPS)];
 }
 
@@ -250,8 +260,9 @@ function arguments(string $build, array $arguments): array
 function copy_binaries(string $build, string $binaries): void
 {
     @mkdir($binaries, recursive: true);
-    foreach (glob("$build/.libs/libjobqueue.so*") as $file)
+    foreach (glob("$build/.libs/libjobqueue.so*") as $file) {
         copy($file, "$binaries/" . basename($file));
+    }
     copy("$build/php-ext/modules/jobqueue.so", "$binaries/jobqueue.so");
 }
 
@@ -283,20 +294,21 @@ function describe_run(array $result): string
 
 function compare(string $build, string $name, bool $quick): void
 {
-    $result = on_store($build, $name, $quick, fn ($store) =>
-        (new BuildComparison($build, $store, $quick))->compare(['this' => "$build/bench/lib", 'other' => "$build/bench/other"]));
+    $result = on_store($build, $name, $quick, fn($store)
+        => (new BuildComparison($build, $store, $quick))->compare(['this' => "$build/bench/lib", 'other' => "$build/bench/other"]));
     printf("%s\n\n%s\n", describe_run($result), changes($result['raw']));
 }
 
 function report(string $build, string $name, array $options, array $groups): array
 {
     $quick = array_key_exists('--quick', $options);
-    $result = on_store($build, $name, $quick, fn ($store) =>
-        array_merge(...array_map(fn ($group) => (new $group($build, $store, $quick))->run(), $groups)));
+    $result = on_store($build, $name, $quick, fn($store)
+        => array_merge(...array_map(fn($group) => (new $group($build, $store, $quick))->run(), $groups)));
     $result['results'] = evaluate($result['raw'], $name);
     $format = array_key_exists('--markdown', $options) ? markdown(...) : table(...);
-    if (!array_key_exists('--json', $options))
+    if (!array_key_exists('--json', $options)) {
         printf("%s%s\n\n%s\n", describe_run($result), $quick ? '; --quick results are not representative' : '', $format($result['results']));
+    }
     return $result;
 }
 
@@ -305,11 +317,13 @@ $build = $argv[1];
 copy_binaries($build, "$build/bench/lib");
 if (isset($options['--against'])) {
     copy_binaries("{$options['--against']}/build", "$build/bench/other");
-    foreach ($names as $name)
+    foreach ($names as $name) {
         compare($build, $name, array_key_exists('--quick', $options));
+    }
     exit;
 }
 copy_python_package($build);
-$results = array_map(fn ($name) => report($build, $name, $options, $groups), $names);
-if (array_key_exists('--json', $options))
+$results = array_map(fn($name) => report($build, $name, $options, $groups), $names);
+if (array_key_exists('--json', $options)) {
     echo json_encode(['machine' => machine(), 'stores' => $results], JSON_PRETTY_PRINT | JSON_UNESCAPED_SLASHES), "\n";
+}

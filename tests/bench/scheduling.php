@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Scheduling workloads: jobs whose duration or size varies. doc/internals/performance.md describes each row.
@@ -13,8 +14,9 @@ final class Scheduling extends Benchmark
     {
         foreach (['uniform', 'mixed', 'shortThenLong', 'urgent', 'smallThenLarge', 'finalAttempts'] as $workload) {
             $this->log("scheduling: $workload");
-            for ($i = 0; $i < ($this->quick ? 1 : 3); $i++)
+            for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
                 $this->$workload();
+            }
         }
         return $this->results();
     }
@@ -66,8 +68,9 @@ final class Scheduling extends Benchmark
     private function finalAttempts(): void
     {
         $jobs = $this->scaled(10_000);
-        foreach (['final_attempts' => 1, 'final_attempts8' => 8] as $name => $processes)
+        foreach (['final_attempts' => 1, 'final_attempts8' => 8] as $name => $processes) {
             $this->record($name, $jobs / $this->runWorkload([[$jobs, 0, 0]], 1, $processes, ['tries' => 1])['seconds']);
+        }
     }
 
     /* Records time and memory without prefetch and with the default. Returns the run with the default. */
@@ -92,17 +95,20 @@ final class Scheduling extends Benchmark
         $dsn = $this->fresh();
         $pushed = $this->call('push_phases', $dsn, json_encode($phases))['pushed'];
         $running = [];
-        for ($i = 0; $i < $workers; $i++)
+        for ($i = 0; $i < $workers; $i++) {
             $running[] = $this->start('drain_phases', $dsn, $processes, json_encode($options), $this->ledger);
-        foreach ($running as $worker)
+        }
+        foreach ($running as $worker) {
             $worker->await();
+        }
 
-        $reports = array_map(fn ($line) => json_decode($line, true), $this->ledger());
+        $reports = array_map(fn($line) => json_decode($line, true), $this->ledger());
         $ran = array_sum(array_column($reports, 'jobs'));
-        if (count($reports) !== $workers || $ran !== $pushed)
+        if (count($reports) !== $workers || $ran !== $pushed) {
             throw new RuntimeException(count($reports) . " of $workers workers finished and ran $ran of $pushed jobs");
+        }
         $seconds = (max(array_column($reports, 'end')) - min(array_column($reports, 'start'))) / 1e9;
-        $ideal = array_sum(array_map(fn ($phase) => $phase[0] * $phase[1], $phases)) / ($workers * $processes);
+        $ideal = array_sum(array_map(fn($phase) => $phase[0] * $phase[1], $phases)) / ($workers * $processes);
         return ['seconds' => $seconds, 'efficiency' => $ideal / $seconds,
             'megabytes' => max(array_column($reports, 'peak_kb')) / 1024];
     }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Store workloads: planner statistics, old data, many workers and web requests. doc/internals/performance.md describes each row.
@@ -54,9 +55,11 @@ final class StoreWorkloads extends Benchmark
 
     private function webDispatch(): void
     {
-        foreach ((new Laravel($this->build, $this->store, $this->quick))->dispatchUnderFpm() as $name => $values)
-            foreach ($values as $value)
+        foreach ((new Laravel($this->build, $this->store, $this->quick))->dispatchUnderFpm() as $name => $values) {
+            foreach ($values as $value) {
                 $this->record($name, $value);
+            }
+        }
     }
 
     /* Counts the store commands per job with one mostly idle worker and with 30. */
@@ -67,7 +70,7 @@ final class StoreWorkloads extends Benchmark
         foreach ([1, 30] as $count) {
             $dsn = $this->fresh();
             $this->call('await_workers', $dsn, 0); /* creates the schema */
-            $workers = array_map(fn () => $this->start('log_starts', $dsn, $this->ledger, 5_000), range(1, $count));
+            $workers = array_map(fn() => $this->start('log_starts', $dsn, $this->ledger, 5_000), range(1, $count));
             try {
                 $this->call('await_workers', $dsn, $count);
                 /* Wait until the workers have finished their start-up maintenance and poll at their
@@ -78,7 +81,7 @@ final class StoreWorkloads extends Benchmark
                 $this->awaitLedgerLines($jobs, 60);
                 $this->record("commands_with_$count", ($this->store->commands() - $before) / $jobs);
             } finally {
-                array_walk($workers, fn (Subprocess $worker) => $worker->stop());
+                array_walk($workers, fn(Subprocess $worker) => $worker->stop());
             }
         }
         $this->store->trackCommands(false);
@@ -88,8 +91,9 @@ final class StoreWorkloads extends Benchmark
     private function agedStore(): void
     {
         $times = $this->call('compare_aged', $this->fresh('small'), $this->fresh('aged'), $this->scaled(1_000_000));
-        foreach ($times as $name => $milliseconds)
+        foreach ($times as $name => $milliseconds) {
             $this->record($name, median($milliseconds));
+        }
         $this->store->drop('small');
         $this->store->drop('aged');
     }

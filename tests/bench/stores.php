@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The stores to benchmark. Each class sets up a temporary directory or a private server, creates empty stores in it,
@@ -23,9 +24,7 @@ abstract class Store
     abstract public function close(): void;
 
     /* Does the cleanup that the server would otherwise start in the middle of a measurement. */
-    public function vacuum(): void
-    {
-    }
+    public function vacuum(): void {}
 
     /* CPU seconds used by the server, or null if there is no server. */
     public function cpu(): ?float
@@ -104,9 +103,7 @@ abstract class Server extends Store
     /* The number of commands or statements that the server has executed. Call trackCommands(true) before clients connect. */
     abstract public function commands(): float;
 
-    public function trackCommands(bool $on): void
-    {
-    }
+    public function trackCommands(bool $on): void {}
 
     protected function tool(string ...$arguments): string
     {
@@ -116,8 +113,9 @@ abstract class Server extends Store
     protected function command(string ...$command): string
     {
         exec(implode(' ', array_map(escapeshellarg(...), $command)), $lines, $status);
-        if ($status !== 0)
+        if ($status !== 0) {
             throw new RuntimeException("$command[0] exited with status $status");
+        }
         return trim(implode("\n", $lines));
     }
 
@@ -174,8 +172,9 @@ final class RedisStore extends Server
     public function appendOnly(bool $on): void
     {
         $this->query('CONFIG', 'SET', 'appendonly', $on ? 'yes' : 'no');
-        for ($end = microtime(true) + 20; $on && $this->info('persistence', 'aof_rewrite_in_progress') && microtime(true) < $end;)
+        for ($end = microtime(true) + 20; $on && $this->info('persistence', 'aof_rewrite_in_progress') && microtime(true) < $end;) {
             usleep(20_000);
+        }
     }
 
     public function commands(): float

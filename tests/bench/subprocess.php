@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Usage: subprocess.php FUNCTION DSN ARGUMENT...
@@ -20,8 +21,9 @@ function payload(int $i): array
 
 function jobs(int $n, array $options = []): Generator
 {
-    for ($i = 0; $i < $n; $i++)
+    for ($i = 0; $i < $n; $i++) {
         yield ['noop', payload($i), 'queue' => QUEUE] + $options;
+    }
 }
 
 /* Runs a worker with one handler. Each child calls $end before it exits. */
@@ -39,8 +41,9 @@ function push(string $dsn, string $n): array
     $queue = new Queue($dsn);
     $queue->push('noop', payload(0), queue: QUEUE);
     $start = hrtime(true);
-    for ($i = 0; $i < $n; $i++)
+    for ($i = 0; $i < $n; $i++) {
         $queue->push('noop', payload($i), queue: QUEUE);
+    }
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 
@@ -49,8 +52,9 @@ function push_fresh(string $dsn, string $n): array
 {
     (new Queue($dsn, ['persistent' => false]))->push('noop', payload(0), queue: QUEUE);
     $start = hrtime(true);
-    for ($i = 0; $i < $n; $i++)
+    for ($i = 0; $i < $n; $i++) {
         (new Queue($dsn, ['persistent' => false]))->push('noop', payload($i), queue: QUEUE);
+    }
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 
@@ -59,9 +63,10 @@ function push_sized(string $dsn, string $n, string $bytes): array
 {
     $text = str_repeat('x', (int) $bytes - 2);
     (new Queue($dsn))->pushMany((function () use ($n, $text) {
-        for ($i = 0; $i < $n; $i++)
+        for ($i = 0; $i < $n; $i++) {
             yield ['noop', $text, 'queue' => QUEUE];
-    })(), fn (array $ids) => null);
+        }
+    })(), fn(array $ids) => null);
     return ['pushed' => (int) $n];
 }
 
@@ -70,14 +75,14 @@ function push_many(string $dsn, string $n): array
     $queue = new Queue($dsn);
     $queue->push('noop', payload(0), queue: QUEUE);
     $start = hrtime(true);
-    $queue->pushMany(jobs((int) $n), fn (array $ids) => null);
+    $queue->pushMany(jobs((int) $n), fn(array $ids) => null);
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 
 /* Pushes jobs that all become due at the Unix time $at. */
 function push_delayed(string $dsn, string $n, string $at): array
 {
-    (new Queue($dsn))->pushMany(jobs((int) $n, ['at' => new DateTimeImmutable("@$at")]), fn (array $ids) => null);
+    (new Queue($dsn))->pushMany(jobs((int) $n, ['at' => new DateTimeImmutable("@$at")]), fn(array $ids) => null);
     return ['pushed' => (int) $n];
 }
 
@@ -91,8 +96,9 @@ function drain(string $dsn, string $processes, string $max, string $ledger, arra
         $first = $first ?: $last;
         $count++;
     }, function () use (&$first, &$last, &$count, $ledger): void {
-        if ($count)
+        if ($count) {
             file_put_contents($ledger, "$first $last $count\n", FILE_APPEND | LOCK_EX);
+        }
     }, ['maxJobs' => (int) $max, 'stopWhenEmpty' => true] + $options);
 }
 
@@ -103,7 +109,7 @@ function drain_and_keep(string $dsn, string $processes, string $max, string $led
 
 function push_backlog(string $dsn, string $n, string $options): array
 {
-    (new Queue($dsn))->pushMany(jobs((int) $n, json_decode($options, true)), fn (array $ids) => null);
+    (new Queue($dsn))->pushMany(jobs((int) $n, json_decode($options, true)), fn(array $ids) => null);
     return ['pushed' => (int) $n];
 }
 
@@ -128,9 +134,11 @@ function limit_group(string $dsn, string $group, string $options): array
 function await_workers(string $dsn, string $count): array
 {
     $queue = new Queue($dsn);
-    for ($deadline = time() + 60; count($queue->workers()) < $count; usleep(50_000))
-        if (time() > $deadline)
+    for ($deadline = time() + 60; count($queue->workers()) < $count; usleep(50_000)) {
+        if (time() > $deadline) {
             throw new RuntimeException("fewer than $count workers registered within a minute");
+        }
+    }
     return [];
 }
 
@@ -138,15 +146,15 @@ function await_workers(string $dsn, string $count): array
 function fail_all(string $dsn): array
 {
     ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
-    return work($dsn, 1, fn (Job $job) => $job->fail('benchmark'), fn () => null, ['stopWhenEmpty' => true]);
+    return work($dsn, 1, fn(Job $job) => $job->fail('benchmark'), fn() => null, ['stopWhenEmpty' => true]);
 }
 
 /* Records the nanoseconds from startup to the start of the first job. */
 function time_first_job(string $dsn, string $ledger): array
 {
     global $startedAt;
-    $handler = fn (Job $job) => file_put_contents($ledger, hrtime(true) - $startedAt . "\n");
-    return work($dsn, 1, $handler, fn () => null, ['maxJobs' => 1]);
+    $handler = fn(Job $job) => file_put_contents($ledger, hrtime(true) - $startedAt . "\n");
+    return work($dsn, 1, $handler, fn() => null, ['maxJobs' => 1]);
 }
 
 /* Runs until stopped, and records the time from push to start for each job. */
@@ -154,13 +162,16 @@ function serve(string $dsn, string $ledger, string $processes = '1'): array
 {
     $latency = [];
     return work($dsn, (int) $processes, function (Job $job, mixed $payload) use (&$latency): void {
-        if (isset($payload['at']))
+        if (isset($payload['at'])) {
             $latency[] = hrtime(true) - $payload['at'];
-        if (isset($payload['sleep']))
+        }
+        if (isset($payload['sleep'])) {
             usleep($payload['sleep']);
+        }
     }, function () use (&$latency, $ledger): void {
-        if ($latency)
+        if ($latency) {
             file_put_contents($ledger, implode("\n", $latency) . "\n", FILE_APPEND | LOCK_EX);
+        }
     });
 }
 
@@ -170,7 +181,7 @@ function log_starts(string $dsn, string $ledger, string $microseconds): array
     return work($dsn, 1, function (Job $job, mixed $payload) use ($ledger, $microseconds): void {
         file_put_contents($ledger, "$payload[id] " . hrtime(true) . ' ' . getmypid() . "\n", FILE_APPEND);
         usleep((int) $microseconds);
-    }, fn () => null);
+    }, fn() => null);
 }
 
 /* Runs $n jobs that become due at $at. Records the delay of the first start, the rate, and the total and distinct job counts. */
@@ -189,8 +200,9 @@ function burst(string $dsn, string $n, string $at, string $ledger): array
     }, function () use (&$seen, &$first, &$last, &$count, &$latency, $ledger): void {
         $row = ['latency' => $latency, 'rate' => ($count - 1) / max(1, $last - $first) * 1e9, 'count' => $count,
             'distinct' => substr_count($seen, "\1")];
-        if ($count)
+        if ($count) {
             file_put_contents($ledger, json_encode($row));
+        }
     }, ['maxJobs' => (int) $n, 'maxTime' => 30]);
 }
 
@@ -256,10 +268,11 @@ function push_phases(string $dsn, string $json): array
     (new Queue($dsn))->pushMany((function () use ($phases) {
         foreach ($phases as [$count, $seconds, $bytes]) {
             $payload = ['sleep' => (int) round($seconds * 1e6), 'data' => $bytes ? new Bytes(random_bytes($bytes)) : null];
-            for ($i = 0; $i < $count; $i++)
+            for ($i = 0; $i < $count; $i++) {
                 yield ['noop', $payload, 'queue' => QUEUE];
+            }
         }
-    })(), fn (array $ids) => null);
+    })(), fn(array $ids) => null);
     return ['pushed' => array_sum(array_column($phases, 0))];
 }
 
@@ -268,7 +281,7 @@ function drain_phases(string $dsn, string $processes, string $options, string $l
 {
     $start = hrtime(true);
     $worker = new Worker(new Queue($dsn), processes: (int) $processes, output: 'quiet', stopWhenEmpty: true);
-    $worker->handle('noop', fn (Job $job, array $payload) => $payload['sleep'] ? usleep($payload['sleep']) : null);
+    $worker->handle('noop', fn(Job $job, array $payload) => $payload['sleep'] ? usleep($payload['sleep']) : null);
     $worker->on('worker.stopping', function (Event $event) use ($start, $ledger): void {
         $report = ['start' => $start, 'end' => hrtime(true), 'jobs' => $event->data['jobs'],
             'peak_kb' => getrusage(1)['ru_maxrss']];

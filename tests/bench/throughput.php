@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Throughput, latency and resource use with trivial jobs. A measurement and its baseline alternate in short
@@ -45,8 +46,9 @@ final class Throughput extends Benchmark
     {
         $before = $this->store->cpu();
         $this->recordBaseline('drain');
-        if ($before !== null)
+        if ($before !== null) {
             $this->record('baseline_store_cost', ($this->store->cpu() - $before) / ($this->scaled(100_000) / 10_000));
+        }
     }
 
     /* Fills a queue and drains it. Returns the rate of the bulk push. */
@@ -58,10 +60,12 @@ final class Throughput extends Benchmark
         $before = $this->store->cpu();
         [$rate, $cpu] = $this->timeDrain($dsn, $processes, maxJobs: 0, minExpected: $n + 1);
         $this->record($name, $rate);
-        if ($processes === 1)
+        if ($processes === 1) {
             $this->record('cost', $cpu / ($n / 10_000));
-        if ($processes === 1 && $before !== null)
+        }
+        if ($processes === 1 && $before !== null) {
             $this->record('store_cost', ($this->store->cpu() - $before) / ($n / 10_000));
+        }
         return $pushRate;
     }
 
@@ -80,8 +84,9 @@ final class Throughput extends Benchmark
     {
         $this->store->appendOnly(true);
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            foreach ($this->baseline('push', 'push_many', 'drain') as $name => $value)
+            foreach ($this->baseline('push', 'push_many', 'drain') as $name => $value) {
                 $this->record("baseline_aof_$name", $value);
+            }
             $dsn = $this->fresh();
             $this->record('aof_push', $this->call('push', $dsn, $this->scaled(20_000))['rate']);
             $dsn = $this->fresh();
@@ -100,12 +105,14 @@ final class Throughput extends Benchmark
         $this->call('push_delayed', $queues['depth_delayed'], $this->scaled(1_000_000), time() + 86400);
         $this->call('push_many', $queues['depth_dead'], $this->scaled(100_000));
         $this->call('fail_all', $queues['depth_dead']);
-        foreach ($this->repetitions(30) as $_)
+        foreach ($this->repetitions(30) as $_) {
             foreach (['depth_shallow' => $this->fresh('shallow')] + $queues as $name => $dsn) {
-                if ($name !== 'depth')
+                if ($name !== 'depth') {
                     $this->call('push_many', $dsn, $count - 1);
+                }
                 $this->record($name, $this->timeDrain($dsn, processes: 1, maxJobs: $count, minExpected: $count)[0]);
             }
+        }
         array_map($this->store->drop(...), ['deep', 'delayed', 'dead', 'shallow']);
     }
 
@@ -121,8 +128,9 @@ final class Throughput extends Benchmark
         for ($i = 1; $i <= $rounds; $i++) {
             $this->call('push_many', $dsn, $n);
             $rate = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n)[0];
-            if ($i <= $rounds - 3)
+            if ($i <= $rounds - 3) {
                 continue;
+            }
             $this->record('open_transaction', $rate);
             $this->call('push_many', $plain = $this->store->fresh('plain'), $n);
             $this->record('open_drain', $this->timeDrain($plain, processes: 1, maxJobs: 0, minExpected: $n)[0]);
@@ -136,10 +144,11 @@ final class Throughput extends Benchmark
 
     private function recordLatency(string $name, int $expected): void
     {
-        $latencies = array_map(fn ($ns) => (int) $ns / 1e6, $this->ledger());
+        $latencies = array_map(fn($ns) => (int) $ns / 1e6, $this->ledger());
         sort($latencies);
-        if (count($latencies) < $expected * 0.9)
+        if (count($latencies) < $expected * 0.9) {
             throw new RuntimeException(count($latencies) . ' of ' . $expected . ' jobs were run');
+        }
         $this->record("{$name}_p50", $latencies[intdiv(count($latencies), 2)]);
         $this->record("{$name}_p99", $latencies[(int) (count($latencies) * 0.99) - 1]);
     }
@@ -147,8 +156,9 @@ final class Throughput extends Benchmark
     private function latency(): void
     {
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            if ($this->store->name !== 'sqlite')
+            if ($this->store->name !== 'sqlite') {
                 $this->recordBaseline('latency');
+            }
             $dsn = $this->fresh();
             $worker = $this->serve($dsn);
             $pushes = $this->call('push_paced', $dsn, 200, 20);
@@ -213,12 +223,15 @@ final class Throughput extends Benchmark
             $rows = $this->ledger();
             [, , $pid] = explode(' ', end($rows));
             $killedAt = hrtime(true);
-            if (!in_array((int) $pid, Proc::children($worker->pid), true) || !posix_kill((int) $pid, 9 /* SIGKILL */))
+            if (!in_array((int) $pid, Proc::children($worker->pid), true) || !posix_kill((int) $pid, 9 /* SIGKILL */)) {
                 throw new RuntimeException("cannot kill child $pid");
+            }
             $this->awaitLedgerLines(count($rows) + 5, 10);
-            foreach (array_slice($this->ledger(), count($rows) - 1) as $line)
-                if (explode(' ', $line)[2] !== $pid)
+            foreach (array_slice($this->ledger(), count($rows) - 1) as $line) {
+                if (explode(' ', $line)[2] !== $pid) {
                     break;
+                }
+            }
             $this->record('killed_child', ((int) explode(' ', $line)[1] - $killedAt) / 1e6);
         }
         $worker->stop();
@@ -232,8 +245,9 @@ final class Throughput extends Benchmark
     {
         $few = $this->countDrain(2000);
         $many = $this->countDrain(22_000);
-        foreach ($few as $name => $count)
+        foreach ($few as $name => $count) {
             $this->record("{$name}_load", ($many[$name] - $count) / 20_000);
+        }
         $this->countSingles(200);
     }
 
@@ -241,13 +255,14 @@ final class Throughput extends Benchmark
     {
         $dsn = $this->fresh();
         $this->call('push_many', $dsn, $n);
-        $counts = $this->store->name === 'redis' ? [] : $this->countCommits($dsn, fn () => $this->call('drain', $dsn, 1, 0, '/dev/null'));
+        $counts = $this->store->name === 'redis' ? [] : $this->countCommits($dsn, fn() => $this->call('drain', $dsn, 1, 0, '/dev/null'));
         $dsn = $this->fresh();
         $this->call('push_many', $dsn, $n);
         $this->traced('drain', $dsn, 1, 0, '/dev/null');
         $calls = $this->calls();
-        if ($this->store->name !== 'sqlite')
+        if ($this->store->name !== 'sqlite') {
             $counts['trips'] = $calls['trips'];
+        }
         return $counts + ['syscalls' => $calls['all']];
     }
 
@@ -278,8 +293,9 @@ final class Throughput extends Benchmark
         $connection = $this->startInteractive('keep_open', $dsn);
         $before = $this->store->transactions($dsn);
         $this->call('push_paced', $dsn, $n, 10);
-        if ($before !== null)
+        if ($before !== null) {
             $this->record('transactions_single', ($this->store->transactions($dsn) - $before - $n) / $n);
+        }
         $server = $this->store->pids() && $this->store->name !== 'redis' ? $this->traceStore() : null;
         $strace = $this->trace($this->trace, $worker->pids());
         $this->call('push_paced', $dsn, $n, 10);
@@ -292,12 +308,15 @@ final class Throughput extends Benchmark
         $worker->stop();
         $calls = $this->calls();
         $this->record('syscalls_single', $calls['all'] / $n);
-        if ($this->store->name !== 'sqlite')
+        if ($this->store->name !== 'sqlite') {
             $this->record('trips_single', $calls['trips'] / $n);
-        if ($this->store->name === 'sqlite')
+        }
+        if ($this->store->name === 'sqlite') {
             $this->record('commits_single', $this->syncs($this->trace) / $n);
-        if ($server)
+        }
+        if ($server) {
             $this->record('commits_single', ($this->syncs("$this->trace.store") - $n) / $n);
+        }
     }
 
     /* ---- resource use ---------------------------------------------------------------------------- */
@@ -342,12 +361,14 @@ final class Throughput extends Benchmark
         usleep($this->quick ? 3_000_000 : 10_500_000);
         $seconds = (hrtime(true) - $start) / 1e9;
         $this->record('idle_cpu', (Proc::treeCpu($worker->pid) - $before) / $seconds * 100);
-        if ($sqlite)
+        if ($sqlite) {
             $this->record('idle_store', ($this->store->transactions($dsn) - $transactions) / $seconds);
+        }
         $strace?->signal(2 /* SIGINT */);
         $strace?->await();
-        if (!$sqlite)
+        if (!$sqlite) {
             $this->record('idle_store', $this->calls()['trips'] / ($seconds + 0.5));
+        }
         $worker->stop();
     }
 }

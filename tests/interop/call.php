@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // Usage: call.php DSN METHOD JSON_ARGUMENTS
 // Calls a method of Queue and prints the result or the exception as JSON with snake_case keys.

@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // Usage: misbehaving_jobs.php DSN PDO_DSN TABLE LEDGER (pool | inline | runNext)
 // The worker of test_misbehaving_jobs.py. It implements the steps of tests/isolation/misbehaving_jobs.py with PDO.
@@ -23,7 +24,7 @@ function kill_session(): void
 function perform(string $steps, string $label, ?Job $job = null): void
 {
     global $table;
-    $insert = fn (?string $value) => db()->prepare("INSERT INTO $table VALUES (?)")->execute([$value]);
+    $insert = fn(?string $value) => db()->prepare("INSERT INTO $table VALUES (?)")->execute([$value]);
     foreach (array_filter(explode(' ', $steps)) as $step) {
         try {
             match ($step) {
@@ -47,10 +48,10 @@ function perform(string $steps, string $label, ?Job $job = null): void
 $worker = new Worker(new Queue($dsn), processes: $mode === 'pool' ? 1 : 0, tries: 2, backoff: 0, output: 'quiet');
 $worker->handle('steps', function (Job $job, array $row) use ($ledger): void {
     file_put_contents($ledger, "{$row['label']}\n", FILE_APPEND);
-    $job->defer(fn () => perform($row['cleanup'], $row['label']));
+    $job->defer(fn() => perform($row['cleanup'], $row['label']));
     perform($row['steps'], $row['label'], $job);
-}, failed: fn ($info) => perform($info->payload['on_failure'], $info->payload['label']));
-$worker->on('job.processed', fn (Event $event) => perform($event->job->payload['listener'], $event->job->payload['label']));
+}, failed: fn($info) => perform($info->payload['on_failure'], $info->payload['label']));
+$worker->on('job.processed', fn(Event $event) => perform($event->job->payload['listener'], $event->job->payload['label']));
 
 if ($mode !== 'runNext') {
     exit($worker->run(stopWhenEmpty: true));

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The PHP side of test_interop.py. Usage: peer.php COMMAND DSN [ARGUMENT]. Prints its result as JSON.
@@ -26,7 +27,9 @@ function toValue(mixed $typed): mixed
         [$kind, $inner] = [array_key_first((array) $typed), current((array) $typed)];
         return match ($kind) {
             '$int' => (string) (int) $inner === $inner ? (int) $inner : new BigInt($inner),
-            '$double' => match ($inner) { 'NaN' => NAN, 'Infinity' => INF, '-Infinity' => -INF, default => unpack('E', hex2bin($inner))[1] },
+            '$double' => match ($inner) {
+                'NaN' => NAN, 'Infinity' => INF, '-Infinity' => -INF, default => unpack('E', hex2bin($inner))[1],
+            },
             '$bytes' => new Bytes(base64_decode($inner)),
             '$time' => new DateTimeImmutable(str_pad(strstr($inner, '-', true), 4, '0', STR_PAD_LEFT) . strstr($inner, '-')),
             '$map' => toMap($inner),
@@ -37,8 +40,8 @@ function toValue(mixed $typed): mixed
 
 function toMap(array $pairs): mixed
 {
-    $stringKeys = array_filter($pairs, fn ($pair) => !is_string($pair[0])) === [];
-    $map = $stringKeys ? new stdClass : [];
+    $stringKeys = array_filter($pairs, fn($pair) => !is_string($pair[0])) === [];
+    $map = $stringKeys ? new stdClass() : [];
     foreach ($pairs as [$key, $item]) {
         $key = toValue($key);
         if (!$stringKeys && !is_int($key)) {
@@ -70,7 +73,7 @@ function asReceived(mixed $value): mixed
 function identical(mixed $a, mixed $b): bool
 {
     if (is_array($a) && is_array($b)) {
-        return array_keys($a) === array_keys($b) && array_filter(array_map('identical', $a, $b), fn ($ok) => !$ok) === [];
+        return array_keys($a) === array_keys($b) && array_filter(array_map('identical', $a, $b), fn($ok) => !$ok) === [];
     }
     if (is_float($a) && is_float($b)) {
         return pack('E', $a) === pack('E', $b) || (is_nan($a) && is_nan($b));
@@ -115,11 +118,13 @@ switch ($command) {
         }
         finish(count(vectors()));
 
+        // no break
     case 'echo':
-        $worker->handle('echo', fn (Job $job, mixed $payload) => $queue->push('reply', $payload, queue: 'replies', context: $job->context), maps: $argv[3]);
+        $worker->handle('echo', fn(Job $job, mixed $payload) => $queue->push('reply', $payload, queue: 'replies', context: $job->context), maps: $argv[3]);
         drain($worker, 'default');
         finish(true);
 
+        // no break
     case 'check-echoes':
         [$expected, $changed, $n] = [vectors(), [], 0];
         $worker->handle('reply', function (Job $job, array $payload) use ($expected, &$changed, &$n): void {
@@ -132,9 +137,11 @@ switch ($command) {
         drain($worker, 'replies');
         finish(['compared' => $n, 'changed' => $changed]);
 
+        // no break
     case 'push-tracked':
-        finish(array_map(fn ($value) => $queue->push('identity', ['value' => $value], track: true), vectors()));
+        finish(array_map(fn($value) => $queue->push('identity', ['value' => $value], track: true), vectors()));
 
+        // no break
     case 'check-results':
         [$expected, $changed] = [vectors(), []];
         $ids = json_decode(stream_get_contents(STDIN), true);
@@ -147,6 +154,7 @@ switch ($command) {
         }
         finish(['compared' => count($ids), 'changed' => $changed]);
 
+        // no break
     case 'return-values':
         $worker->handle('identity', function (Job $job, mixed $payload): mixed {
             $job->progress(87.5, "from PHP \u{1F4A5}");
@@ -155,6 +163,7 @@ switch ($command) {
         drain($worker, 'default');
         finish(true);
 
+        // no break
     case 'pool':
         $pool = new Worker($queue, processes: 2, output: 'quiet');
         foreach (['both', 'php.only'] as $name) {
@@ -166,10 +175,11 @@ switch ($command) {
         exit($pool->run());
 
     case 'raise':
-        $worker->handle('php.raises', fn () => throw new DomainException("no such invoice \u{1F4A5}", 7));
+        $worker->handle('php.raises', fn() => throw new DomainException("no such invoice \u{1F4A5}", 7));
         drain($worker, 'default');
         finish(true);
 
+        // no break
     case 'dead':
         $info = $queue->dead(limit: 1)[0];
         finish(['name' => $info->name, 'reason' => $info->reason, 'error' => $info->lastError, 'outcome' => $info->history[0]['outcome'],

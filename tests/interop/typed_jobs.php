@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The PHP side of test_typed_jobs.py. Usage: typed_jobs.php push|work DSN
@@ -16,9 +17,15 @@ final readonly class Decimal implements PayloadValue
 {
     public function __construct(private string $digits) {}
 
-    public function toPayload(): string { return $this->digits; }
+    public function toPayload(): string
+    {
+        return $this->digits;
+    }
 
-    public static function fromPayload(mixed $value): static { return new self($value); }
+    public static function fromPayload(mixed $value): static
+    {
+        return new self($value);
+    }
 }
 
 final readonly class Money
@@ -38,7 +45,8 @@ final class BookInvoice
         private string $key,
         private Currency $currency,
         private DateTimeImmutable $issued,
-        #[ArrayOf(Line::class)] private array $lines,
+        #[ArrayOf(Line::class)]
+        private array $lines,
     ) {}
 
     public static function sample(): self

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | remaining DSN | flow DSN | flow-work DSN |
@@ -12,8 +13,9 @@ $queue = new Queue($dsn);
 /* Sleeps briefly, so that both processes receive jobs. */
 function greet(string $ledger, Job $job, array $payload): void
 {
-    if ($payload['to'] === 'a flaky service' && $job->attempt === 1)
+    if ($payload['to'] === 'a flaky service' && $job->attempt === 1) {
         throw new RuntimeException('the service did not respond');
+    }
     usleep(30_000);
     printf("  PHP process %d says hello to %s (attempt %d)\n", getmypid(), $payload['to'], $job->attempt);
     file_put_contents($ledger, $job->id . "\n", FILE_APPEND);
@@ -24,13 +26,13 @@ switch ($command) {
         echo '  ', $queue->push('greeting', ['to' => 'Ada']), "\n";
         echo '  ', $queue->push('greeting', ['to' => 'Grace'], delay: 0.5), " in half a second\n";
         echo '  ', $queue->push('greeting', ['to' => 'a flaky service'], backoff: 0.5), "\n";
-        $ids = $queue->pushMany(array_map(fn ($name) => ['greeting', ['to' => $name]], ['Alan', 'Edsger', 'Barbara']));
+        $ids = $queue->pushMany(array_map(fn($name) => ['greeting', ['to' => $name]], ['Alan', 'Edsger', 'Barbara']));
         echo '  ', implode("\n  ", $ids), " (bulk push)\n";
         break;
 
     case 'work':
         $worker = new Worker($queue, processes: 2);
-        $worker->handle('greeting', fn (Job $job, array $payload) => greet($argv[3], $job, $payload));
+        $worker->handle('greeting', fn(Job $job, array $payload) => greet($argv[3], $job, $payload));
         exit($worker->run(stopWhenEmptyFor: 1.5));
 
     case 'flow':

@@ -1,8 +1,10 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * A job class. Pushing an instance stores its constructor parameters as the payload. The worker calls handle().
  */
+
 namespace Shop;
 
 use JobQueue\AsJob;
@@ -21,8 +23,7 @@ final class SendInvoice
         private int $invoice,
         private \DateTimeImmutable $due,
         private Channel $channel = Channel::Mail,
-    ) {
-    }
+    ) {}
 
     public function handle(Job $job): void
     {

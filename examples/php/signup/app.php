@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * Shared by the web page and the worker: the database, which also holds the queue, and the paths for emails and

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The web page. Run it with: php -S 127.0.0.1:8000 web.php
@@ -52,7 +53,7 @@ function respond(string $method, string $path): string
 
 try {
     echo respond($_SERVER['REQUEST_METHOD'], parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH));
-} catch (PDOException | JobQueue\QueueException $e) {
+} catch (PDOException|JobQueue\QueueException $e) {
     http_response_code(503);
     echo htmlspecialchars($e->getMessage()), "\n";
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT
  *
  * The jobs of the application: php artisan work --queue=mail,default
@@ -7,9 +8,7 @@ use JobQueue\{Job, NotRetryable, Worker};
 
 require_once __DIR__ . '/app.php';
 
-final class InvalidPicture extends RuntimeException implements NotRetryable
-{
-}
+final class InvalidPicture extends RuntimeException implements NotRetryable {}
 
 /** Halves the size of a PPM image by averaging blocks of four pixels. Reports progress after each row. */
 function shrink(string $ppm, Job $job): string
@@ -53,7 +52,7 @@ $worker->handle('picture.shrink', function (Job $job, array $payload): array {
 // From cron, every night: php artisan push report.nightly --track --id=report-$(date +%F) --idempotent
 $worker->handle('report.nightly', function (Job $job): array {
     $users = (int) database()->query('SELECT count(*) FROM users')->fetchColumn();
-    $report = ['users' => $users, 'failed' => array_sum(array_map(fn ($stats) => $stats->dead, queue()->allStats()))];
+    $report = ['users' => $users, 'failed' => array_sum(array_map(fn($stats) => $stats->dead, queue()->allStats()))];
     file_put_contents(data_path("$job->id.json"), json_encode($report));
     return $report;
 });

@@ -19,9 +19,7 @@ use Psr\Log\LogLevel;
  */
 final class FailureLogger
 {
-    private function __construct(private readonly LoggerInterface $logger)
-    {
-    }
+    private function __construct(private readonly LoggerInterface $logger) {}
 
     /** Adds the listeners that write to $logger, and returns the worker. Call it before run(). */
     public static function attach(Worker $worker, LoggerInterface $logger): Worker

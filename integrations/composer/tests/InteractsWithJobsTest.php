@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // Tests the PHPUnit trait by using it. tests/tools/phpunit.bats runs this file.
 
@@ -42,7 +43,7 @@ final class InteractsWithJobsTest extends TestCase
         $this->assertJobPushed('remind', times: 2);
         $this->assertJobPushed(Remind::class, times: 2);
         $this->assertJobPushed(new Remind(2), times: 1);
-        $this->assertJobPushed('remind', fn (JobInfo $job) => $job->payload['invoice'] === 1, times: 1);
+        $this->assertJobPushed('remind', fn(JobInfo $job) => $job->payload['invoice'] === 1, times: 1);
         $this->assertJobNotPushed(new Remind('2'));
         $this->assertJobNotPushed(new Remind(2, new \DateTimeImmutable('2026-01-02')));
         $this->assertSame(['remind', 'remind', 'other'], array_column($this->pushedJobs(), 'name'));
@@ -54,7 +55,7 @@ final class InteractsWithJobsTest extends TestCase
         $this->jobQueue()->batch(array_fill(0, 600, 'many'));
         $this->jobQueue()->graph(['a' => 'first', 'b' => ['second', 'after' => 'a']]);
 
-        $this->assertJobPushed(new Remind(2), fn (JobInfo $job) => $job->queue === 'mail' && $job->flowId === $id, times: 1);
+        $this->assertJobPushed(new Remind(2), fn(JobInfo $job) => $job->queue === 'mail' && $job->flowId === $id, times: 1);
         $this->assertJobPushed('many', times: 600);
         $this->assertJobPushed('second', times: 1);
         $this->assertJobNotPushed('alert');
@@ -65,10 +66,10 @@ final class InteractsWithJobsTest extends TestCase
     {
         $this->jobQueue()->push('a', ['n' => 1]);
         foreach ([
-            fn () => $this->assertJobPushed('b'),
-            fn () => $this->assertJobPushed('a', times: 2),
-            fn () => $this->assertJobNotPushed('a'),
-            fn () => $this->assertNoJobsPushed(),
+            fn() => $this->assertJobPushed('b'),
+            fn() => $this->assertJobPushed('a', times: 2),
+            fn() => $this->assertJobNotPushed('a'),
+            fn() => $this->assertNoJobsPushed(),
         ] as $assertion) {
             $failure = $this->thrownBy($assertion);
             $this->assertInstanceOf(AssertionFailedError::class, $failure);
@@ -78,7 +79,7 @@ final class InteractsWithJobsTest extends TestCase
 
     public function testRunsAllQueuesAndJobsPushedByJobs(): void
     {
-        $this->jobWorker()->register(Remind::class)->handle('first', fn () => $this->jobQueue()->push(new Remind(1)));
+        $this->jobWorker()->register(Remind::class)->handle('first', fn() => $this->jobQueue()->push(new Remind(1)));
         $this->assertSame(0, $this->runPendingJobs());
         $this->jobQueue()->push('first');
 
@@ -89,7 +90,7 @@ final class InteractsWithJobsTest extends TestCase
     public function testRethrowsTheExceptionAndRetriesAfterTheBackoff(): void
     {
         $error = new \DomainException('declined');
-        $this->jobWorker()->handle('charge', fn (Job $job) => $job->attempt === 1 ? throw $error : null, tries: 2, backoff: 3600);
+        $this->jobWorker()->handle('charge', fn(Job $job) => $job->attempt === 1 ? throw $error : null, tries: 2, backoff: 3600);
         $this->jobQueue()->push('charge');
 
         $this->assertSame($error, $this->thrownBy($this->runPendingJobs(...)));
@@ -111,7 +112,7 @@ final class InteractsWithJobsTest extends TestCase
 
     public function testAReleasedJobIsNotAFailure(): void
     {
-        $this->jobWorker()->handle('poll', fn (Job $job) => $job->releases === 0 ? $job->release(600) : null);
+        $this->jobWorker()->handle('poll', fn(Job $job) => $job->releases === 0 ? $job->release(600) : null);
         $this->jobQueue()->push('poll');
 
         $this->assertSame(1, $this->runPendingJobs());
@@ -141,7 +142,7 @@ final class InteractsWithJobsTest extends TestCase
     public function testReportsFailAndRunsTheFailureHookAfterwards(): void
     {
         $hooks = 0;
-        $this->jobWorker()->handle('refund', fn (Job $job) => $job->fail('no such order'), failed: function () use (&$hooks) {
+        $this->jobWorker()->handle('refund', fn(Job $job) => $job->fail('no such order'), failed: function () use (&$hooks) {
             $hooks++;
         });
         $this->jobQueue()->push('refund');
@@ -153,7 +154,7 @@ final class InteractsWithJobsTest extends TestCase
 
     public function testReportsAFailedCleanup(): void
     {
-        $this->jobWorker()->handle('export', fn (Job $job) => $job->defer(fn () => throw new \LogicException('locked')), tries: 2, backoff: 0);
+        $this->jobWorker()->handle('export', fn(Job $job) => $job->defer(fn() => throw new \LogicException('locked')), tries: 2, backoff: 0);
         $this->jobQueue()->push('export');
 
         $this->expectExceptionMessage('locked');
@@ -162,9 +163,9 @@ final class InteractsWithJobsTest extends TestCase
 
     public function testStopsAJobThatKeepsPushingItself(): void
     {
-        $this->jobWorker()->handle('again', fn () => $this->jobQueue()->push('again'));
+        $this->jobWorker()->handle('again', fn() => $this->jobQueue()->push('again'));
         $this->jobQueue()->push('again');
 
-        $this->assertInstanceOf(AssertionFailedError::class, $this->thrownBy(fn () => $this->runPendingJobs(limit: 5)));
+        $this->assertInstanceOf(AssertionFailedError::class, $this->thrownBy(fn() => $this->runPendingJobs(limit: 5)));
     }
 }

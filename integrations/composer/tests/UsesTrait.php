@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // A class that uses InteractsWithJobs, so that PHPStan analyses the trait.
 

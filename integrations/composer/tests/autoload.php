@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // Loads the package's classes in tests that run without Composer.
 

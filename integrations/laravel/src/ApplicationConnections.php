@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -41,7 +42,7 @@ final class ApplicationConnections
     {
         foreach ($this->app['config']['database.connections'] ?? [] as $name => $config) {
             if (! empty($config['options'][\PDO::ATTR_PERSISTENT])) {
-                $this->app['config']["database.connections.$name.options.".\PDO::ATTR_PERSISTENT] = false;
+                $this->app['config']["database.connections.$name.options." . \PDO::ATTR_PERSISTENT] = false;
                 if (($this->databases()[$name] ?? null)?->getRawPdo() instanceof \Closure) {
                     $this->app['db']->reconnect($name);
                 }
@@ -54,7 +55,7 @@ final class ApplicationConnections
         $this->closed = true;
         foreach ($this->resolved('redis', 'connections') as $connection) {
             if (($client = $connection->client()) instanceof \Redis && $client->isConnected()) {
-                $this->redisClients[] = [$client, $client->getDbNum(), (fn () => $this->config['name'] ?? null)->call($connection)];
+                $this->redisClients[] = [$client, $client->getDbNum(), (fn() => $this->config['name'] ?? null)->call($connection)];
             }
         }
         foreach ([...array_values($this->databases()), ...array_values($this->resolved('redis', 'connections'))] as $connection) {
@@ -99,12 +100,12 @@ final class ApplicationConnections
     /** @return array<string, Connection> without in-memory databases, which closing would erase */
     private function databases(): array
     {
-        return array_filter($this->resolved('db', 'connections'), static fn (Connection $db) => $db->getDatabaseName() !== ':memory:');
+        return array_filter($this->resolved('db', 'connections'), static fn(Connection $db) => $db->getDatabaseName() !== ':memory:');
     }
 
     /** The instances that a manager has created so far. Most managers have no public accessor for them. */
     private function resolved(string $manager, string $property): array
     {
-        return $this->app->resolved($manager) ? (fn () => $this->$property ?? [])->call($this->app[$manager]) : [];
+        return $this->app->resolved($manager) ? (fn() => $this->$property ?? [])->call($this->app[$manager]) : [];
     }
 }

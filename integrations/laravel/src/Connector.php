@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -26,12 +27,17 @@ final class Connector implements ConnectorInterface
         $unknown = array_diff(array_keys($config), self::CONFIG_KEYS);
         if ($unknown) {
             throw new \InvalidArgumentException(sprintf(
-                'queue connection: unknown key "%s" (allowed: %s)', reset($unknown), implode(', ', self::CONFIG_KEYS)));
+                'queue connection: unknown key "%s" (allowed: %s)',
+                reset($unknown),
+                implode(', ', self::CONFIG_KEYS),
+            ));
         }
         $lease = $config['retry_after'] ?? 90;
         if (! is_numeric($lease) || $lease < 1) {
             throw new \InvalidArgumentException(sprintf(
-                'queue connection: retry_after must be at least 1 second, got %s', var_export($lease, true)));
+                'queue connection: retry_after must be at least 1 second, got %s',
+                var_export($lease, true),
+            ));
         }
         $tracing = (bool) ($config['tracing'] ?? false);
         if ($tracing && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -49,7 +50,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function count($connection = null, $queue = null)
     {
-        return count(array_unique($this->dead($queue)->when($connection, fn ($rows) => $rows->where('connection', $connection))->pluck('id')->all()))
+        return count(array_unique($this->dead($queue)->when($connection, fn($rows) => $rows->where('connection', $connection))->pluck('id')->all()))
             + ($this->hasTable() ? parent::count($connection, $queue) : 0);
     }
 
@@ -104,7 +105,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     private function dead(?string $queue = null): LazyCollection
     {
         return LazyCollection::make(Queue::all($this->app))
-            ->flatMap(fn ($driver) => $driver->deadJobs($queue)->map(fn ($info) => self::row($driver, $info)));
+            ->flatMap(fn($driver) => $driver->deadJobs($queue)->map(fn($info) => self::row($driver, $info)));
     }
 
     /** The columns of failed_jobs, in the order that queue:failed expects, and `reason`, which only a dead job has. */

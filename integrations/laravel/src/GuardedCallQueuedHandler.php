@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -20,14 +21,12 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     {
         parent::__construct($dispatcher, $container);
         // The call of the bus is the only step that Laravel takes between the middleware and handle().
-        $this->dispatcher = new class($dispatcher, $transactions) {
-            public function __construct(private readonly Dispatcher $bus, private readonly TransactionGuard $transactions)
-            {
-            }
+        $this->dispatcher = new class ($dispatcher, $transactions) {
+            public function __construct(private readonly Dispatcher $bus, private readonly TransactionGuard $transactions) {}
 
             public function __call(string $method, array $arguments): mixed
             {
-                $call = fn () => $this->bus->$method(...$arguments);
+                $call = fn() => $this->bus->$method(...$arguments);
 
                 return $method === 'dispatchNow' ? $this->transactions->aroundHandle($call) : $call();
             }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -14,9 +15,7 @@ final class Handler
      * @param \Closure(Native): void $process
      * @param \Closure(JobInfo, ?\Throwable): void $failed
      */
-    public function __construct(private readonly \Closure $process, private readonly \Closure $failed)
-    {
-    }
+    public function __construct(private readonly \Closure $process, private readonly \Closure $failed) {}
 
     public function __invoke(Native $job): void
     {

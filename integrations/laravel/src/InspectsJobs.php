@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -51,7 +52,7 @@ trait InspectsJobs
 
     public function totalPendingSize(): int
     {
-        return collect($this->native->allStats())->sum(static fn ($stats) => $stats->ready + $stats->blocked);
+        return collect($this->native->allStats())->sum(static fn($stats) => $stats->ready + $stats->blocked);
     }
 
     public function totalDelayedSize(): int
@@ -107,7 +108,7 @@ trait InspectsJobs
             for ($after = null; $page = $this->native->dead($queue, olderThan: $olderThan, after: $after); $after = last($page)->cursor) {
                 yield from $page;
             }
-        })->filter(static fn ($info) => str_starts_with($info->name, self::PREFIX))->values();
+        })->filter(static fn($info) => str_starts_with($info->name, self::PREFIX))->values();
     }
 
     /**

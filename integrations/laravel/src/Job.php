@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -80,7 +81,7 @@ final class Job extends Base implements JobContract
     public function release($delay = 0)
     {
         parent::release($delay);
-        $release = fn () => $this->settle(fn () => $this->native->release(max(0, $this->secondsUntil($delay))));
+        $release = fn() => $this->settle(fn() => $this->native->release(max(0, $this->secondsUntil($delay))));
         $this->isInTransaction() ? $this->postponed ??= $release : $release();
     }
 
@@ -91,7 +92,7 @@ final class Job extends Base implements JobContract
             $this->endRun(); // The process is about to be killed, so the job will not end.
         } elseif ($this->isInTransaction()) {
             $this->failed = $this->deleted = true;
-            $this->postponed ??= fn () => $this->fail($e);
+            $this->postponed ??= fn() => $this->fail($e);
 
             return;
         }
@@ -108,9 +109,9 @@ final class Job extends Base implements JobContract
     {
         parent::delete();
         if ($this->isInTransaction()) {
-            $this->container->make('db.transactions')->addCallback(fn () => $this->isInTransaction() || $this->delete());
+            $this->container->make('db.transactions')->addCallback(fn() => $this->isInTransaction() || $this->delete());
         } elseif ($this->failed && FailedJobs::isConfigured($this->container)) {
-            $this->settle(fn () => $this->native->fail($this->failure ?? 'The job was marked as failed.'));
+            $this->settle(fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.'));
         } else {
             $this->settle($this->native->delete(...));
         }
@@ -121,7 +122,7 @@ final class Job extends Base implements JobContract
         $deadline = parent::retryUntil();
 
         return $deadline && $deadline <= $this->currentTime()
-            ? (int) $this->container->make('cache.store')->get(self::RETRY_UNTIL_KEY.$this->native->id, $deadline)
+            ? (int) $this->container->make('cache.store')->get(self::RETRY_UNTIL_KEY . $this->native->id, $deadline)
             : $deadline;
     }
 
@@ -136,7 +137,7 @@ final class Job extends Base implements JobContract
     {
         $this->running && $this->endRun();
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
-        $this->settle(fn () => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
+        $this->settle(fn() => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -88,14 +89,14 @@ final class PoolWorker extends Worker
 
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
-            ->resolver(static fn (string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
+            ->resolver(static fn(string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
             ->on('worker.starting', $connections->closeBeforeFork(...))
-            ->on('child.started', fn () => $this->betweenJobs(fn () => $this->startChild($connections)))
-            ->on('idle', fn () => $this->betweenJobs($this->prepareForJob(...)))
-            ->on('looping', fn () => $this->betweenJobs($this->prepareForJob(...)))
+            ->on('child.started', fn() => $this->betweenJobs(fn() => $this->startChild($connections)))
+            ->on('idle', fn() => $this->betweenJobs($this->prepareForJob(...)))
+            ->on('looping', fn() => $this->betweenJobs($this->prepareForJob(...)))
             ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->reportCrash(...))
-            ->on('child.stopping', fn () => $this->betweenJobs($this->stopChild(...)));
+            ->on('child.stopping', fn() => $this->betweenJobs($this->stopChild(...)));
         if ($this->driver->tracing) {
             WorkerTracing::flushWith($this->pool);
         }
@@ -139,19 +140,19 @@ final class PoolWorker extends Worker
 
     protected function queueShouldRestart($lastRestart)
     {
-        return $this->flags->remember('restart', fn () => parent::queueShouldRestart($lastRestart));
+        return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart));
     }
 
     /** Called by Laravel 12. */
     protected function queuePaused($connectionName, $queue)
     {
-        return $this->flags->remember("paused:$queue", fn () => parent::queuePaused($connectionName, $queue));
+        return $this->flags->remember("paused:$queue", fn() => parent::queuePaused($connectionName, $queue));
     }
 
     /** Called by Laravel 13. */
     protected function getPausedQueues($connectionName, $queues)
     {
-        return $this->flags->remember('paused', fn () => parent::getPausedQueues($connectionName, $queues));
+        return $this->flags->remember('paused', fn() => parent::getPausedQueues($connectionName, $queues));
     }
 
     private function nativeOptions(array $poolOptions): array
@@ -166,7 +167,7 @@ final class PoolWorker extends Worker
             'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
             'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
             'lease' => min($this->driver->retryAfter, 30),
-            'backoff' => array_map(fn (int $seconds) => min($seconds, $this->driver->retryAfter), self::CRASH_BACKOFF),
+            'backoff' => array_map(fn(int $seconds) => min($seconds, $this->driver->retryAfter), self::CRASH_BACKOFF),
             // By default, the pool stores a start in advance only for a job's final attempt. Here
             // Laravel counts the tries, so any attempt may be the final one. With every start
             // stored, exactly the running jobs lose an attempt when the whole worker is killed.
@@ -176,7 +177,7 @@ final class PoolWorker extends Worker
             'tries' => 0,
             'memory' => 0,
             'output' => 'quiet',
-        ], static fn ($value) => $value !== null);
+        ], static fn($value) => $value !== null);
     }
 
     private function startChild(ApplicationConnections $connections): void
@@ -261,7 +262,7 @@ final class PoolWorker extends Worker
                 throw $e;
             }
             $this->runningJob->abandon();
-            rescue(fn () => $this->exceptions->report($e), report: false);
+            rescue(fn() => $this->exceptions->report($e), report: false);
         }
         posix_kill(getmypid(), SIGKILL);
     }
@@ -299,7 +300,7 @@ final class PoolWorker extends Worker
             return;
         }
         [$this->runningJob, $job->previousAttempt] = [null, true];
-        rescue(fn () => $this->runTimeoutHandler($job));
+        rescue(fn() => $this->runTimeoutHandler($job));
         [$this->runningJob, $job->previousAttempt] = [$job, false];
         if ($job->hasFailed()) {
             throw $this->timeoutExceededException($job);
@@ -316,7 +317,7 @@ final class PoolWorker extends Worker
             return;
         }
         $this->preparedUntilNs = 0;
-        ($this->resetScope ?? static fn () => null)();
+        ($this->resetScope ?? static fn() => null)();
         $this->runJob(new DeadJob($this->app, $info, $this->connectionName, $cause), $this->connectionName, $this->workerOptions);
     }
 
@@ -347,7 +348,7 @@ final class PoolWorker extends Worker
     {
         $this->raiseIdleEvent();
         [$status, $reason] = $this->stopCause ?? $this->findStopCause() ?? [self::EXIT_SUCCESS, match (true) {
-            $this->restartRequested || rescue(fn () => parent::queueShouldRestart($this->lastRestart)) => 'restart_signal',
+            $this->restartRequested || rescue(fn() => parent::queueShouldRestart($this->lastRestart)) => 'restart_signal',
             (bool) $this->workerOptions->stopWhenEmpty => 'empty',
             ($this->workerOptions->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
             default => null,
@@ -369,7 +370,7 @@ final class PoolWorker extends Worker
             return $step();
         } catch (\Throwable $e) {
             $this->stopCause ??= $this->jobsProcessed > 0 ? [self::EXIT_ERROR, null] : null;
-            rescue(fn () => $this->exceptions->report($e), report: false);
+            rescue(fn() => $this->exceptions->report($e), report: false);
 
             return false;
         } finally {

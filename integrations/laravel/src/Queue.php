@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -63,7 +64,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public static function all(Application $app): array
     {
-        return collect($app['config']['queue.connections'])->map(fn ($config, $name) => self::of($app, (string) $name))->filter()->all();
+        return collect($app['config']['queue.connections'])->map(fn($config, $name) => self::of($app, (string) $name))->filter()->all();
     }
 
     /** The extension's connection to the store. */
@@ -83,8 +84,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function push($job, $data = '', $queue = null)
     {
-        return $this->enqueueUsing($job, $this->createPayload($job, $this->getQueue($queue), $data), $queue, null,
-            fn ($payload, $queue) => $this->pushRaw($payload, $queue));
+        return $this->enqueueUsing(
+            $job,
+            $this->createPayload($job, $this->getQueue($queue), $data),
+            $queue,
+            null,
+            fn($payload, $queue) => $this->pushRaw($payload, $queue),
+        );
     }
 
     public function pushRaw($payload, $queue = null, array $options = [])
@@ -94,8 +100,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function later($delay, $job, $data = '', $queue = null)
     {
-        return $this->enqueueUsing($job, $this->createPayload($job, $this->getQueue($queue), $data, $delay), $queue, $delay,
-            fn ($payload, $queue, $delay) => $this->store($payload, $queue, $this->secondsUntil($delay)));
+        return $this->enqueueUsing(
+            $job,
+            $this->createPayload($job, $this->getQueue($queue), $data, $delay),
+            $queue,
+            $delay,
+            fn($payload, $queue, $delay) => $this->store($payload, $queue, $this->secondsUntil($delay)),
+        );
     }
 
     /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
@@ -172,7 +183,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function poolName(string $name): string
     {
-        return self::PREFIX.Str::slug((string) $this->container['config']['app.name'], language: null).":$name";
+        return self::PREFIX . Str::slug((string) $this->container['config']['app.name'], language: null) . ":$name";
     }
 
     /** Adds the group that onGroup() or messageGroup() sets. It is part of the payload so that queue:retry keeps it. */
@@ -209,7 +220,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         foreach ($immediate as [, $payload]) {
             ['job' => $name, 'payload' => $payload] = $message = $this->message($payload, $queue, delay: 0);
             unset($message['job'], $message['payload']);
-            yield [$name, $payload] + array_filter($message, static fn ($value) => $value !== null);
+            yield [$name, $payload] + array_filter($message, static fn($value) => $value !== null);
         }
     }
 
@@ -236,6 +247,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $name = is_string($displayName) ? trim(preg_split('/[[:cntrl:]]/', $displayName, 2)[0]) : '';
 
-        return mb_strcut(self::PREFIX.($name ?: 'job'), 0, 255, 'UTF-8');
+        return mb_strcut(self::PREFIX . ($name ?: 'job'), 0, 255, 'UTF-8');
     }
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -43,7 +44,7 @@ final class RetryCommand extends Base
             return true;
         }
         if (isset(json_decode($row->payload)->retryUntil) && $deadline = json_decode($this->refreshRetryUntil($row->payload))->retryUntil) {
-            $this->laravel['cache.store']->put(Job::RETRY_UNTIL_KEY.$row->id, $deadline, $deadline - now()->getTimestamp() + 1);
+            $this->laravel['cache.store']->put(Job::RETRY_UNTIL_KEY . $row->id, $deadline, $deadline - now()->getTimestamp() + 1);
         }
         try {
             return (bool) Queue::of($this->laravel, $row->connection)->native()->retry($row->id);

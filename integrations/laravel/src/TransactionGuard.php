@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -49,7 +50,7 @@ final class TransactionGuard
     /** The listeners that are added in booted() run after the application's, and before the one that records a failure. */
     public function listen(): void
     {
-        $listen = fn (array $events, \Closure $step) => $this->app['events']->listen($events, function (object $event) use ($step): void {
+        $listen = fn(array $events, \Closure $step) => $this->app['events']->listen($events, function (object $event) use ($step): void {
             if (isset($event->job) ? $event->job instanceof Job || $event->job instanceof DeadJob : Queue::of($this->app, $event->connectionName)) {
                 $step($event);
             }
@@ -65,7 +66,7 @@ final class TransactionGuard
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
             $this->inWorker = false;
         });
-        $this->app['events']->listen(ConnectionEstablished::class, fn ($event) => $this->watchStatements($event->connection));
+        $this->app['events']->listen(ConnectionEstablished::class, fn($event) => $this->watchStatements($event->connection));
         $this->app['events']->listen(QueryExecuted::class, function (): void {
             $this->executingAfterWrite = null;
         });
@@ -149,7 +150,7 @@ final class TransactionGuard
             if ($depth = $this->outerDepth($connection)) {
                 $this->lost[] = $connection->getName(); // No database tells whether there were writes since a savepoint.
             }
-            rescue(fn () => $connection->rollBack($depth), fn () => rescue($connection->disconnect(...)));
+            rescue(fn() => $connection->rollBack($depth), fn() => rescue($connection->disconnect(...)));
         }
     }
 
@@ -194,14 +195,14 @@ final class TransactionGuard
     private static function lacksAutocommit(?Connection $connection): bool
     {
         return $connection instanceof MySqlConnection && $connection->transactionLevel() === 0
-            && rescue(fn () => ! $connection->scalar('SELECT @@autocommit', useReadPdo: false), false, report: false);
+            && rescue(fn() => ! $connection->scalar('SELECT @@autocommit', useReadPdo: false), false, report: false);
     }
 
     /** @return array<int, int> the open transactions in the form of $outer, except those that exist only because autocommit is off */
     private function explicitTransactions(): array
     {
-        return collect(Transactions::open())->keyBy(fn ($client) => spl_object_id($client))->map($this->connectionOf(...))
-            ->reject(self::lacksAutocommit(...))->map(fn (?Connection $connection) => $connection?->transactionLevel() ?? 0)->all();
+        return collect(Transactions::open())->keyBy(fn($client) => spl_object_id($client))->map($this->connectionOf(...))
+            ->reject(self::lacksAutocommit(...))->map(fn(?Connection $connection) => $connection?->transactionLevel() ?? 0)->all();
     }
 
     /** @return list<object> */
@@ -217,7 +218,7 @@ final class TransactionGuard
     /** @return array<Connection> */
     private function nestedConnections(): array
     {
-        return array_filter($this->connections(), fn (Connection $connection) => $connection->transactionLevel() > $this->outerDepth($connection));
+        return array_filter($this->connections(), fn(Connection $connection) => $connection->transactionLevel() > $this->outerDepth($connection));
     }
 
     private function outerDepth(Connection $connection): int
@@ -227,7 +228,7 @@ final class TransactionGuard
 
     private function connectionOf(object $client): ?Connection
     {
-        return collect($this->connections())->first(fn (Connection $db) => $db->getRawPdo() === $client || $db->getRawReadPdo() === $client);
+        return collect($this->connections())->first(fn(Connection $db) => $db->getRawPdo() === $client || $db->getRawReadPdo() === $client);
     }
 
     /** @return array<string, Connection> */

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -26,7 +27,7 @@ final class WipeCommand extends Base
         if (! isset($types['jobqueue_schema_version'])) {
             return parent::dropAllTables($database);
         }
-        $db->getSchemaBuilder()->withoutForeignKeyConstraints(fn () => $db->transaction(function () use ($db, $types): void {
+        $db->getSchemaBuilder()->withoutForeignKeyConstraints(fn() => $db->transaction(function () use ($db, $types): void {
             foreach ($types as $name => $type) {
                 $db->statement(sprintf('DROP %s IF EXISTS "%s"', $type, str_replace('"', '""', (string) $name)));
             }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -31,7 +32,7 @@ final class WorkCommand extends Base
 
     public function __construct(Worker $worker, Cache $cache)
     {
-        $this->signature = Str::replaceFirst('queue:work', 'jobqueue:work', $this->signature).self::POOL_OPTIONS;
+        $this->signature = Str::replaceFirst('queue:work', 'jobqueue:work', $this->signature) . self::POOL_OPTIONS;
         parent::__construct($worker, $cache);
     }
 

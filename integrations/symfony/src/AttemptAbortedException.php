@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -10,6 +11,4 @@ use Symfony\Component\Messenger\Exception\RuntimeException;
  * The error of an attempt that exceeded the --timeout of jobqueue:work or called exit(). The handler never sees it, because its
  * process has ended. Messenger's retry strategy, failure transport and event listeners do.
  */
-final class AttemptAbortedException extends RuntimeException
-{
-}
+final class AttemptAbortedException extends RuntimeException {}

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -37,7 +38,7 @@ final class CompilerPass implements CompilerPassInterface
             /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
             $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
             $container->getDefinition('jobqueue.transports')
-                ->addArgument(array_column(array_filter($tags, static fn (array $tag) => $tag['is_failure_transport'] ?? false), 'alias'))
+                ->addArgument(array_column(array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false), 'alias'))
                 ->addArgument($container->getDefinition($sender)->getArgument(0));
         }
     }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -28,9 +29,7 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
      * @internal use TransportFactory
      * @param \Closure(): array<string, Transport> $sources the transports whose dead jobs it lists, by name
      */
-    public function __construct(private readonly Transport $own, private readonly \Closure $sources)
-    {
-    }
+    public function __construct(private readonly Transport $own, private readonly \Closure $sources) {}
 
     public function send(Envelope $envelope): Envelope
     {
@@ -107,7 +106,7 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
 
     public function getMessageCount(): int
     {
-        return $this->own->getMessageCount() + array_sum(array_map(static fn (Transport $source) => $source->stats()->dead, ($this->sources)()));
+        return $this->own->getMessageCount() + array_sum(array_map(static fn(Transport $source) => $source->stats()->dead, ($this->sources)()));
     }
 
     public function setup(): void

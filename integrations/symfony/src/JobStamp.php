@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -27,6 +28,5 @@ final class JobStamp implements NonSendableStampInterface
         public readonly string $id,
         public readonly ?Job $job = null,
         public readonly bool $dead = false,
-    ) {
-    }
+    ) {}
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -21,9 +22,7 @@ use Symfony\Component\Messenger\Stamp\HandledStamp;
  */
 final class OutcomeListener implements EventSubscriberInterface
 {
-    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger)
-    {
-    }
+    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger) {}
 
     public static function getSubscribedEvents(): array
     {
@@ -66,9 +65,9 @@ final class OutcomeListener implements EventSubscriberInterface
             $stamp->failure = $event->getThrowable();
         }
         // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
-        $handlers = array_map(static fn (HandledStamp $handled) => $handled->getHandlerName(), $event->getEnvelope()->all(HandledStamp::class));
+        $handlers = array_map(static fn(HandledStamp $handled) => $handled->getHandlerName(), $event->getEnvelope()->all(HandledStamp::class));
         try {
-            $handlers && $stamp->job?->progress(0, Transport::HANDLED_BY.implode("\n", $handlers));
+            $handlers && $stamp->job?->progress(0, Transport::HANDLED_BY . implode("\n", $handlers));
         } catch (LeaseLost) {
             // Another worker has the job now. The transport logs that when it rejects the message.
         }

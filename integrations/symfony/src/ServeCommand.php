@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -14,19 +15,24 @@ use Symfony\Component\Console\Attribute\Option;
 #[AsCommand('jobqueue:serve', 'Serve the dashboard and the Prometheus metrics of a jobqueue transport')]
 final class ServeCommand
 {
-    public function __construct(private readonly Transports $transports)
-    {
-    }
+    public function __construct(private readonly Transports $transports) {}
 
     /** @param list<string> $allowHost */
     public function __invoke(
-        #[Argument('The name of a transport. All queues of its store are shown')] string $transport,
-        #[Option('The address to listen on (127.0.0.1:8079 if omitted)')] ?string $listen = null,
-        #[Option('A file that contains the access token (required unless the address is a loopback address)')] ?string $tokenFile = null,
-        #[Option('Reject requests that change jobs, queues, schedules or flows')] bool $readOnly = false,
-        #[Option('Do not show or search the data of jobs')] bool $hidePayloads = false,
-        #[Option('A host name to accept besides localhost and IP addresses')] array $allowHost = [],
-        #[Option('Serve everything under this path, for a reverse proxy')] ?string $pathPrefix = null,
+        #[Argument('The name of a transport. All queues of its store are shown')]
+        string $transport,
+        #[Option('The address to listen on (127.0.0.1:8079 if omitted)')]
+        ?string $listen = null,
+        #[Option('A file that contains the access token (required unless the address is a loopback address)')]
+        ?string $tokenFile = null,
+        #[Option('Reject requests that change jobs, queues, schedules or flows')]
+        bool $readOnly = false,
+        #[Option('Do not show or search the data of jobs')]
+        bool $hidePayloads = false,
+        #[Option('A host name to accept besides localhost and IP addresses')]
+        array $allowHost = [],
+        #[Option('Serve everything under this path, for a reverse proxy')]
+        ?string $pathPrefix = null,
     ): int {
         $arguments = ['jobqueue', 'serve', ...array_keys(array_filter(['--read-only' => $readOnly, '--hide-payloads' => $hidePayloads]))];
         $options = ['listen' => $listen, 'token-file' => $tokenFile, 'allow-host' => $allowHost, 'path-prefix' => $pathPrefix];

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -22,7 +23,7 @@ final class TracingMiddleware implements MiddlewareInterface
     public function handle(Envelope $envelope, StackInterface $stack): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        $next = static fn () => $stack->next()->handle($envelope, $stack);
+        $next = static fn() => $stack->next()->handle($envelope, $stack);
 
         // To flush a batch handler, Messenger dispatches the batch's last message again.
         return $stamp?->job && $stamp->transport->tracing && ! $envelope->last(FlushBatchHandlersStamp::class)

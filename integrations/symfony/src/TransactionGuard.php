@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -41,8 +42,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         private readonly Transports $transports,
         private readonly WorkerMode $mode,
         private readonly LoggerInterface $logger,
-    ) {
-    }
+    ) {}
 
     public static function getSubscribedEvents(): array
     {
@@ -59,7 +59,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     {
         /** @var list<string> $names */
         $names = $event->getWorker()->getMetadata()->getTransportNames();
-        if ($this->worker = array_filter($names, fn (string $name) => $this->transports->find($name) !== null) ? $event->getWorker() : null) {
+        if ($this->worker = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) ? $event->getWorker() : null) {
             $this->connections->ignoreOpenTransactions();
         }
     }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -74,8 +75,8 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         // A retry stays in the trace of the first dispatch, so it needs no span of its own.
         $context = $envelope->last(JobStamp::class)->job->context ?? [];
         $producer = isset($context['traceparent']) ? $this->store : $this->producer;
-        $id = $this->call(fn () => $producer->push(
-            self::PREFIX.$class,
+        $id = $this->call(fn() => $producer->push(
+            self::PREFIX . $class,
             ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []],
             queue: $this->queue,
             delay: max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000,
@@ -122,9 +123,9 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         }
         $note = $requeued || $job->failures ? $this->info($job->id)->progress['note'] ?? '' : '';
         $handlers = str_starts_with($note, self::HANDLED_BY) ? array_slice(explode("\n", $note), 1) : [];
-        $known = array_map(static fn (HandledStamp $handled) => $handled->getHandlerName(), $envelope->all(HandledStamp::class));
+        $known = array_map(static fn(HandledStamp $handled) => $handled->getHandlerName(), $envelope->all(HandledStamp::class));
 
-        return $envelope->with(...array_map(static fn (string $name) => new HandledStamp(null, $name), array_diff($handlers, $known)));
+        return $envelope->with(...array_map(static fn(string $name) => new HandledStamp(null, $name), array_diff($handlers, $known)));
     }
 
     public function ack(Envelope $envelope): void
@@ -132,7 +133,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $stamp = self::stampOf($envelope);
         // The handler's own exception has the useful class and stack trace.
         $failure = $stamp->failure instanceof HandlerFailedException ? $stamp->failure->getPrevious() ?? $stamp->failure : $stamp->failure;
-        $this->settle($stamp, fn () => match (true) {
+        $this->settle($stamp, fn() => match (true) {
             $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
             $stamp->job !== null => $stamp->job->delete(),
             $stamp->dead => $this->store->forget($stamp->id),
@@ -150,7 +151,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** @internal Gives back a message that a listener has skipped. */
     public function postpone(JobStamp $stamp): void
     {
-        $this->settle($stamp, fn () => $stamp->job?->release($this->redeliverTimeout));
+        $this->settle($stamp, fn() => $stamp->job?->release($this->redeliverTimeout));
     }
 
     /** @internal Requeues a dead job. Returns false if another client has requeued or deleted it. */
@@ -203,14 +204,14 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** @internal */
     public function stats(): Stats
     {
-        return $this->call(fn () => $this->store->stats($this->queue, minutes: 0));
+        return $this->call(fn() => $this->store->stats($this->queue, minutes: 0));
     }
 
     /** @internal Returns the job with this id if it is in this transport's queue. */
     public function info(mixed $id): ?JobInfo
     {
         try {
-            $info = is_string($id) ? $this->call(fn () => $this->store->find($id)) : null;
+            $info = is_string($id) ? $this->call(fn() => $this->store->find($id)) : null;
         } catch (\ValueError) {
             return null; // No job can have such an id.
         }
@@ -226,7 +227,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     {
         $after = null;
         // Messenger's interactive commands start a new listing for each message, so the first page is small.
-        while ($page = $this->call(fn () => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after))) {
+        while ($page = $this->call(fn() => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after))) {
             foreach ($page as $info) {
                 yield $info;
                 $after = $info->cursor;

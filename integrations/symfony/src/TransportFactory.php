@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -28,9 +29,7 @@ final class TransportFactory implements TransportFactoryInterface
     /** The longest lease that the library supports. */
     private const MAX_REDELIVER_SECONDS = 86400;
 
-    public function __construct(private readonly LoggerInterface $logger = new NullLogger(), private readonly ?Transports $transports = null)
-    {
-    }
+    public function __construct(private readonly LoggerInterface $logger = new NullLogger(), private readonly ?Transports $transports = null) {}
 
     /** @param array<mixed> $options */
     public function supports(#[\SensitiveParameter] string $dsn, array $options): bool
@@ -62,7 +61,10 @@ final class TransportFactory implements TransportFactoryInterface
         $timeout = $own['redeliver_timeout'] ?? 30;
         if (! is_numeric($timeout) || $timeout < 1 || $timeout > self::MAX_REDELIVER_SECONDS) {
             throw new InvalidArgumentException(sprintf(
-                'The option "redeliver_timeout" must be 1 to %d seconds, got %s.', self::MAX_REDELIVER_SECONDS, json_encode($timeout)));
+                'The option "redeliver_timeout" must be 1 to %d seconds, got %s.',
+                self::MAX_REDELIVER_SECONDS,
+                json_encode($timeout),
+            ));
         }
         $tracing = filter_var($own['tracing'] ?? false, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
             ?? throw new InvalidArgumentException('The option "tracing" must be true or false.');
@@ -107,8 +109,8 @@ final class TransportFactory implements TransportFactoryInterface
     /** @param array<string, string> $parameters */
     private static function withParameters(#[\SensitiveParameter] string $address, #[\SensitiveParameter] array $parameters): string
     {
-        $pairs = array_map(static fn ($name, $value) => "$name=$value", array_keys($parameters), $parameters);
+        $pairs = array_map(static fn($name, $value) => "$name=$value", array_keys($parameters), $parameters);
 
-        return $pairs ? $address.'?'.implode('&', $pairs) : $address;
+        return $pairs ? $address . '?' . implode('&', $pairs) : $address;
     }
 }

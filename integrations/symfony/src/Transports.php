@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -29,8 +30,7 @@ final class Transports
         private readonly ServiceProviderInterface $receivers,
         private readonly array $failureNames = [],
         private readonly ?ServiceProviderInterface $failureTransports = null,
-    ) {
-    }
+    ) {}
 
     /** Records a new transport, and returns the object that Messenger uses for it. */
     public function add(string $name, Transport $transport): Transport|FailureView
@@ -38,7 +38,7 @@ final class Transports
         $this->created[$name] = $transport;
 
         return in_array($name, $this->failureNames, true)
-            ? $this->views[$name] = new FailureView($transport, fn () => $this->servedBy($name))
+            ? $this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name))
             : $transport;
     }
 
@@ -46,7 +46,7 @@ final class Transports
     public function names(): array
     {
         // The locator also lists each transport under its service id.
-        return array_filter(array_keys($this->receivers->getProvidedServices()), static fn (string $id) => ! str_starts_with($id, 'messenger.transport.'));
+        return array_filter(array_keys($this->receivers->getProvidedServices()), static fn(string $id) => ! str_starts_with($id, 'messenger.transport.'));
     }
 
     /** Returns null if there is no such transport, or if it is of another kind. */
@@ -67,7 +67,8 @@ final class Transports
         }
 
         return $this->find($name) ?? throw new InvalidArgumentException(
-            "The DSN of the transport \"$name\" does not start with \"jobqueue:\". Use messenger:consume to consume it.");
+            "The DSN of the transport \"$name\" does not start with \"jobqueue:\". Use messenger:consume to consume it.",
+        );
     }
 
     public function view(string $name): ?FailureView

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -11,7 +12,5 @@ final class UndecodableMessage
      * @param string $name the name of the job
      * @param string $error why it cannot be decoded
      */
-    public function __construct(public readonly string $name, public readonly string $error)
-    {
-    }
+    public function __construct(public readonly string $name, public readonly string $error) {}
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -39,30 +40,47 @@ final class WorkCommand
         private readonly Connections $connections,
         private readonly WorkerMode $mode,
         private readonly ?ServiceProviderInterface $rateLimiters,
-    ) {
-    }
+    ) {}
 
     /** @param list<string> $receivers */
     public function __invoke(
         SymfonyStyle $io,
-        #[Argument('Names of the transports to consume, highest priority first')] array $receivers,
-        #[Option('Number of child processes')] int $processes = 1,
-        #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')] int $maxProcesses = 0,
-        #[Option('Idle seconds after which an added child process is removed')] float $scaleDownAfter = 30,
-        #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')] ?string $weights = null,
-        #[Option('Seconds that one message may take; 0 is unlimited')] float $timeout = 0,
-        #[Option('Replace a child after this many messages; 0 is unlimited', shortcut: 'l')] int $limit = 0,
-        #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')] int $failureLimit = 0,
-        #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')] float $timeLimit = 0,
-        #[Option('Replace a child that uses more memory than this; 0 is unlimited', shortcut: 'm')] string $memoryLimit = '128M',
-        #[Option('Stop when no message is ready, without waiting for delayed ones')] bool $stopWhenEmpty = false,
-        #[Option('Seconds between the events of an idle worker, and between polls if the store needs them')] float $sleep = 1,
-        #[Option('Seconds that running messages may continue after a stop request; 0 is unlimited')] float $drain = 0,
-        #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')] ?string $bus = null,
-        #[Option('Reset the container\'s services after each message')] bool $reset = true,
-        #[Option('Boot the application once and fork it, instead of booting it in each child')] bool $preload = true,
-        #[Option('A file that exists while the worker accepts messages, for readiness probes')] ?string $readyFile = null,
-        #[Option('After messenger:stop-workers, start the new code at once while running messages finish')] bool $rollingRestart = false,
+        #[Argument('Names of the transports to consume, highest priority first')]
+        array $receivers,
+        #[Option('Number of child processes')]
+        int $processes = 1,
+        #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')]
+        int $maxProcesses = 0,
+        #[Option('Idle seconds after which an added child process is removed')]
+        float $scaleDownAfter = 30,
+        #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')]
+        ?string $weights = null,
+        #[Option('Seconds that one message may take; 0 is unlimited')]
+        float $timeout = 0,
+        #[Option('Replace a child after this many messages; 0 is unlimited', shortcut: 'l')]
+        int $limit = 0,
+        #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')]
+        int $failureLimit = 0,
+        #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')]
+        float $timeLimit = 0,
+        #[Option('Replace a child that uses more memory than this; 0 is unlimited', shortcut: 'm')]
+        string $memoryLimit = '128M',
+        #[Option('Stop when no message is ready, without waiting for delayed ones')]
+        bool $stopWhenEmpty = false,
+        #[Option('Seconds between the events of an idle worker, and between polls if the store needs them')]
+        float $sleep = 1,
+        #[Option('Seconds that running messages may continue after a stop request; 0 is unlimited')]
+        float $drain = 0,
+        #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')]
+        ?string $bus = null,
+        #[Option('Reset the container\'s services after each message')]
+        bool $reset = true,
+        #[Option('Boot the application once and fork it, instead of booting it in each child')]
+        bool $preload = true,
+        #[Option('A file that exists while the worker accepts messages, for readiness probes')]
+        ?string $readyFile = null,
+        #[Option('After messenger:stop-workers, start the new code at once while running messages finish')]
+        bool $rollingRestart = false,
     ): int {
         if ($processes < 1) {
             throw new InvalidOptionException("--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.");
@@ -109,7 +127,7 @@ final class WorkCommand
 
             return $pool->run(static function (Event $event) use ($io): void {
                 assert(is_string($event->data['message']));
-                $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ').$event->data['message']);
+                $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ') . $event->data['message']);
             });
         } catch (\ValueError $e) {
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
@@ -128,7 +146,8 @@ final class WorkCommand
             foreach ($transports as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(
-                        "The transports \"$otherName\" and \"$name\" must be different queues with the same DSN and connection options.");
+                        "The transports \"$otherName\" and \"$name\" must be different queues with the same DSN and connection options.",
+                    );
                 }
             }
             $transports[$name] = $transport;

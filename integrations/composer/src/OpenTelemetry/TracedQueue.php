@@ -65,7 +65,7 @@ final class TracedQueue
     public function pushStatement(string|object $job, mixed $payload = null, mixed ...$options): array
     {
         // @phpstan-ignore argument.type (the extension validates the options)
-        return $this->inSpan('create', fn () => $this->queue->pushStatement($job, $payload, ...self::withTraceContext($options)));
+        return $this->inSpan('create', fn() => $this->queue->pushStatement($job, $payload, ...self::withTraceContext($options)));
     }
 
     /**
@@ -76,7 +76,7 @@ final class TracedQueue
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array
     {
-        return $this->inSpan('send', fn (SpanInterface $span) => $this->queue->pushMany(self::tracedJobs($span, $jobs), $onChunk));
+        return $this->inSpan('send', fn(SpanInterface $span) => $this->queue->pushMany(self::tracedJobs($span, $jobs), $onChunk));
     }
 
     /**

@@ -27,9 +27,7 @@ final class WorkerTracing
     private ?ScopeInterface $scope = null;
     private bool $hasOutcome = false;
 
-    private function __construct(private readonly TracerProviderInterface $provider)
-    {
-    }
+    private function __construct(private readonly TracerProviderInterface $provider) {}
 
     /**
      * Adds the listeners that create the spans, and returns the worker. Call it once, before run().
@@ -42,7 +40,7 @@ final class WorkerTracing
         $tracing = new self($tracerProvider ?? Globals::tracerProvider());
 
         return $tracing->addFlushListeners($worker)
-            ->on('job.processing', fn (Event $event) => $tracing->startUntilCleanup($event->job))
+            ->on('job.processing', fn(Event $event) => $tracing->startUntilCleanup($event->job))
             ->on('job.processed', $tracing->recordOutcome(...))
             ->on('job.released', $tracing->recordOutcome(...))
             ->on('job.exception', $tracing->recordOutcome(...));
@@ -87,7 +85,7 @@ final class WorkerTracing
             ->on('idle', $this->flush(...))
             // A forked child skips the shutdown functions that it inherits, including the one with
             // which the SDK exports its remaining spans.
-            ->on('child.started', fn () => register_shutdown_function($this->shutDown(...)));
+            ->on('child.started', fn() => register_shutdown_function($this->shutDown(...)));
     }
 
     private function startUntilCleanup(?Job $job): void

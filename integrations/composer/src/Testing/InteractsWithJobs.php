@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // The PHPUnit trait for testing code that pushes or handles jobs.
 
@@ -95,7 +96,7 @@ trait InteractsWithJobs
 
         return array_values(array_filter(
             $this->pushedJobs,
-            fn (JobInfo $info): bool => ($name === null || $info->name === $name)
+            fn(JobInfo $info): bool => ($name === null || $info->name === $name)
                 && ($payload === null || serialize($info->payload) === $payload)
                 && ($where === null || $where($info)),
         ));
@@ -156,7 +157,7 @@ trait InteractsWithJobs
     {
         $flags = JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_INVALID_UTF8_SUBSTITUTE | JSON_PARTIAL_OUTPUT_ON_ERROR;
         $lines = array_map(
-            fn (JobInfo $info): string => "\n  $info->name on $info->queue: " . json_encode($info->payload, $flags),
+            fn(JobInfo $info): string => "\n  $info->name on $info->queue: " . json_encode($info->payload, $flags),
             $this->pushedJobs,
         );
 

@@ -1,4 +1,5 @@
 <?php
+
 // SPDX-License-Identifier: MIT
 // Runs jobs for InteractsWithJobs and turns their failures into exceptions.
 

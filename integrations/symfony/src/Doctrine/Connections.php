@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -76,7 +77,7 @@ final class Connections
      */
     public function rollBack(): array
     {
-        $open = array_filter(Transactions::open(), fn (object $native) => ! isset($this->ignored[$native]));
+        $open = array_filter(Transactions::open(), fn(object $native) => ! isset($this->ignored[$native]));
         $written = [];
         foreach ($this->all() as $name => $db) {
             $native = $db->isConnected() ? self::nativeOf($db) : null;
@@ -85,7 +86,7 @@ final class Connections
             }
             $wasOpen = in_array($native, $open, true);
             $result = $native ? $this->rollBackNative($native) : false; // This also finds a connection that was lost while idle.
-            $open = array_filter($open, static fn (object $other) => $other !== $native);
+            $open = array_filter($open, static fn(object $other) => $other !== $native);
             $tracker = $this->trackers[$name];
             // MySQL reports every transaction as written, but Doctrine has seen all statements of its implicit one.
             $trackerDecides = $tracker->mysql && $tracker->inTransaction && self::inImplicitTransaction($db);
@@ -100,7 +101,7 @@ final class Connections
                 $db->setAutoCommit($autoCommit); // Before close(), this would commit.
             }
             // The flag survives close(), which the application may have called, too.
-            \Closure::bind(fn () => $db->isRollbackOnly = false, null, Connection::class)();
+            \Closure::bind(fn() => $db->isRollbackOnly = false, null, Connection::class)();
         }
         foreach ($open as $native) {
             $result = $this->rollBackNative($native);
@@ -154,6 +155,6 @@ final class Connections
     /** @return array<string, Connection> by name */
     private function all(): array
     {
-        return array_filter($this->registry?->getConnections() ?? [], static fn (object $db) => $db instanceof Connection);
+        return array_filter($this->registry?->getConnections() ?? [], static fn(object $db) => $db instanceof Connection);
     }
 }

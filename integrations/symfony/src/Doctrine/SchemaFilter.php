@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -28,9 +29,7 @@ final class SchemaFilter
         SELECT schemaname FROM pg_tables WHERE tablename = 'jobqueue_commit_barrier' OR (schemaname, tablename) = ('jobqueue', 'commit_barrier')
         SQL;
 
-    public function __construct(private readonly ConnectionRegistry $registry, private readonly string $connectionName)
-    {
-    }
+    public function __construct(private readonly ConnectionRegistry $registry, private readonly string $connectionName) {}
 
     /**
      * Returns whether the schema tools may see the table or sequence.

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -18,13 +19,11 @@ use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
  */
 final class SearchPath implements Middleware
 {
-    public function __construct(private readonly SchemaCommands $commands)
-    {
-    }
+    public function __construct(private readonly SchemaCommands $commands) {}
 
     public function wrap(Driver $driver): Driver
     {
-        return new class($driver, $this->commands) extends AbstractDriverMiddleware {
+        return new class ($driver, $this->commands) extends AbstractDriverMiddleware {
             public function __construct(Driver $driver, private readonly SchemaCommands $commands)
             {
                 parent::__construct($driver);

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -16,13 +17,11 @@ use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
  */
 final class DisconnectCheck implements Middleware
 {
-    public function __construct(private readonly WorkerMode $mode)
-    {
-    }
+    public function __construct(private readonly WorkerMode $mode) {}
 
     public function wrap(Driver $driver): Driver
     {
-        return new class($driver, $this->mode) extends AbstractDriverMiddleware {
+        return new class ($driver, $this->mode) extends AbstractDriverMiddleware {
             public function __construct(Driver $driver, private readonly WorkerMode $mode)
             {
                 parent::__construct($driver);

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -9,6 +10,4 @@ namespace JobQueue\Symfony\Pool;
  *
  * @internal
  */
-final class EndOfTurn extends \Exception
-{
-}
+final class EndOfTurn extends \Exception {}

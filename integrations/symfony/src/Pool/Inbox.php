@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -18,9 +19,7 @@ final class Inbox implements ReceiverInterface
     /** @var list<Envelope>|null the result of the next get(), or null to end the turn (see SteppedWorker) */
     public ?array $envelopes = null;
 
-    public function __construct(private readonly Transport $transport, private readonly IsolatingDispatcher $events)
-    {
-    }
+    public function __construct(private readonly Transport $transport, private readonly IsolatingDispatcher $events) {}
 
     /** @return list<Envelope> */
     public function get(): array

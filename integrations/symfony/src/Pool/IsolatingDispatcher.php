@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -26,9 +27,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
 
     private bool $started = false;
 
-    public function __construct(private readonly Listeners $events, private readonly SingleMessageBus $bus, private readonly LoggerInterface $logger)
-    {
-    }
+    public function __construct(private readonly Listeners $events, private readonly SingleMessageBus $bus, private readonly LoggerInterface $logger) {}
 
     public function dispatch(object $event): object
     {

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -77,14 +78,14 @@ final class Pool
         }
 
         return $this->native
-            ->resolver(fn () => $this->handleJob(...))
+            ->resolver(fn() => $this->handleJob(...))
             ->on('child.started', $this->startChild(...))
             ->on('looping', $this->beforeNextJob(...))
             ->on('child.stopping', $this->messenger->stop(...))
             ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->logCrash(...))
             ->on('job.timed_out', $this->logTimeout(...))
-            ->on('store.error', fn (Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
+            ->on('store.error', fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
             ->run(array_column($this->transports, 'queue'));
     }
 
@@ -119,7 +120,7 @@ final class Pool
     private function handleJob(Job $job): void
     {
         // End the process without unwinding, so that no catch block, finally block or destructor commits partial work.
-        $job->onInterrupt(static fn () => posix_kill(posix_getpid(), self::SIGKILL));
+        $job->onInterrupt(static fn() => posix_kill(posix_getpid(), self::SIGKILL));
         $this->waiting = false;
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
@@ -132,7 +133,7 @@ final class Pool
             if ($retries = $job->failures - ($abort ? 1 : 0)) {
                 $envelope = $envelope->with(new RedeliveryStamp(RedeliveryStamp::getRetryCountFromEnvelope($envelope) + $retries));
             }
-            $this->step(fn () => $this->messenger->handle($name, $envelope, $abort));
+            $this->step(fn() => $this->messenger->handle($name, $envelope, $abort));
         } catch (\Throwable $e) {
             $this->logger->error('Message {id} will be delivered again: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
 

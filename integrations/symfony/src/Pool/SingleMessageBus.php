@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -21,9 +22,7 @@ final class SingleMessageBus implements MessageBusInterface
     /** If set, dispatch() throws this instead of calling the handlers. */
     public ?\Throwable $failure = null;
 
-    public function __construct(private readonly MessageBusInterface $bus)
-    {
-    }
+    public function __construct(private readonly MessageBusInterface $bus) {}
 
     public function dispatch(object $message, array $stamps = []): Envelope
     {

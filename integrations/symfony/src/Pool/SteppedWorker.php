@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -45,7 +46,7 @@ final class SteppedWorker
     ) {
         $this->bus = new SingleMessageBus($bus);
         $this->events = new IsolatingDispatcher($events, $this->bus, $logger);
-        $this->inboxes = array_map(fn (Transport $transport) => new Inbox($transport, $this->events), $transports);
+        $this->inboxes = array_map(fn(Transport $transport) => new Inbox($transport, $this->events), $transports);
         $this->worker = new Worker($this->inboxes, $this->bus, $this->events, $logger, $rateLimiters);
     }
 

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -19,9 +20,7 @@ final class StopWorkersListener
     /** The name under which such a pool registers in the store. */
     public const WORKER_NAME = 'jobqueue:work --rolling-restart';
 
-    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger)
-    {
-    }
+    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger) {}
 
     public function __invoke(ConsoleTerminateEvent $event): void
     {

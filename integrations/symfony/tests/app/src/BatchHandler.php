@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -16,9 +17,7 @@ final class BatchHandler implements BatchHandlerInterface
 {
     use BatchHandlerTrait;
 
-    public function __construct(private readonly Connection $db)
-    {
-    }
+    public function __construct(private readonly Connection $db) {}
 
     public function __invoke(Batched $message, ?Acknowledger $ack = null): mixed
     {

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -7,7 +8,5 @@ namespace App;
 /** A message for BatchHandler. */
 final class Batched
 {
-    public function __construct(public readonly string $note, public readonly bool $leavesTransactionOpen = false)
-    {
-    }
+    public function __construct(public readonly string $note, public readonly bool $leavesTransactionOpen = false) {}
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -12,8 +13,10 @@ use Doctrine\ORM\Mapping as ORM;
 class Entry
 {
     public function __construct(
-        #[ORM\Column] public string $label,
-        #[ORM\Id, ORM\Column(length: 40)] public string $id = '',
+        #[ORM\Column]
+        public string $label,
+        #[ORM\Id, ORM\Column(length: 40)]
+        public string $id = '',
     ) {
         $this->id = $id ?: bin2hex(random_bytes(16));
     }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -13,7 +14,7 @@ final class Ledger
 {
     public static function write(string $kind, mixed $value): void
     {
-        file_put_contents(getenv('TEST_DIRECTORY').'/ledger', json_encode([$kind, $value])."\n", FILE_APPEND | LOCK_EX);
+        file_put_contents(getenv('TEST_DIRECTORY') . '/ledger', json_encode([$kind, $value]) . "\n", FILE_APPEND | LOCK_EX);
     }
 
     #[AsEventListener(Event\WorkerStartedEvent::class)]

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -8,7 +9,5 @@ namespace App;
 final class Misbehaving
 {
     /** @param array{steps: string, cleanup: string, listener: string, on_failure: string} $parts */
-    public function __construct(public readonly string $label, public readonly array $parts)
-    {
-    }
+    public function __construct(public readonly string $label, public readonly array $parts) {}
 }

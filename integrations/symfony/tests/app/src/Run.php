@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -7,7 +8,5 @@ namespace App;
 /** A message that carries the PHP code of its handler. */
 final class Run
 {
-    public function __construct(public readonly string $code)
-    {
-    }
+    public function __construct(public readonly string $code) {}
 }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -26,11 +27,12 @@ final class Script implements ResetInterface
     public function __construct(
         private readonly MessageBusInterface $bus,
         private readonly Connection $db,
-        #[Autowire(service: 'doctrine.dbal.postgres_connection')] private readonly Connection $postgres,
+        #[Autowire(service: 'doctrine.dbal.postgres_connection')]
+        private readonly Connection $postgres,
         private readonly EventDispatcherInterface $events,
-        #[Autowire(service: 'messenger.receiver_locator')] private readonly ContainerInterface $transports,
-    ) {
-    }
+        #[Autowire(service: 'messenger.receiver_locator')]
+        private readonly ContainerInterface $transports,
+    ) {}
 
     public function __invoke(#[Argument] string $code): int
     {
@@ -71,13 +73,13 @@ final class Script implements ResetInterface
     /** Returns true only the first time that any process of the test calls it. */
     private function first(): bool
     {
-        return @mkdir(getenv('TEST_DIRECTORY').'/first');
+        return @mkdir(getenv('TEST_DIRECTORY') . '/first');
     }
 
     /** Blocks until the test calls proceed(). */
     private function await(): void
     {
-        while (! file_exists(getenv('TEST_DIRECTORY').'/proceed')) {
+        while (! file_exists(getenv('TEST_DIRECTORY') . '/proceed')) {
             usleep(20_000);
         }
     }

@@ -1,4 +1,5 @@
 <?php
+
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
@@ -21,9 +22,7 @@ use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 /** Runs the jobs of tests/isolation/misbehaving_jobs.py. */
 final class Steps implements MiddlewareInterface
 {
-    public function __construct(private readonly Connection $db, private readonly EntityManagerInterface $entities)
-    {
-    }
+    public function __construct(private readonly Connection $db, private readonly EntityManagerInterface $entities) {}
 
     #[AsMessageHandler]
     public function __invoke(Misbehaving $job): void
