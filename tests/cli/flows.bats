@@ -72,3 +72,12 @@ create() {
     run_jobqueue 0 flows --json
     assert_stdout '{"flows":[],"next":null}'
 }
+
+# Rule V5.
+@test "jobs reports an unreadable flow as a failure, not as a usage error" {
+    require_command sqlite3
+    create chain '{"name": "x"}'
+    sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
+        "UPDATE jobqueue_kv SET value = x'02' WHERE hex(key) LIKE '66%' AND length(key) = 37"
+    assert_error 1 'is damaged or was written by a later version' jobs "$id"
+}

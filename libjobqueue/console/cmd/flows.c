@@ -251,7 +251,7 @@ int jobq__flow_list_members(jobq__cli *cli, const char *id)
     const size_t limit = (size_t)parsed->limit;
     jobq_flow_members *members;
     int64_t after = -1;
-    int code;
+    int code, rc;
 
     if (parsed->group)
         return jobq__cli_usage(cli, "--group needs a queue, not the id of a flow");
@@ -260,9 +260,12 @@ int jobq__flow_list_members(jobq__cli *cli, const char *id)
                                jobq__cli_sanitize(cli, parsed->after));
     if ((code = jobq__cli_open(cli)) != 0)
         return code;
-    if (jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->state, after, limit, &members) <
-        0)
-        return jobq__cli_fail(cli);
+    rc = jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->state, after, limit, &members);
+    if (rc < 0) {
+        code = jobq__cli_fail(cli);
+        /* Here JOBQ_EPAYLOAD means a damaged record, not invalid input. */
+        return rc == JOBQ_EPAYLOAD ? JOBQ__EXIT_FAILED : code;
+    }
     code = print_page(cli, members);
     jobq_flow_members_free(members);
     return code;
