@@ -414,5 +414,11 @@ static const char *candidate_at(void *user_data, size_t i)
 
 const char *jobq__command_nearest(const char *name)
 {
+    const char *candidate;
+
+    /* Some aliases exist only with the prefix, such as queue:flush. */
+    for (size_t i = 0; (candidate = candidate_at(NULL, i)) != NULL; i++)
+        if (strcmp(without_prefix(candidate), name) == 0)
+            return candidate;
     return jobq__str_nearest(without_prefix(name), candidate_at, NULL);
 }

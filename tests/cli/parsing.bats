@@ -9,6 +9,7 @@ load helpers
     assert_usage_error 'did you mean "failed"' queue:faild
     assert_usage_error 'did you mean "restart"' queue:restrat
     assert_usage_error 'did you mean "version"' vers
+    assert_usage_error 'did you mean "queue:flush"' flush
 }
 
 @test "a missing, dissimilar or ambiguous command refers to the help" {
