@@ -3,7 +3,7 @@
  * Tests the vectors in tests/interop/vectors/payload.json (rule A5). A valid vector must decode to
  * its value and encode to its bytes. An invalid one must fail with the listed error.
  *
- * The file has one token per line, so entries are extracted by string search. Values are parsed
+ * The file has one vector per line, so entries are extracted by string search. Values are parsed
  * with the library's JSON reader after two rewrites: {"$int": "N"} becomes N, and the other type
  * tags except "$map" become "@...", which this test interprets itself.
  */
@@ -275,11 +275,11 @@ static void extract_value(jobq__buf *out, const char *p, size_t n)
 
     jobq__buf_reset(out);
     while (p < end) {
-        if (!strncmp(p, "{\n\"$int\": \"", 11)) {
-            p += 11;
+        if (!strncmp(p, "{\"$int\": \"", 10)) {
+            p += 10;
             while (*p != '"')
                 jobq__buf_addc(out, *p++);
-            p += strlen("\"\n}");
+            p += strlen("\"}");
         } else if (p[0] == '"' && p[1] == '$' && strncmp(p, "\"$map\"", 6) != 0) {
             jobq__buf_adds(out, "\"@");
             p += 2;
@@ -292,20 +292,15 @@ static void extract_value(jobq__buf *out, const char *p, size_t n)
 /* Extracts and checks the entry that starts at `name`. Returns the end of its value. */
 static const char *check_entry(vectors *v, char *name)
 {
-    char *hex = strstr(name, "\n\"hex\": \"") + strlen("\n\"hex\": \""), *value, *end;
-    bool valid;
+    char *hex = strstr(name, "\"hex\": \"") + strlen("\"hex\": \"");
+    char *value = strchr(hex, ' ') + 1, *end = strchr(hex, '\n');
+    const bool valid = !strncmp(value, "\"value\"", 7);
 
     jobq__buf_reset(&v->bytes);
     body_from_hex(&v->bytes, hex, strcspn(hex, "\""));
-    value = strchr(hex, '\n') + 1;
-    valid = !strncmp(value, "\"value\"", 7);
     value = strstr(value, "\": ") + 3;
-    end = strstr(value, "\n},\n{\n\"name\": ");
-    if (valid && (!end || (strstr(value, "\n}\n],\n\"bad\": ") &&
-                           strstr(value, "\n}\n],\n\"bad\": ") < end)))
-        end = strstr(value, "\n}\n],\n\"bad\": ");
-    if (!end)
-        end = strchr(value, '\n');
+    while (*end != '}')
+        end--;
     v->name = name;
     extract_value(&v->value, value, (size_t)(end - value));
     (valid ? check_valid : check_invalid)(v);
@@ -314,7 +309,7 @@ static const char *check_entry(vectors *v, char *name)
 
 static void test_vectors(void **state)
 {
-    static const char entry_start[] = "\n\"name\": \"";
+    static const char entry_start[] = "\n{\"name\": \"";
     const char *path = getenv("JOBQ_TEST_VECTORS");
     vectors v = {
         .file = jobq_reader_new(), .body = jobq_reader_new(), .writer = jobq_writer_new(1 << 20)};
