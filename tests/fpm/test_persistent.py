@@ -181,7 +181,8 @@ def test_application_can_truncate_a_shared_sqlite_file(fpm, tmp_path):
             application.execute("CREATE TABLE users (name)")
         push(fpm, f"sqlite:{path}", 2)
         assert fpm.evaluate(COUNT, DSN=f"sqlite:{path}") == "2"
-        assert list(tmp_path.iterdir()) == [path]  # no connection keeps the WAL open
+        # No connection keeps the WAL open.
+        assert sorted(file.name for file in tmp_path.iterdir()) == ["app.db", "app.db-reserve"]
 
 
 def test_memory_store_is_not_shared(fpm):

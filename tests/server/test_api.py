@@ -359,8 +359,8 @@ def test_corrupt_jobs_are_shown_as_valid_json(api: Api, queue: Queue, tmp_path: 
     with closing(sqlite3.connect(tmp_path / "queue.db")) as db, db:
         db.execute("UPDATE jobqueue_job SET name = CAST(x'61ff1b' AS TEXT), body = x'a5ff'")
     job = api.get("jobs/{id}", job_id)
-    assert (job["name"], job["payload"]) == ("a\ufffd\x1b", None) and job["payload_error"]
-    assert api.items("dead/groups")[0]["display_name"] == "a\ufffd\x1b"
+    assert (job["name"], job["payload"]) == ("a?\x1b", None) and job["payload_error"]
+    assert api.items("dead/groups")[0]["display_name"] == "a?\x1b"
     assert api.job_ids(search="nowhere") == []
 
 
