@@ -38,7 +38,7 @@ bool contract_has(uint64_t feature)
 
 bool contract_polls(void)
 {
-    return driver->polls;
+    return driver && driver->polls; /* NULL in the programs without contract_main() */
 }
 
 void contract_check(void)
