@@ -182,18 +182,24 @@ static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_m
 ZEND_METHOD(JobQueue_Job, release)
 {
     double delay = 0;
+    zend_object *error = NULL;
     int64_t ms;
-    ZEND_PARSE_PARAMETERS_START(0, 1)
+    ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE(delay)
+        Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
     if (php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
         RETURN_THROWS();
     }
     php_jobq_job *job = require_undecided(ZEND_THIS, "release");
-    if (job) {
-        set_outcome(job, JOBQ_OUTCOME_RELEASED, ms);
+    if (!job) {
+        RETURN_THROWS();
     }
+    if (error) {
+        php_jobq_record_exception(job->job, error);
+    }
+    set_outcome(job, error ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms);
 }
 
 ZEND_METHOD(JobQueue_Job, fail)

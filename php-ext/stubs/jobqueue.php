@@ -353,8 +353,13 @@ final class Job
 
     private function __construct() {}
 
-    /** Returns the job to the queue after $delay seconds without using up a try. */
-    public function release(int|float $delay = 0): void {}
+    /**
+     * Returns the job to the queue after $delay seconds without using up a try.
+     *
+     * With $error, the attempt has failed instead: it uses a try, and $error becomes the job's last
+     * error. This is for code that catches an exception and chooses the delay of the retry itself.
+     */
+    public function release(int|float $delay = 0, ?\Throwable $error = null): void {}
 
     /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}

@@ -199,6 +199,20 @@ def test_release_fail_delete(queue: Queue) -> None:
     assert len(errors) == 3 and all("outcome is already set" in message for message in errors)
 
 
+def test_release_with_an_error_is_a_failed_attempt(queue: Queue) -> None:
+    """Rule D3."""
+
+    def releases(job: Job, payload: Any) -> None:
+        with pytest.raises(TypeError, match="error must be an exception or None, got 'text'"):
+            job.release(error="text")  # type: ignore[arg-type]
+        job.release(600, error=ValueError("no luck"))
+
+    info = run_one(queue, releases, None, tries=2)
+    assert info is not None and info.state is State.DELAYED
+    assert (info.failures, info.releases) == (1, 0)
+    assert info.last_error is not None and "no luck" in str(info.last_error)
+
+
 def test_cleanups(queue: Queue) -> None:
     """Rule D1: cleanups run in reverse order after any outcome. One that raises fails the job."""
     order: list[int] = []

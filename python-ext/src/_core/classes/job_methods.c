@@ -124,19 +124,6 @@ static PyObject *set_outcome(core_job *self, jobq_outcome outcome, int64_t delay
     Py_RETURN_NONE;
 }
 
-static PyObject *job_release(core_job *self, PyObject *args, PyObject *kwargs)
-{
-    static char *keys[] = {"delay", NULL};
-    PyObject *delay = NULL;
-    int64_t ms = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:release", keys, &delay) ||
-        (delay && !core_read_duration(delay, "delay", &ms)) ||
-        !require_no_outcome(self, "release")) {
-        return NULL;
-    }
-    return set_outcome(self, JOBQ_OUTCOME_RELEASED, ms);
-}
-
 static bool record_error(core_job *self, PyObject *error)
 {
     enum { CLASS, MESSAGE, LOCATION, TRACE, PARTS };
@@ -170,6 +157,26 @@ static PyObject *job_set_error(core_job *self, PyObject *error)
         return NULL;
     }
     Py_RETURN_NONE;
+}
+
+static PyObject *job_release(core_job *self, PyObject *args, PyObject *kwargs)
+{
+    static char *keys[] = {"delay", "error", NULL};
+    PyObject *delay = NULL, *error = Py_None;
+    int64_t ms = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O$O:release", keys, &delay, &error) ||
+        (delay && !core_read_duration(delay, "delay", &ms))) {
+        return NULL;
+    }
+    const bool failed = error != Py_None;
+    if (failed && !PyExceptionInstance_Check(error)) {
+        return PyErr_Format(PyExc_TypeError,
+                            "release(): error must be an exception or None, got %R", error);
+    }
+    if (!require_no_outcome(self, "release") || (failed && !record_error(self, error))) {
+        return NULL;
+    }
+    return set_outcome(self, failed ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms);
 }
 
 static PyObject *job_fail(core_job *self, PyObject *args, PyObject *kwargs)
@@ -535,8 +542,10 @@ static PyObject *job_pop_cleanup(core_job *self, PyObject *Py_UNUSED(args))
 
 PyMethodDef core_job_methods[] = {
     {"release", METHOD(job_release), KEYWORDS,
-     "release($self, /, delay=0)\n--\n\n"
+     "release($self, /, delay=0, *, error=None)\n--\n\n"
      "Returns the job to the queue after `delay` (seconds or a timedelta) without using a try.\n\n"
+     "With `error`, an exception, the attempt has failed instead: it uses a try, and the\n"
+     "exception becomes the job's last error.\n\n"
      "In a handler, release(), fail() and delete() take effect when the handler ends. For a\n"
      "job from Queue.reserve() they take effect at once and can raise LeaseLost. A second\n"
      "call to any of them raises RuntimeError."},
