@@ -75,7 +75,7 @@ static zend_result set_list(jobq_conf *conf, const char *name, HashTable *list)
     if (check_option(conf, name) == FAILURE) {
         return FAILURE;
     }
-    if (zend_hash_num_elements(list) == 0) {
+    if (zend_hash_num_elements(list) == 0 && strcmp(name, "tags") != 0) {
         return php_jobq_throw_usage("%s: the list is empty; omit the option to use its default",
                                     name);
     }

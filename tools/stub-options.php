@@ -20,7 +20,7 @@ const METHODS = [
     'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],
 ];
 /* Options that accept additional types in PHP. */
-const WIDER = ['output' => ['mixed', 'string|resource|(callable(string): mixed)|null']];
+const WIDER = ['tags' => ['array|string|null', 'list<string>|string|null'], 'output' => ['mixed', 'string|resource|(callable(string): mixed)|null']];
 /* type in the table => [PHP type, static analysis type] */
 const KINDS = [
     'string' => ['?string', '?string'],

@@ -12,6 +12,7 @@
  *   d  true to drop the job when it expires
  *   c  context, a map of strings
  *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
+ *   g  tags, as one string in which commas separate them
  *   k  true to keep the result
  *   s  true to release the unique key when the job first starts
  *   i  how long the id is deduplicated after the job finishes
@@ -45,6 +46,7 @@ typedef enum {
     F_IDEMPOTENT,
     F_CONTEXT,
     F_FLOW,
+    F_TAGS,
     F_COUNT
 } field;
 _Static_assert(F_COUNT < 16,
@@ -70,6 +72,7 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
+    present |= (unsigned)(h->tags.n > 0) << F_TAGS;
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
 
@@ -111,7 +114,7 @@ static size_t backoff_entries(const jobq__header *h)
                                                        : JOBQ__HEADER_BACKOFF_MAX;
 }
 
-static const char letters[F_COUNT + 1] = "toberRxXdksicf"; /* indexed by `field` */
+static const char letters[F_COUNT + 1] = "toberRxXdksicfg"; /* indexed by `field` */
 
 static void put_key(msgpack_packer *packer, field f)
 {
@@ -152,6 +155,9 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_FLOW:
         put_flow(packer, &h->flow);
+        break;
+    case F_TAGS:
+        put_string(packer, h->tags);
         break;
     default:
         put_context(packer, h);
@@ -334,6 +340,14 @@ static int read_flow(header_reader *in, const jobq_token *list)
     return 0;
 }
 
+static int read_tags(header_reader *in, const jobq_token *t)
+{
+    if (t->kind != JOBQ_STR)
+        return malformed("\"g\" (tags) must be a string");
+    in->h.tags = jobq__arena_slice(in->arena, t->as.text.p, t->as.text.n);
+    return in->h.tags.p ? 0 : jobq__error_nomem();
+}
+
 static int read_flag(const jobq_token *t, bool *out, const char *message)
 {
     if (t->kind != JOBQ_BOOL)
@@ -418,6 +432,8 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
         return read_context(in, t);
     case F_FLOW:
         return read_flow(in, t);
+    case F_TAGS:
+        return read_tags(in, t);
     default:
         return skip_value(in, t);
     }

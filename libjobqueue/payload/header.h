@@ -45,6 +45,7 @@ typedef struct {
     const jobq__pair *context;
     size_t context_count;
     jobq__flow_link flow;
+    jobq_slice tags; /* separated by commas, and NUL-terminated when decoded; absent if none */
 } jobq__header;
 
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */

@@ -78,6 +78,9 @@ bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *r
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         if (string_contains(jobq_info_text(job, fields[i], NULL), text))
             return true;
+    for (size_t i = 0; (body = jobq_info_tag(job, i, &n)) != NULL; i++)
+        if (bytes_contain(body, n, text))
+            return true;
     if (jobq_info_error(job, &class_name, &message, NULL, NULL) &&
         (string_contains(class_name, text) || string_contains(message, text)))
         return true;

@@ -59,7 +59,7 @@ final class JobInfo
      * @var array<string, string>
      */
     public readonly array $context;
-    /** @var array<string, int|float|string|bool> the options given to push() */
+    /** @var array<string, int|float|string|bool|list<string>> the options given to push(), including the tags */
     public readonly array $options;
     /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;

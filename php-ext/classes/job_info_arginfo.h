@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 2eace7b9d0d04be0ad24bdf78b5e340b40cbb2ed */
+ * Stub hash: e4fcf8a28d4e138353d3a220bf64f621640ac896 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

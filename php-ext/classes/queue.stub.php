@@ -52,7 +52,7 @@ final class Queue
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param mixed $options group, retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
+     * @param mixed $options group, tags, retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
      *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, guard ([statement, [parameter, ...]], a condition
      *     that the store checks atomically with the push); see doc/reference/configuration.md
      * @throws PayloadException a value cannot be serialized; the exception's path locates it

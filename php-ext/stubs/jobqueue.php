@@ -560,7 +560,7 @@ final class JobInfo
      * @var array<string, string>
      */
     public readonly array $context;
-    /** @var array<string, int|float|string|bool> the options given to push() */
+    /** @var array<string, int|float|string|bool|list<string>> the options given to push(), including the tags */
     public readonly array $options;
     /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;
@@ -688,6 +688,8 @@ final class Queue
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
+     * @phpstan-param list<string>|string|null $tags
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
@@ -708,7 +710,7 @@ final class Queue
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
 
     /**
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
@@ -726,6 +728,8 @@ final class Queue
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
+     * @phpstan-param list<string>|string|null $tags
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
@@ -745,7 +749,7 @@ final class Queue
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
      */
-    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null, string $placeholders = "?"): array {}
+    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null, string $placeholders = "?"): array {}
 
     /**
      * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
@@ -755,7 +759,7 @@ final class Queue
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1023,6 +1027,8 @@ final class Queue
      * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
+     * @phpstan-param list<string>|string|null $tags
      * @param ?string $unique deduplication key; only one waiting or running job per queue can have it
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
@@ -1036,7 +1042,7 @@ final class Queue
      * @return bool false if the schedule already existed with this definition
      * @throws \ValueError the cron expression is invalid or the time zone is unknown
      */
-    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
+    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
 
     /**
      * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.

@@ -221,18 +221,22 @@ static int read_guard(line_parser *parser, const jobq_token *source)
                : jobq__guard_from_json(source->as.text.p, source->as.text.n, parser->m);
 }
 
-/* Reads a list option such as [10, 60]. */
-static int read_list(jobq_conf *conf, const char *name, const jobq_token *source)
+/* Reads a list option such as [10, 60]. Only tags are strings, and only their list may be empty. */
+static int read_list(line_parser *parser, const char *name, const jobq_token *source)
 {
+    jobq_conf *conf = jobq_message_options(parser->m);
+    const bool is_tags = strcmp(name, "tags") == 0;
     cursor c = {source->as.text.p + 1, source->as.text.p + source->as.text.n};
     jobq_token element;
     int rc = 0;
 
     if (consume_char(&c, ']'))
-        return malformed("an option must not be an empty list");
+        return is_tags ? 0 : malformed("an option must not be an empty list");
     do {
         if (!skip_value(&c, &element))
             return malformed("unterminated list");
+        if (is_tags && read_string(parser->reader, &element, &element) < 0)
+            return malformed("\"tags\" must be a list of strings");
         rc = jobq_conf_add(conf, name, element.as.text.p, element.as.text.n);
     } while (rc == 0 && consume_char(&c, ','));
     return rc < 0 || consume_char(&c, ']') ? rc
@@ -260,7 +264,7 @@ static int read_option(line_parser *parser, const char *name, const jobq_token *
     if (token_equals(source, "true") || token_equals(source, "false"))
         return jobq_conf_set_bool(conf, name, token_equals(source, "true"));
     if (source->as.text.p[0] == '[')
-        return read_list(conf, name, source);
+        return read_list(parser, name, source);
     if (source->as.text.p[0] != '"' && is_string_option(name))
         return jobq__error_set(JOBQ_EPAYLOAD, "\"%s\" must be a string", name);
     if (source->as.text.p[0] != '"')

@@ -89,7 +89,14 @@ static void put_options(jobq__json *j, const jobq_info *info)
 {
     const char *name, *value;
     double number;
+    size_t n;
 
+    if (jobq_info_tag(info, 0, &n)) {
+        jobq__json_open(j, "tags", '[');
+        for (size_t i = 0; (value = jobq_info_tag(info, i, &n)) != NULL; i++)
+            jobq__json_string_n(j, NULL, value, n);
+        jobq__json_close(j, ']');
+    }
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
         if (strncmp(name, "idempotent", strlen("idempotent")) == 0)
             continue;
@@ -245,6 +252,8 @@ static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
     const char *key, *value;
     size_t key_n, value_n;
 
+    for (size_t i = 0; (value = jobq_info_tag(info, i, &value_n)) != NULL; i++)
+        print_field(i ? "" : "tags", jobq__cli_sanitize_n(cli, value, value_n));
     for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++)
         print_field(i ? "" : "options",
                     jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));

@@ -62,6 +62,19 @@ static void emit_info_string(const jobq_field_visitor *v, const char *name, cons
     emit_bytes(v, name, p ? p : fallback, n);
 }
 
+static void emit_tags(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *tag;
+    size_t n;
+
+    if (!jobq_info_tag(info, 0, &n))
+        return;
+    emit_marker(v, "tags", JOBQ_FIELD_LIST);
+    for (size_t i = 0; (tag = jobq_info_tag(info, i, &n)) != NULL; i++)
+        emit_bytes(v, NULL, tag, n);
+    emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
 /* Options are stored as strings, so numbers and "true" are converted back to their types. */
 static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
 {
@@ -80,6 +93,7 @@ static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
         else
             emit_string(v, name, value);
     }
+    emit_tags(v, info);
     emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 

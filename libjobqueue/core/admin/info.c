@@ -5,6 +5,7 @@
  */
 #include <jobqueue/sys/array.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "core/admin/list.h"
 #include "core/job/job_error.h"
@@ -104,6 +105,18 @@ bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t
                        const char **value, size_t *value_n)
 {
     return jobq__header_context(&decode_header(info)->header, i, key, key_n, value, value_n);
+}
+
+const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
+{
+    const char *tag = decode_header(info)->header.tags.p;
+
+    for (; tag && i > 0; i--) {
+        tag = strchr(tag, ',');
+        tag = tag ? tag + 1 : NULL;
+    }
+    *n_out = tag ? strcspn(tag, ",") : 0;
+    return tag;
 }
 
 int jobq_info_check(const jobq_info *info)

@@ -263,6 +263,14 @@ static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size
     return 0;
 }
 
+static int add_valid_name(const jobq__option *o, jobq__names *list, jobq__arena *strings,
+                          const char *p, size_t n)
+{
+    if ((o->max > 0 && (double)list->count >= o->max) || (o->check && o->check(p, n) < 0))
+        return JOBQ_EINVAL;
+    return add_name(list, strings, p, n);
+}
+
 static int read_names(const target *t, const char *p, size_t n)
 {
     jobq__names list = {0};
@@ -271,7 +279,7 @@ static int read_names(const target *t, const char *p, size_t n)
     int rc;
 
     while (next_element(&p, &n, &element, &element_n))
-        if ((rc = add_name(&list, t->strings, element, element_n)) < 0)
+        if ((rc = add_valid_name(t->o, &list, t->strings, element, element_n)) < 0)
             return rc;
     *(jobq__names *)t->field = list;
     return 0;
@@ -395,7 +403,7 @@ int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *s
         return b->exponential ? JOBQ_EINVAL : add_backoff(b, p, n);
     }
     if (o->type == JOBQ__TYPE_NAMES)
-        return add_name(field_of(o, s), strings, p, n);
+        return add_valid_name(o, field_of(o, s), strings, p, n);
     if (o->type == JOBQ__TYPE_WEIGHTS)
         return add_weight(field_of(o, s), p, n);
     return JOBQ_EINVAL;

@@ -32,7 +32,7 @@ typedef struct jobq__option {
     int scopes;                /* JOBQ_SCOPE_* */
     bool advanced;             /* help and the reference list it after the common options */
     size_t offset;             /* into jobq__settings */
-    double min, max;           /* in the unit the user writes */
+    double min, max;           /* in the unit the user writes; for names, their number */
     const char *range;         /* description of the valid values, for help and errors */
     const char *default_value; /* default value or NULL; for strings it is only displayed */
     const char *const *keywords;

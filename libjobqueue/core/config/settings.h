@@ -43,6 +43,8 @@ typedef struct {
     size_t count;
 } jobq__names;
 
+enum { JOBQ__TAGS_MAX = 16, JOBQ__TAG_MAX_BYTES = 128 };
+
 enum { JOBQ__WEIGHTS_MAX = 64, JOBQ__WEIGHT_MAX = 1000 };
 
 /* The weights of a worker's queues, in the order of the queues. */
@@ -85,6 +87,7 @@ typedef struct {
     /* push */
     int64_t delay_ms, at_ms, priority, version;
     char *id, *unique, *group;
+    jobq__names tags;
     jobq__deadline_option retry_until, expires;
     int on_expire;    /* JOBQ__ON_EXPIRE_* */
     int unique_scope; /* JOBQ__UNIQUE_* */

@@ -80,7 +80,11 @@ JOBQ_API const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *f
 /* Reads the i-th key and value of the job's context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                                 const char **value, size_t *value_n);
-/* Reads the i-th push option as strings ("tries", "5"). Returns false if `i` is out of range. */
+/* Reads the i-th tag, which has *n_out bytes and is not NUL-terminated. Returns NULL if `i` is out
+ * of range. */
+JOBQ_API const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out);
+/* Reads the i-th push option other than the tags, as strings ("tries", "5").
+ * Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_option(const jobq_info *info, size_t i, const char **name,
                                const char **value);
 /* Reads the job's last error; `where` is "file:line". Any output pointer may be NULL. Returns false

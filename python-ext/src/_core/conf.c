@@ -65,7 +65,7 @@ static bool set_list(core_state *state, jobq_conf *conf, const char *name, PyObj
         return false;
     }
     const Py_ssize_t n = PySequence_Size(list);
-    if (n <= 0) {
+    if (n < 0 || (n == 0 && strcmp(name, "tags") != 0)) {
         PyErr_Format(PyExc_ValueError, "%s: the list is empty; omit the option to use its default",
                      name);
         return false;

@@ -72,6 +72,7 @@ class Queue:
         idempotent: bool | None = None,
         idempotent_for: Seconds | None = None,
         group: str | None = None,
+        tags: list[str] | tuple[str, ...] | str | None = None,
     ) -> str: ...
     def push_statement(
         self,

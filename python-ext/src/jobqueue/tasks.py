@@ -31,6 +31,7 @@ _PUSH_OPTIONS = (
     "on_expire",
     "retry_until",
     "track",
+    "tags",
     "unique_scope",
     "on_duplicate",
     "max_wait",
