@@ -64,7 +64,7 @@ nav:
       - Dashboard: guides/dashboard.md
       - Limits and fairness: guides/limits.md
       - Chains, batches and graphs: guides/flows.md
-      - Weighted queues and autoscaling: guides/scaling.md
+      - Weighted queues, autoscaling and pools: guides/scaling.md
       - Periodic jobs: guides/schedules.md
       - Forking: guides/forking.md
       - Errors and traces: guides/observability.md

@@ -102,6 +102,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_queue();
     php_jobq_register_next();
     php_jobq_register_worker();
+    php_jobq_register_pools();
     php_jobq_register_console();
     php_jobq_register_transactions();
     php_jobq_databases_startup();

@@ -69,6 +69,7 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
 void php_jobq_register_worker(void);
+void php_jobq_register_pools(void);
 void php_jobq_register_next(void);
 void php_jobq_register_job(void);
 void php_jobq_register_job_info(void);
@@ -107,6 +108,7 @@ typedef struct {
     php_jobq_handler *handlers; /* same indexes as in the library */
     uint32_t handler_count, handler_capacity;
     zval resolver, middleware, listeners;
+    zval pools;           /* from php_jobq_pools_read, or undefined */
     zval output;          /* the constructor's `output` option, if it is a stream or callable */
     zval output_callable; /* the output callable of the current run */
     /* muted: the output callable must not be called. output_fatal: that callable had a fatal error,
@@ -625,6 +627,15 @@ void php_jobq_output_reopen(void);
  * child. If `output` is undefined, the constructor's output is used. */
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                  const jobq_conf *overrides, zval *output);
+/* The same, but ignores the worker's pools. */
+int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size_t count,
+                        const jobq_conf *overrides, zval *output);
+/* Throws and returns false if no worker may start here. */
+bool php_jobq_check_can_run(void);
+/* classes/pools.c: validates the pools. The caller destroys *checked, even after a failure. */
+zend_result php_jobq_pools_read(HashTable *pools, zval *checked);
+/* classes/pools.c: supervises the worker's pools or runs one. Returns like php_jobq_run. */
+int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output);
 /* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);
 zend_result php_jobq_install_hooks(jobq_worker *worker);

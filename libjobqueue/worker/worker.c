@@ -7,6 +7,7 @@
 #include "worker/worker.h"
 
 #include <errno.h>
+#include <jobqueue/sys/pools.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@
 #include "worker/child/child.h"
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"
+#include "worker/common/options.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
@@ -135,6 +137,11 @@ static int check_not_started(const jobq_worker *worker, const char *operation)
     return worker->role < 0
                ? 0
                : jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", operation);
+}
+
+int jobq_worker_configure(jobq_worker *worker, const jobq_conf *conf)
+{
+    return jobq_conf_merge(worker->conf, conf);
 }
 
 static int check_handler(const jobq_worker *worker, const char *name, size_t n, int version,
@@ -290,35 +297,6 @@ static int choose_mode(jobq_worker *worker)
     return 0;
 }
 
-static int check_weights(const jobq_worker *worker)
-{
-    const size_t count = worker->run_conf->s.weights.count;
-    char option[JOBQ__OPTION_NAME_SIZE];
-
-    if (count == 0 || count == worker->queue_count)
-        return 0;
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, "weights", strlen("weights"),
-        "%s has %zu value%s, but the worker serves %zu queue%s: give one weight per queue",
-        jobq__conf_format_merged_name(worker->run_conf, "weights", option, sizeof(option)), count,
-        jobq__plural((int64_t)count), worker->queue_count,
-        jobq__plural((int64_t)worker->queue_count));
-}
-
-static int check_max_processes(const jobq_conf *conf)
-{
-    const long long min = conf->s.processes, max = conf->s.max_processes;
-    char min_name[JOBQ__OPTION_NAME_SIZE], max_name[JOBQ__OPTION_NAME_SIZE];
-
-    if (max == 0 || (min >= 1 && min <= max))
-        return 0;
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, "max_processes", strlen("max_processes"),
-        "%s is %lld, so %s must be from 1 to %lld, but it is %lld",
-        jobq__conf_format_merged_name(conf, "max_processes", max_name, sizeof(max_name)), max,
-        jobq__conf_format_merged_name(conf, "processes", min_name, sizeof(min_name)), max, min);
-}
-
 /* Generates a new id if the application has forked, so that two workers never share one. */
 static void renew_identity(jobq_worker *worker)
 {
@@ -351,7 +329,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     if ((rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run")) < 0 ||
         (rc = set_run_conf(worker, overrides)) < 0 ||
         (rc = set_queues(worker, queues, count)) < 0 || (rc = choose_mode(worker)) < 0 ||
-        (rc = check_weights(worker)) < 0 || (rc = check_max_processes(worker->run_conf)) < 0)
+        (rc = jobq__worker_check_options(worker->run_conf, worker->queue_count)) < 0)
         return rc;
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     renew_identity(worker);
@@ -369,6 +347,10 @@ static int check_inline(const jobq_conf *conf)
 {
     char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
 
+    if (jobq__successor_pool(NULL))
+        return jobq__error_invalid(
+            "processes", "%s must be at least 1 in a pool, on a store other than memory",
+            jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
     if (!conf->s.rolling_restart && !jobq__is_successor())
         return 0;
     return jobq__error_set_subject(

@@ -44,6 +44,7 @@ static void free_worker(zend_object *object)
     zval_ptr_dtor(&worker->resolver);
     zval_ptr_dtor(&worker->middleware);
     zval_ptr_dtor(&worker->listeners);
+    zval_ptr_dtor(&worker->pools);
     zval_ptr_dtor(&worker->output);
     zval_ptr_dtor(&worker->output_callable);
     zval_ptr_dtor(&worker->queue);
@@ -382,6 +383,28 @@ ZEND_METHOD(JobQueue_Worker, on)
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
+
+ZEND_METHOD(JobQueue_Worker, pools)
+{
+    HashTable *pools;
+    zval checked;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ARRAY_HT(pools)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    if (!worker) {
+        RETURN_THROWS();
+    }
+    if (php_jobq_pools_read(pools, &checked) == SUCCESS) {
+        zval_ptr_dtor(&worker->pools);
+        ZVAL_UNDEF(&worker->pools);
+        if (zend_hash_num_elements(pools) > 0) {
+            ZVAL_COPY(&worker->pools, &checked);
+        }
+        RETVAL_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
+    }
+    zval_ptr_dtor(&checked);
+}
 
 ZEND_METHOD(JobQueue_Worker, run)
 {

@@ -74,6 +74,17 @@ final class Worker
     public function on(string $event, callable $listener): static {}
 
     /**
+     * Sets named pools, which run() and the `work` command start if they are given no queues.
+     *
+     * A pool has `queues` and any worker options: `['mail' => ['queues' => ['mail'], 'processes' => 2]]`. They
+     * override the constructor's options, and the options of run() override both. See also Pools::run().
+     *
+     * @phpstan-param array<string, array<string, mixed>> $pools
+     * @throws \ValueError a pool is invalid
+     */
+    public function pools(array $pools): static {}
+
+    /**
      * Processes jobs until the worker is stopped or reaches a limit, and returns the exit code.
      *
      * stopWhenEmpty does not wait for delayed jobs or for retries in backoff. To include retries,

@@ -640,6 +640,41 @@ interface PayloadValue
 }
 
 /**
+ * Starts several named pools with one command (doc/guides/scaling.md). Use this class if each pool needs its own
+ * Worker, and Worker::pools() otherwise.
+ *
+ * A pool has `queues` and any worker options, in camelCase or snake_case:
+ * `['mail' => ['queues' => ['mail'], 'processes' => 2, 'max_processes' => 8]]`.
+ *
+ * @since 0.1
+ */
+final class Pools
+{
+    private function __construct() {}
+
+    /**
+     * Supervises the pools until they have ended, and returns the exit code.
+     *
+     * This process executes its own command line once per pool. In each of those processes, the same call only
+     * invokes $run with that pool's name, queues and options, and returns its result. The options are in camelCase
+     * and include `name`, so $run can end with `return $worker->run($queues, ...$options)`.
+     *
+     * @phpstan-param array<string, array<string, mixed>> $pools
+     * @phpstan-param callable(string, list<string>, array<string, mixed>): int $run
+     * @throws \ValueError a pool is invalid; nothing has been started
+     * @throws \TypeError a value has the wrong type
+     */
+    public static function run(array $pools, callable $run): int {}
+
+    /**
+     * Validates the pools like run(), without starting them.
+     *
+     * @phpstan-param array<string, array<string, mixed>> $pools
+     */
+    public static function check(array $pools): void {}
+}
+
+/**
  * A client for a job store, the database that holds the queues.
  *
  * It connects on first use, and then creates or migrates the schema unless the migrate option is
@@ -1379,6 +1414,17 @@ final class Worker
      * @throws \ValueError the event is unknown
      */
     public function on(string $event, callable $listener): static {}
+
+    /**
+     * Sets named pools, which run() and the `work` command start if they are given no queues.
+     *
+     * A pool has `queues` and any worker options: `['mail' => ['queues' => ['mail'], 'processes' => 2]]`. They
+     * override the constructor's options, and the options of run() override both. See also Pools::run().
+     *
+     * @phpstan-param array<string, array<string, mixed>> $pools
+     * @throws \ValueError a pool is invalid
+     */
+    public function pools(array $pools): static {}
 
     /**
      * Processes jobs until the worker is stopped or reaches a limit, and returns the exit code.

@@ -363,7 +363,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
-static bool check_can_run(void)
+bool php_jobq_check_can_run(void)
 {
     if (strcmp(sapi_module.name, "cli") != 0 && strcmp(sapi_module.name, "phpdbg") != 0) {
         php_jobq_throw_unsupported(
@@ -436,10 +436,10 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
     return code;
 }
 
-int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
-                 const jobq_conf *overrides, zval *output)
+int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size_t count,
+                        const jobq_conf *overrides, zval *output)
 {
-    if (!check_can_run()) {
+    if (!php_jobq_check_can_run()) {
         return -1;
     }
     flush_output();
@@ -456,11 +456,19 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
     return code;
 }
 
+int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
+                 const jobq_conf *overrides, zval *output)
+{
+    return count == 0 && !Z_ISUNDEF(worker->pools)
+               ? php_jobq_pools_run(worker, overrides, output)
+               : php_jobq_run_worker(worker, queues, count, overrides, output);
+}
+
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count)
 {
     int64_t jobs = 0;
     int status = EG(exit_status);
-    if (!check_can_run()) {
+    if (!php_jobq_check_can_run()) {
         return -1;
     }
     if (jobq_worker_start_one(worker->worker, queues, count) < 0) {

@@ -19,6 +19,7 @@
 #include "util/launch.h"
 #include "util/platform.h"
 #include "worker/common/spawn.h"
+#include "worker/master/master.h"
 
 static const char reload_env[] = "JOBQUEUE_RELOAD"; /* set to FD:PARENT_PID */
 
@@ -41,6 +42,10 @@ bool jobq__reload_is_child(void)
     long fd, parent;
     char *end;
 
+    if (jobq__successor_pool(NULL)) { /* its supervisor is the child */
+        unsetenv(reload_env);
+        return true;
+    }
     if (!value)
         return parent_fd >= 0 || jobq_worker_is_spawned();
     fd = strtol(value, &end, 10);

@@ -46,9 +46,9 @@ static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 
 static int open_out(jobq__logger *logger)
 {
-    const char *output = logger->worker->run_conf->s.output;
+    const char *output = logger->worker ? logger->worker->run_conf->s.output : "quiet";
 
-    if (jobq__sink_is_active(logger->worker)) {
+    if (logger->worker && jobq__sink_is_active(logger->worker)) {
         use_sink(logger, &logger->worker->sink);
         return 0;
     }
@@ -74,6 +74,11 @@ static void join_outputs(jobq__logger *logger)
     logger->err_writer = is_same_file(&logger->err, &logger->out)        ? &logger->out
                          : is_same_file(&logger->err, &logger->children) ? logger->children_writer
                                                                          : &logger->err;
+}
+
+void jobq__logger_share(jobq__logger *logger)
+{
+    logger->out.shared = logger->err.shared = logger->children.shared = true;
 }
 
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
@@ -383,6 +388,15 @@ void jobq__logger_warning(jobq__logger *logger, const char *fmt, ...)
 
     va_start(ap, fmt);
     log_to_stderr(logger, "warning: ", NULL, fmt, ap);
+    va_end(ap);
+}
+
+void jobq__logger_note(jobq__logger *logger, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    log_to_stderr(logger, "note: ", NULL, fmt, ap);
     va_end(ap);
 }
 

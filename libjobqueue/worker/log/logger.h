@@ -17,7 +17,10 @@ enum {
     JOBQ__STDERR_WRITE,
     JOBQ__PIPE_ENDS
 };
+/* Without a worker, the logger writes only errors, warnings and notes. */
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out);
+/* Declares that other workers write to the same outputs. The logger must not be NULL. */
+void jobq__logger_share(jobq__logger *logger);
 void jobq__logger_free(jobq__logger *logger);
 void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms); /* summary lines, buffered output */
 void jobq__logger_starting(jobq__logger *logger);              /* "Worker ID watching ..." */
@@ -42,6 +45,8 @@ void jobq__logger_exception(jobq__logger *logger, const jobq__job_error *job_err
                             ...) JOBQ_PRINTF(3, 4);
 /* stderr: "warning: ..." */
 void jobq__logger_warning(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* stderr: "note: ..." */
+void jobq__logger_note(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__logger_info(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Acknowledges the first stop signal, unless no job is running. */
 void jobq__logger_draining(jobq__logger *logger, uint32_t running);

@@ -197,7 +197,7 @@ static void flush_to_callback(jobq__output *out)
     jobq__buf_free(&lines);
 }
 
-static void write_pending(jobq__output *out, int wait_ms)
+static void write_while_ready(jobq__output *out, int wait_ms)
 {
     struct pollfd p = {.fd = out->fd, .events = POLLOUT};
 
@@ -215,6 +215,30 @@ static void write_pending(jobq__output *out, int wait_ms)
         else
             record_write(out, (size_t)n);
     }
+}
+
+/* Returns false if another process holds the lock. A file that cannot be locked counts as free. */
+static bool set_lock(const jobq__output *out, short type)
+{
+    struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
+
+    return fcntl(out->fd, F_SETLK, &lock) == 0 || (errno != EAGAIN && errno != EACCES);
+}
+
+/* A long line takes several writes to a pipe. Workers that share the pipe hold a lock on it until
+ * the end of the line, so that no other line lands in the middle. */
+static void write_pending(jobq__output *out, int wait_ms)
+{
+    const bool locks = out->shared && !out->is_file;
+
+    for (int waited_ms = 0; locks && !set_lock(out, F_WRLCK); waited_ms++) {
+        if (waited_ms > wait_ms)
+            return;
+        poll(NULL, 0, 1); /* also keeps a caller that polls the descriptor from spinning */
+    }
+    write_while_ready(out, wait_ms);
+    if (locks && (!out->is_midline || pending_bytes(out) == 0))
+        set_lock(out, F_UNLCK);
 }
 
 /* Adds the newline of a truncated line, so that the next line is not joined to it. */

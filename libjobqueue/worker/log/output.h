@@ -20,6 +20,7 @@ typedef struct jobq__output {
     jobq__fd_identity identity;
     int fd;
     bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
+    bool shared;  /* other workers write to the same file */
     /* If set, this callback receives the lines instead of `fd`. */
     jobq_line_function line;
     void *user_data;

@@ -351,6 +351,8 @@ static int prepare_restarts(jobq__master *master)
 
     if (rc >= 0 && !master->first_master && worker->run_conf->s.rolling_restart)
         rc = jobq__rolling_new(master);
+    if (master->first_master || master->rolling)
+        jobq__logger_share(master->logger);
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
     return rc;

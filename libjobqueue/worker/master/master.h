@@ -55,8 +55,11 @@ typedef struct {
     int64_t reported_flags, reported_ms;
 } jobq__master;
 
-/* Whether a rolling restart started this process. */
+/* Whether a rolling restart or a supervisor of pools started this process. */
 bool jobq__is_successor(void);
+/* If a supervisor of pools started this process, returns the pool's name and sets *fd_out (may be
+ * NULL) to the socket. Otherwise, and once the worker has started, returns NULL. */
+const char *jobq__successor_pool(int *fd_out);
 
 /* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
 int jobq__master_run(jobq_worker *worker, int *code_out);

@@ -11,32 +11,25 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/platform.h"
-#include "worker/common/spawn.h"
 #include "worker/master/release.h"
+#include "worker/master/successor_process.h"
 
 enum {
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 8000,
-    SLOW_START_MS = 30000, /* interval of the warnings about a successor that is still loading */
-    MIN_SILENCE_MS = 3000, /* a successor that has not reported for so long may be hung */
-    SIGNAL_EXIT_BASE = 128
+    SLOW_START_MS = 30000 /* interval of the warnings about a successor that is still loading */
 };
 
 typedef struct successor {
     struct successor *next;
-    pid_t pid;
-    int fd;
-    int64_t flags; /* of its latest report */
-    int64_t spawned_ms, heard_ms, warned_ms;
-    bool killed;
+    jobq__successor child;
+    int64_t warned_ms;
 } successor;
 
 struct jobq__rolling {
@@ -94,41 +87,15 @@ static void retry_later(jobq__master *master, const char *cause, int code)
         jobq__logger_error(master->logger, "%s", cause);
 }
 
-static void send_signal(const successor *s, int signal_number)
-{
-    const char byte = (char)signal_number;
-
-    send(s->fd, &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
-}
-
-static int spawn(const jobq__master *master, successor *s)
-{
-    const jobq__rolling *rolling = master->rolling;
-    char variable[128];
-    jobq__spawn_request request = {rolling->release.path, variable, -1, SIGKILL};
-    int ends[2];
-
-    if (jobq__os_socket_pair(ends) != 0)
-        return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
-    s->fd = ends[0];
-    request.fd = ends[1];
-    snprintf(variable, sizeof(variable), JOBQ__SUCCESSOR_VARIABLE "=%d %d %lld %lld", ends[1],
-             (int)getpid(), (long long)rolling->seen.generation,
-             (long long)rolling->seen.control_version);
-    if (atomic_load(&master->control_block->paused))
-        send_signal(s, SIGUSR2);
-    s->pid = jobq__spawn_worker(&request);
-    close(ends[1]);
-    if (s->pid < 0)
-        close(ends[0]);
-    return s->pid < 0 ? JOBQ_EIO : 0;
-}
-
 static void start_successor(jobq__master *master)
 {
     jobq__rolling *rolling = master->rolling;
     successor *s = jobq__zalloc(sizeof(*s));
-    const int rc = s ? spawn(master, s) : jobq__error_nomem();
+    const jobq__successor_params params = {.directory = rolling->release.path,
+                                           .seen = rolling->seen,
+                                           .paused = atomic_load(&master->control_block->paused),
+                                           .now_ms = master->now_ms};
+    const int rc = s ? jobq__successor_spawn(&s->child, &params) : jobq__error_nomem();
 
     rolling->start_at_ms = 0;
     if (!s || rc < 0) {
@@ -136,11 +103,11 @@ static void start_successor(jobq__master *master)
         retry_later(master, jobq_error_message(jobq_error_last()), 1);
         return;
     }
-    s->spawned_ms = s->warned_ms = master->now_ms;
+    s->warned_ms = master->now_ms;
     s->next = rolling->all;
     rolling->all = rolling->current = s;
     rolling->code = 0;
-    jobq__logger_info(master->logger, "Restarting: process %d takes over, in %s", (int)s->pid,
+    jobq__logger_info(master->logger, "Restarting: process %d takes over, in %s", (int)s->child.pid,
                       rolling->release.path);
     jobq__release_warn(&rolling->release, master->logger);
 }
@@ -152,9 +119,9 @@ static void read_reports(jobq__master *master, successor *s)
     jobq__rolling *rolling = master->rolling;
     jobq__report report;
 
-    while (recv(s->fd, &report, sizeof(report), MSG_DONTWAIT) == (ssize_t)sizeof(report)) {
-        s->flags = report.flags;
-        s->heard_ms = master->now_ms;
+    while (recv(s->child.fd, &report, sizeof(report), MSG_DONTWAIT) == (ssize_t)sizeof(report)) {
+        s->child.flags = report.flags;
+        s->child.heard_ms = master->now_ms;
         rolling->registered |= (report.flags & JOBQ__REPORT_REGISTERED) != 0;
         if (s != rolling->current)
             continue;
@@ -167,29 +134,29 @@ static void read_reports(jobq__master *master, successor *s)
 static void handle_exit(jobq__master *master, const successor *s, bool was_current, int status)
 {
     jobq__rolling *rolling = master->rolling;
-    const int code =
-        WIFSIGNALED(status) ? SIGNAL_EXIT_BASE + WTERMSIG(status) : WEXITSTATUS(status);
+    const int code = jobq__successor_exit_code(status);
     char cause[128];
 
     snprintf(cause, sizeof(cause), "the %s worker (process %d) exited with code %d%s",
-             was_current ? "new" : "old", (int)s->pid, code, s->flags ? "" : " before it started");
-    if (s->killed)
+             was_current ? "new" : "old", (int)s->child.pid, code,
+             s->child.flags ? "" : " before it started");
+    if (s->child.killed)
         return;
     if (rolling->stopping)
         rolling->code = rolling->code ? rolling->code : code;
     else if (!was_current && code != 0)
         jobq__logger_error(master->logger, "%s", cause);
-    else if (was_current && (code != 0 || !(s->flags & JOBQ__REPORT_STOPPED)))
-        retry_later(master, cause, code || s->flags ? code : 1);
+    else if (was_current && (code != 0 || !(s->child.flags & JOBQ__REPORT_STOPPED)))
+        retry_later(master, cause, code || s->child.flags ? code : 1);
 }
 
 /* Returns true if the successor has exited. The application may have reaped it, in which case its
  * status is unknown. */
 static bool reap(const successor *s, int *status_out)
 {
-    const pid_t pid = waitpid(s->pid, status_out, WNOHANG);
+    const pid_t pid = waitpid(s->child.pid, status_out, WNOHANG);
 
-    return pid == s->pid || (pid < 0 && errno == ECHILD);
+    return pid == s->child.pid || (pid < 0 && errno == ECHILD);
 }
 
 static void watch_successors(jobq__master *master)
@@ -210,20 +177,20 @@ static void watch_successors(jobq__master *master)
         if ((was_current = s == rolling->current))
             rolling->current = NULL;
         handle_exit(master, s, was_current, status);
-        close(s->fd);
+        close(s->child.fd);
         jobq__free(s);
     }
 }
 
 static void warn_if_slow(const jobq__master *master, successor *s)
 {
-    if (!s || s->flags || master->now_ms - s->warned_ms < SLOW_START_MS)
+    if (!s || s->child.flags || master->now_ms - s->warned_ms < SLOW_START_MS)
         return;
     s->warned_ms = master->now_ms;
     jobq__logger_warning(master->logger,
                          "the new worker (process %d) is still loading after %d s; no new jobs are "
                          "taken. SIGHUP starts another one",
-                         (int)s->pid, (int)((master->now_ms - s->spawned_ms) / 1000));
+                         (int)s->child.pid, (int)((master->now_ms - s->child.spawned_ms) / 1000));
 }
 
 static bool is_retry_pointless(const jobq__rolling *rolling)
@@ -251,21 +218,12 @@ void jobq__rolling_tick(jobq__master *master, const jobq__report *own)
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
-/* A successor reports its start before it reads the socket. If there is no report after the signal
- * was written, the successor will therefore never take a job, and can be killed. */
 static void signal_successor(jobq__master *master, successor *s, int signal_number, bool ends_it)
 {
-    send_signal(s, signal_number);
+    jobq__successor_send(&s->child, signal_number);
     read_reports(master, s);
-    if (s->flags) {
-        kill(s->pid, SIGCHLD);
-    } else if (ends_it) {
-        s->killed = true;
-        kill(-s->pid, SIGKILL);
-        kill(s->pid, SIGKILL);
-        if (s == master->rolling->current)
-            start_now(master);
-    }
+    if (jobq__successor_wake_or_kill(&s->child, ends_it) && s == master->rolling->current)
+        start_now(master);
 }
 
 void jobq__rolling_signal(jobq__master *master, int signal_number)
@@ -312,7 +270,7 @@ bool jobq__rolling_is_finished(const jobq__master *master, int *code_out)
 bool jobq__rolling_has_pid(const jobq__rolling *rolling, pid_t pid)
 {
     for (const successor *s = rolling->all; s; s = s->next)
-        if (s->pid == pid)
+        if (s->child.pid == pid)
             return true;
     return false;
 }
@@ -320,11 +278,11 @@ bool jobq__rolling_has_pid(const jobq__rolling *rolling, pid_t pid)
 void jobq__rolling_describe(const jobq__master *master, jobq__service_state *state)
 {
     const successor *current = master->rolling->current;
-    const int64_t silence_ms = current && current->flags ? master->now_ms - current->heard_ms : 0;
 
     state->registered |= master->rolling->registered;
     /* systemd would kill the running jobs at the end of its stop timeout. */
     if (jobq__master_is_replaced(master))
         state->stopping = master->rolling->stopping;
-    state->hung = silence_ms > MIN_SILENCE_MS && silence_ms > master->notifier.watchdog_ms;
+    state->hung = current && jobq__successor_is_hung(&current->child, master->now_ms,
+                                                     master->notifier.watchdog_ms);
 }

@@ -15,14 +15,18 @@
 
 #include "worker/master/master.h"
 
-/* The value is "SOCKET FIRST_MASTER_PID GENERATION CONTROL_VERSION". */
+/* The value is "SOCKET FIRST_MASTER_PID GENERATION CONTROL_VERSION POOL". POOL is empty unless
+ * the parent is a supervisor of pools (pools/supervisor.h), which acts as the first master. */
 #define JOBQ__SUCCESSOR_VARIABLE "JOBQUEUE_SUCCESSOR"
 
 enum {
     JOBQ__REPORT_STARTED = 1,    /* it reads the socket, and may take jobs */
     JOBQ__REPORT_REGISTERED = 2, /* it has reached the store */
     JOBQ__REPORT_REPLACED = 4,   /* it takes no more jobs, and needs a successor */
-    JOBQ__REPORT_STOPPED = 8     /* by a signal or jobq_worker_stop */
+    JOBQ__REPORT_STOPPED = 8,    /* by a signal or jobq_worker_stop */
+    JOBQ__REPORT_ROLLING = 16,   /* it has the option rolling_restart */
+    JOBQ__REPORT_FINITE = 32,    /* it has an option to stop when it runs out of jobs */
+    JOBQ__REPORT_POOLS = 64      /* not a report: a jobq__pool_list follows */
 };
 /* Sent on each change, and once a second as a sign of life. */
 typedef struct {

@@ -16,21 +16,43 @@
 enum { FIELD_FD, FIELD_PARENT, FIELD_GENERATION, FIELD_CONTROL_VERSION, FIELDS };
 
 /* Programs that the application starts while it loads inherit the variable, but have another
- * parent. */
-static bool read_variable(int64_t fields[FIELDS])
+ * parent. Returns the rest of the value, or NULL if it is not meant for this process. */
+static const char *read_variable(int64_t fields[FIELDS])
 {
     char *value = getenv(JOBQ__SUCCESSOR_VARIABLE);
 
     for (int i = 0; i < FIELDS; i++)
         fields[i] = value ? strtoll(value, &value, 10) : -1;
-    return fields[FIELD_PARENT] == getppid();
+    return fields[FIELD_PARENT] == getppid() ? value : NULL;
 }
 
 bool jobq__is_successor(void)
 {
     int64_t fields[FIELDS];
 
-    return read_variable(fields);
+    return read_variable(fields) != NULL;
+}
+
+const char *jobq__successor_pool(int *fd_out)
+{
+    int64_t fields[FIELDS];
+    const char *rest = read_variable(fields);
+
+    if (!rest || rest[0] != ' ' || rest[1] == '\0')
+        return NULL;
+    if (fd_out)
+        *fd_out = (int)fields[FIELD_FD];
+    return rest + 1;
+}
+
+static int64_t constant_flags(const jobq__master *master)
+{
+    const jobq__settings *settings = &master->worker->run_conf->s;
+    const bool finite =
+        settings->stop_when_empty || settings->stop_when_empty_for_ms || settings->once;
+
+    return JOBQ__REPORT_STARTED | (settings->rolling_restart ? JOBQ__REPORT_ROLLING : 0) |
+           (finite ? JOBQ__REPORT_FINITE : 0);
 }
 
 static bool send_report(jobq__master *master, const jobq__report *report)
@@ -50,7 +72,7 @@ static bool send_report(jobq__master *master, const jobq__report *report)
 
 int jobq__successor_join(jobq__master *master)
 {
-    jobq__report started = {.flags = JOBQ__REPORT_STARTED};
+    jobq__report started = {.flags = constant_flags(master)};
     int64_t fields[FIELDS];
 
     if (!read_variable(fields))
@@ -103,7 +125,7 @@ void jobq__master_step_down(jobq__master *master)
 jobq__report jobq__master_report(jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
-    jobq__report report = {.flags = JOBQ__REPORT_STARTED};
+    jobq__report report = {.flags = constant_flags(master)};
 
     if (jobq__master_is_replaced(master))
         jobq__master_step_down(master);

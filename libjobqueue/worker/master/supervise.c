@@ -200,7 +200,8 @@ static void check_drain_timeout(jobq__master *master)
     const uint32_t stop = atomic_load(&master->control_block->stop);
 
     if (stop == JOBQ__SHUTDOWN_NONE ||
-        (jobq__master_is_replaced(master) && !atomic_load(&master->control_block->stop_requested)))
+        (master->worker->run_conf->s.rolling_restart && jobq__master_is_replaced(master) &&
+         !atomic_load(&master->control_block->stop_requested)))
         return;
     if (!master->stopping_since_ms)
         master->stopping_since_ms = master->now_ms;

@@ -163,6 +163,8 @@ static PyMethodDef functions[] = {
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
     {"interrupt_handler", core_interrupt_handler, METH_NOARGS, NULL},
+    {"check_pool", core_check_pool, METH_VARARGS, NULL},
+    {"start_pools", core_start_pools, METH_O, NULL},
     {"console", core_console, METH_VARARGS, NULL},
     {"console_reloads", core_console_reloads, METH_NOARGS, NULL},
     {"console_watch_file", core_console_watch_file, METH_O, NULL},

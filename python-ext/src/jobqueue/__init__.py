@@ -31,6 +31,7 @@ from .errors import (
     UncommittedTransaction,
     WaitTimeout,
 )
+from .pools import check_pools, run_pools
 from .queue import Queue
 from .records import Event, FlowInfo, JobInfo, State, Stats
 from .tasks import Task, set_default, task
@@ -64,8 +65,10 @@ __all__ = [
     "WaitTimeout",
     "Worker",
     "__version__",
+    "check_pools",
     "console",
     "register_type",
+    "run_pools",
     "set_default",
     "task",
 ]

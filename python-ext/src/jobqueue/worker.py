@@ -26,6 +26,7 @@ from ._reload import watch_loaded_modules
 from ._reporting import log, log_exception, log_killed_attempt
 from ._runner import Runner, is_loop_running
 from ._transactions import Scope, forget_inherited
+from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
 from .records import Event
 from .tasks import Task, as_handler, split_options
@@ -66,6 +67,7 @@ class Worker:
         self.queue = queue
         self._runner = Runner(self._core)
         self._handlers: list[_Handler] = []
+        self._pools: Pools = {}
         self._middleware: list[Handler] = []
         self._listeners: dict[str, list[Listener]] = {}
         self._resolver: Callable[[str], Any] | None = None
@@ -166,6 +168,17 @@ class Worker:
         self._listeners.setdefault(event, []).append(listener)
         return self
 
+    def pools(self, pools: Pools) -> Worker:
+        """Sets named pools, which run() and the `work` command start if they are given no queues.
+
+        A pool has "queues" and any worker options: {"mail": {"queues": ["mail"], "processes": 2}}.
+        They override the constructor's options, and the options of run() override both. An invalid
+        pool raises ValueError or TypeError. See also run_pools().
+        """
+        check_pools(pools)
+        self._pools = pools
+        return self
+
     # ---- control and status ------------------------------------------------------------------
 
     def stop(self) -> None:
@@ -249,6 +262,15 @@ class Worker:
         return jobs > 0
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
+        def run_pool(name: str, queues: list[str], options: dict[str, Any]) -> int:
+            self._core.configure(options)
+            return self._run_worker(queues, overrides, output)
+
+        if self._pools and not queues:
+            return run_pools(self._pools, run_pool)
+        return self._run_worker(queues, overrides, output)
+
+    def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
         if self._has_concurrent_handlers() and not all(map(is_async, self._middleware)):
             raise TypeError(
                 "async_concurrency requires async middleware, because a synchronous middleware "

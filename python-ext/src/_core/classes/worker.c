@@ -303,6 +303,7 @@ static PyMethodDef methods[] = {
     {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
+    {"configure", METHOD(core_worker_configure), METH_O, NULL},
     {"set_restart_mark", METHOD(worker_set_restart_mark), METH_VARARGS, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
     {"dont_retry", METHOD(worker_dont_retry), METH_VARARGS, NULL},

@@ -49,6 +49,11 @@ PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable)
 PyObject *core_worker_received_interrupt(core_worker *self, PyObject *unused);
 PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args);
 
+/* pools.c */
+PyObject *core_check_pool(PyObject *module, PyObject *args);
+PyObject *core_start_pools(PyObject *module, PyObject *list);
+PyObject *core_worker_configure(core_worker *self, PyObject *options);
+
 /* console.c */
 PyObject *core_console(PyObject *module, PyObject *args);
 PyObject *core_console_reloads(PyObject *module, PyObject *unused);

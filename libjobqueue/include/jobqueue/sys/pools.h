@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Several named pools that one command starts (doc/guides/scaling.md). A binding checks each pool,
+ * calls jobq_pools_start, and runs an ordinary worker if that selects a pool.
+ */
+#ifndef JOBQUEUE_SYS_POOLS_H
+#define JOBQUEUE_SYS_POOLS_H
+
+#include <jobqueue/worker.h>
+
+JOBQ_BEGIN_DECLS
+
+/* Validates a pool's name, queues (none = the default queue) and worker options. Returns 0 or an
+ * error code. The caller adds the pool's name to the message. @since 0.1 */
+JOBQ_API int jobq_pool_check(const char *name, const char *const *queues, size_t count,
+                             const jobq_conf *conf);
+
+enum { JOBQ_POOLS_ENDED = 0, JOBQ_POOLS_SELECTED = 1 };
+/* Makes this process the supervisor of the named pools. It executes its own command line once per
+ * pool, and each of these processes must make the same call. Returns an error code, or:
+ *
+ *     JOBQ_POOLS_SELECTED  in a pool's process: run the worker of the pool names[*result_out]
+ *     JOBQ_POOLS_ENDED     nothing is left to do: exit with the code *result_out
+ *
+ * @since 0.1 */
+JOBQ_API int jobq_pools_start(const char *const *names, size_t count, int *result_out);
+
+/* Applies a pool's options on top of those given to jobq_worker_new. Returns 0 or an error code.
+ * @since 0.1 */
+JOBQ_API int jobq_worker_configure(jobq_worker *worker, const jobq_conf *conf);
+
+JOBQ_END_DECLS
+#endif

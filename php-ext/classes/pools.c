@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pools and Worker::pools(): converts the configuration of named pools for the library. A checked
+ * pool is the list [name, queues, options in camelCase].
+ */
+#include "php_jobqueue.h"
+
+#include <jobqueue/sys/pools.h>
+
+#include "pools_arginfo.h"
+
+enum { POOL_NAME, POOL_QUEUES, POOL_OPTIONS, POOL_PARTS };
+
+static zval *part_of(zval *pool, zend_ulong part)
+{
+    return zend_hash_index_find(Z_ARRVAL_P(pool), part);
+}
+
+/* ---- checking -------------------------------------------------------------------------------- */
+
+/* The option is set in the style of its key, so that an error spells it as the user did. */
+static zend_result read_option(jobq_conf *conf, zval *options, zend_string *key, zval *value)
+{
+    const int style = strchr(ZSTR_VAL(key), '_') ? JOBQ_STYLE_SNAKE : JOBQ_STYLE_CAMEL;
+    jobq_conf *one = jobq_conf_new(JOBQ_SCOPE_WORKER, style);
+    char camel[64];
+    const bool ok = (one || php_jobq_throw_last() == SUCCESS) &&
+                    php_jobq_conf_named(one, key, value) == SUCCESS &&
+                    php_jobq_check(jobq_conf_merge(conf, one)) == SUCCESS;
+    jobq_conf_free(one);
+    if (ok && Z_TYPE_P(value) != IS_NULL) {
+        Z_TRY_ADDREF_P(value);
+        add_assoc_zval_ex(options, camel, php_jobq_camel(ZSTR_VAL(key), camel, sizeof(camel)),
+                          value);
+    }
+    return ok ? SUCCESS : FAILURE;
+}
+
+static zend_result read_options(jobq_conf *conf, zval *options, HashTable *given)
+{
+    zend_string *key;
+    zval *value;
+    ZEND_HASH_FOREACH_STR_KEY_VAL (given, key, value) {
+        ZVAL_DEREF(value);
+        if (!key) {
+            return php_jobq_throw_usage("options need names, as in ['queues' => ['mail']]");
+        }
+        if (zend_string_equals_literal(key, "queue")) {
+            return php_jobq_throw_usage("unknown option \"queue\", did you mean \"queues\"?");
+        }
+        if (!zend_string_equals_literal(key, "queues") &&
+            read_option(conf, options, key, value) == FAILURE) {
+            return FAILURE;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+static zend_result read_queues(php_jobq_names *names, zval *queues)
+{
+    if (!queues || Z_TYPE_P(queues) == IS_NULL) {
+        return php_jobq_names_read(names, (HashTable *)&zend_empty_array, NULL);
+    }
+    if (Z_TYPE_P(queues) == IS_STRING) {
+        return php_jobq_names_read(names, NULL, Z_STR_P(queues));
+    }
+    return Z_TYPE_P(queues) == IS_ARRAY
+               ? php_jobq_names_read(names, Z_ARRVAL_P(queues), NULL)
+               : php_jobq_throw_type("queues: expected a list of strings, got %s",
+                                     zend_zval_type_name(queues));
+}
+
+static zend_result read_pool(zval *checked, zend_string *name, zval *given)
+{
+    php_jobq_names names = {0};
+    zval pool, options;
+    if (Z_TYPE_P(given) != IS_ARRAY) {
+        return php_jobq_throw_type("expected an array of options, got %s",
+                                   zend_zval_type_name(given));
+    }
+    if (read_queues(&names, zend_hash_str_find_deref(Z_ARRVAL_P(given), ZEND_STRL("queues"))) ==
+        FAILURE) {
+        return FAILURE;
+    }
+    array_init(&options);
+    add_assoc_str(&options, "name", zend_string_copy(name));
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_WORKER, NULL, NULL);
+    if (conf && read_options(conf, &options, Z_ARRVAL_P(given)) == SUCCESS) {
+        php_jobq_check(jobq_pool_check(ZSTR_VAL(name), names.names, names.count, conf));
+    }
+    array_init(&pool);
+    add_next_index_str(&pool, zend_string_copy(name));
+    Z_TRY_ADDREF(names.list);
+    add_next_index_zval(&pool, &names.list);
+    add_next_index_zval(&pool, &options);
+    add_next_index_zval(checked, &pool);
+    jobq_conf_free(conf);
+    php_jobq_names_free(&names);
+    return EG(exception) ? FAILURE : SUCCESS;
+}
+
+static void name_pool_in_exception(zend_string *name)
+{
+    zval rv, message;
+    zend_object *thrown = EG(exception);
+    const zval *cause = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
+    ZVAL_STR(&message, zend_strpprintf(0, "pool \"%s\": %s", ZSTR_VAL(name), Z_STRVAL_P(cause)));
+    zend_update_property_ex(zend_get_exception_base(thrown), thrown, ZSTR_KNOWN(ZEND_STR_MESSAGE),
+                            &message);
+    zval_ptr_dtor(&message);
+}
+
+zend_result php_jobq_pools_read(HashTable *pools, zval *checked)
+{
+    zend_string *name;
+    zval *given;
+    array_init(checked);
+    ZEND_HASH_FOREACH_STR_KEY_VAL (pools, name, given) {
+        ZVAL_DEREF(given);
+        if (!name || strlen(ZSTR_VAL(name)) != ZSTR_LEN(name)) {
+            return php_jobq_throw_usage(
+                "pools: each key must be a pool's name, as in ['mail' => ['queues' => ['mail']]]");
+        }
+        if (read_pool(checked, name, given) == FAILURE) {
+            name_pool_in_exception(name);
+            return FAILURE;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+/* Returns the pool that this process must run. Otherwise sets the exit code, or -1 after throwing.
+ */
+static zval *start(HashTable *checked, int *code_out)
+{
+    const uint32_t count = zend_hash_num_elements(checked);
+    int result = 0;
+    *code_out = -1;
+    if (!php_jobq_check_can_run()) {
+        return NULL;
+    }
+    const char **names = safe_emalloc(count + 1, sizeof(*names), 0);
+    for (uint32_t i = 0; i < count; i++) {
+        names[i] = Z_STRVAL_P(part_of(zend_hash_index_find(checked, i), POOL_NAME));
+    }
+    gc_collect_cycles();
+    php_jobq_queues_disconnect();
+    jobq_mask_process_title();
+    const int rc = jobq_pools_start(names, count, &result);
+    efree(names);
+    if (php_jobq_check(rc) == SUCCESS && rc == JOBQ_POOLS_ENDED) {
+        *code_out = result;
+    }
+    return rc == JOBQ_POOLS_SELECTED ? zend_hash_index_find(checked, (zend_ulong)result) : NULL;
+}
+
+int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval *output)
+{
+    php_jobq_names names;
+    int code;
+    zval *pool = start(Z_ARRVAL(worker->pools), &code);
+    if (!pool || read_queues(&names, part_of(pool, POOL_QUEUES)) == FAILURE) {
+        return code;
+    }
+    jobq_conf *conf =
+        php_jobq_conf_new(JOBQ_SCOPE_WORKER, Z_ARRVAL_P(part_of(pool, POOL_OPTIONS)), NULL);
+    if (conf && php_jobq_check(jobq_worker_configure(worker->worker, conf)) == SUCCESS) {
+        code = php_jobq_run_worker(worker, names.names, names.count, overrides, output);
+    }
+    jobq_conf_free(conf);
+    php_jobq_names_free(&names);
+    return code;
+}
+
+static void call_run(zend_fcall_info *fci, zend_fcall_info_cache *fcc, zval *pool, zval *result)
+{
+    zval arguments[POOL_PARTS];
+    for (zend_ulong i = 0; i < POOL_PARTS; i++) {
+        ZVAL_COPY_VALUE(&arguments[i], part_of(pool, i));
+    }
+    fci->params = arguments;
+    fci->param_count = POOL_PARTS;
+    fci->retval = result;
+    zend_call_function(fci, fcc);
+    if (!EG(exception) && Z_TYPE_P(result) != IS_LONG) {
+        php_jobq_throw_type("run: expected it to return an exit code, got %s",
+                            zend_zval_type_name(result));
+    }
+}
+
+ZEND_METHOD(JobQueue_Pools, __construct)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+}
+
+ZEND_METHOD(JobQueue_Pools, run)
+{
+    HashTable *pools;
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    zval checked, *pool = NULL;
+    int code = -1;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_ARRAY_HT(pools)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    if (php_jobq_pools_read(pools, &checked) == SUCCESS) {
+        pool = start(Z_ARRVAL(checked), &code);
+    }
+    if (pool) {
+        call_run(&fci, &fcc, pool, return_value);
+    } else {
+        RETVAL_LONG(code);
+    }
+    zval_ptr_dtor(&checked);
+}
+
+ZEND_METHOD(JobQueue_Pools, check)
+{
+    HashTable *pools;
+    zval checked;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ARRAY_HT(pools)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_pools_read(pools, &checked);
+    zval_ptr_dtor(&checked);
+}
+
+void php_jobq_register_pools(void)
+{
+    register_class_JobQueue_Pools();
+}

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: MIT
+"""Several named pools that one command starts (doc/guides/scaling.md)."""
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from . import _core, _process
+
+Pools = Mapping[str, Mapping[str, Any]]
+
+
+def check_pools(pools: Pools) -> None:
+    """Validates the pools like run_pools(), without starting them."""
+    _read(pools)
+
+
+def run_pools(pools: Pools, run: Callable[[str, list[str], dict[str, Any]], int]) -> int:
+    """Supervises the pools until they have ended, and returns the exit code.
+
+    `pools` maps a name to "queues" and any worker options. An invalid pool raises ValueError or
+    TypeError before anything is started. If all pools share one Worker, use Worker.pools() instead.
+
+    This process executes its own command line once per pool. In each of those processes, the same
+    call only returns run(name, queues, options) for that pool. The options include `name`, so
+    `run` can end with `return worker.run(queues, **options)`.
+    """
+    checked = _read(pools)
+    _process.flush_output()
+    selected, result = _core.start_pools([name for name, _, _ in checked])
+    return run(*checked[result]) if selected else result
+
+
+def _read(pools: Pools) -> list[tuple[str, list[str], dict[str, Any]]]:
+    if not isinstance(pools, Mapping):
+        raise TypeError(f"pools: expected a dict of pools by name, got {type(pools).__name__}")
+    checked = []
+    for name, pool in pools.items():
+        try:
+            checked.append((name, *_read_pool(name, pool)))
+        except (TypeError, ValueError) as error:
+            kind = TypeError if isinstance(error, TypeError) else ValueError
+            raise kind(f'pool "{name}": {error}') from None
+    return checked
+
+
+def _read_pool(name: str, pool: Mapping[str, Any]) -> tuple[list[str], dict[str, Any]]:
+    if not isinstance(name, str):
+        raise TypeError(f"expected a str as its name, got {type(name).__name__}")
+    if not isinstance(pool, Mapping):
+        raise TypeError(f"expected a dict of options, got {type(pool).__name__}")
+    if "queue" in pool:
+        raise ValueError('unknown option "queue", did you mean "queues"?')
+    options = dict(pool)
+    queues = _core.check_pool(name, options.pop("queues", None), options)
+    return queues, {"name": name} | {k: v for k, v in options.items() if v is not None}
