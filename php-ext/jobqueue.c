@@ -105,6 +105,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_pools();
     php_jobq_register_console();
     php_jobq_register_transactions();
+    php_jobq_register_dashboard();
     php_jobq_databases_startup();
     php_jobq_fork_startup();
     php_jobq_cwd_startup();

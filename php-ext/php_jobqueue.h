@@ -82,6 +82,7 @@ void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
 void php_jobq_register_transactions(void);
+void php_jobq_register_dashboard(void);
 /* Initialize an UncommittedTransaction, or return its message. */
 void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
 zend_string *php_jobq_uncommitted_message(const zend_string *connection);

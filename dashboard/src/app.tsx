@@ -9,7 +9,7 @@ import { ToastHost } from "./components/toast";
 import { get, serverInfo } from "./lib/api";
 import { ONCE, outage, useResource } from "./lib/poll";
 import { route, type Route } from "./lib/router";
-import { token } from "./lib/session";
+import { application, token } from "./lib/session";
 import type { Info } from "./lib/types";
 import { DeadScreen } from "./screens/dead";
 import { DeadGroupScreen } from "./screens/dead-group";
@@ -58,7 +58,17 @@ function Notices() {
     const subject = error?.code === "store_unavailable" ? "store" : "dashboard server";
     return (
         <>
-            {error && (
+            {error?.code === "denied" && (
+                <Notice tone="danger" title="You are signed out.">
+                    Your session has expired, or you no longer have access.
+                    <div>
+                        <button class="button" onClick={() => location.reload()}>
+                            Sign in again
+                        </button>
+                    </div>
+                </Notice>
+            )}
+            {error && error.code !== "denied" && (
                 <Notice tone="danger" title={`The ${subject} is unavailable.`}>
                     The data below may be out of date. Reconnecting automatically.
                     <div>
@@ -68,7 +78,9 @@ function Notices() {
             )}
             {serverInfo.value?.read_only && (
                 <Notice tone="info" title="Read-only mode.">
-                    Actions are disabled on this server.
+                    {application
+                        ? "You may view jobs, but not change them."
+                        : "Actions are disabled on this server."}
                 </Notice>
             )}
         </>
@@ -112,5 +124,5 @@ function Shell() {
 }
 
 export function App() {
-    return token.value ? <Shell key={token.value} /> : <SignInScreen />;
+    return application || token.value ? <Shell key={token.value} /> : <SignInScreen />;
 }

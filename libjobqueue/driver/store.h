@@ -24,6 +24,10 @@ struct jobq__store {
         int64_t expires_ms;    /* monotonic; 0 until the store is first cached */
         int64_t idle_since_ms; /* monotonic time of caching; 0 once it is used again */
     } cache;
+    struct { /* see jobq_queue_attach */
+        void *data;
+        void (*destroy)(void *data);
+    } attachment;
 };
 
 #endif

@@ -64,6 +64,8 @@ void jobq__store_free(jobq__store *store)
     if (!store)
         return;
     jobq__store_disconnect(store);
+    if (store->attachment.destroy)
+        store->attachment.destroy(store->attachment.data);
     jobq__arena_free(&store->arena);
     jobq__free(store);
 }

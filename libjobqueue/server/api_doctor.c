@@ -2,10 +2,13 @@
  *
  * The handler for the health checks of `jobqueue doctor`. They count the jobs of every queue, which
  * can take seconds, so they run as a background task. A client repeats its request until they are
- * complete.
+ * complete. An embedded dashboard runs them in the request, if the store is small enough.
  */
 #include "server/api.h"
 #include "server/background.h"
+#include "server/sampler.h"
+
+enum { MAX_INLINE_PASS_MS = 1000 };
 
 typedef struct {
     jobq__json *json;
@@ -35,11 +38,38 @@ int jobq__api_write_findings(jobq__request *request)
     return 0;
 }
 
+/* The checks take about as long as the sampler's pass over all queues. */
+static int write_findings_inline(jobq__request *request)
+{
+    static const jobq_finding too_large = {
+        .severity = JOBQ_FINDING_NOTE,
+        .check = "size",
+        .text = "the store is too large to check during a web request",
+        .advice = "run the command \"jobqueue doctor\"",
+    };
+    jobq__sampler *sampler = request->server->sampler;
+    const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
+    const bool is_slow = snapshot->is_store_up && snapshot->pass_ms >= MAX_INLINE_PASS_MS;
+
+    jobq__sampler_unlock(sampler);
+    jobq__json_time(request->json, "sampled_at", jobq__sampler_now_ms());
+    if (!is_slow)
+        return jobq__api_write_findings(request);
+    jobq__json_open(request->json, "findings", '[');
+    write_finding(&(report){.json = request->json}, &too_large);
+    jobq__json_close(request->json, ']');
+    jobq__json_int(request->json, "problems", 0);
+    jobq__json_bool(request->json, "complete", true);
+    return 0;
+}
+
 static int get_doctor(jobq__request *request)
 {
     bool refresh = false;
     int rc = jobq__request_bool(request, "refresh", &refresh);
 
+    if (rc == 0 && request->server->embedded)
+        return write_findings_inline(request);
     if (rc < 0 || (!refresh && jobq__background_reply(request, JOBQ__BACKGROUND_DOCTOR)))
         return rc;
     if ((rc = jobq__background_await(request, JOBQ__BACKGROUND_DOCTOR)) != 0)

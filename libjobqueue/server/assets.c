@@ -11,7 +11,7 @@ static const struct {
     const char *path;
     const char *data;
     size_t length;
-} embedded[] = {
+} built_in[] = {
 #include "server/assets.inc"
     {NULL, NULL, 0},
 };
@@ -45,14 +45,15 @@ static const char *find_content_type(const char *path)
     return NULL;
 }
 
-static bool write_embedded(const char *path, FILE *out)
+/* The data is NUL-terminated. Returns NULL if there is no such file. */
+static const char *find_built_in(const char *path, size_t *length_out)
 {
-    for (size_t i = 0; embedded[i].path; i++)
-        if (strcmp(embedded[i].path, path) == 0) {
-            fwrite(embedded[i].data, 1, embedded[i].length, out);
-            return true;
+    for (size_t i = 0; built_in[i].path; i++)
+        if (strcmp(built_in[i].path, path) == 0) {
+            *length_out = built_in[i].length;
+            return built_in[i].data;
         }
-    return false;
+    return NULL;
 }
 
 static bool write_file(const char *directory, const char *name, FILE *out)
@@ -74,21 +75,85 @@ static bool write_file(const char *directory, const char *name, FILE *out)
     return complete;
 }
 
+/* ---- the dashboard inside an application ------------------------------------------------------ */
+
+static void write_escaped(const char *text, size_t n, FILE *out)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strchr("&<>\"'", text[i]))
+            fprintf(out, "&#%d;", text[i]);
+        else
+            fputc(text[i], out);
+}
+
+static void write_meta(const char *name, const char *value, size_t n, FILE *out)
+{
+    fprintf(out, "<meta name=\"%s\" content=\"", name);
+    write_escaped(value, n, out);
+    fputs("\" />", out);
+}
+
+/* Copies index.html and adds the application's settings. Each "./NAME.EXT" becomes
+ * "BASE/assets/NAME-EXT", because web servers often keep URLs with an extension from the
+ * application. */
+static void write_application_page(const char *page, const jobq_dashboard_request *request,
+                                   FILE *out)
+{
+    size_t base = strlen(request->base_path);
+
+    while (base > 0 && request->base_path[base - 1] == '/')
+        base--;
+    for (const char *p = page; *p; p++) {
+        if (strncmp(p, "</head>", strlen("</head>")) == 0) {
+            write_meta("jobqueue-base", request->base_path, base, out);
+            write_meta("csrf-header", request->csrf_header, strlen(request->csrf_header), out);
+            write_meta("csrf-token", request->csrf_token, strlen(request->csrf_token), out);
+        }
+        if (strncmp(p, "./", 2) == 0) {
+            const size_t n = strcspn(p + 2, ".");
+
+            write_escaped(request->base_path, base, out);
+            fprintf(out, "/assets/%.*s-", (int)n, p + 2);
+            p += 2 + n;
+        } else {
+            fputc(*p, out);
+        }
+    }
+}
+
+/* Converts "/assets/NAME-EXT" to "/NAME.EXT", and returns other paths unchanged. */
+static const char *find_file_name(const char *path, char *out, size_t size)
+{
+    const char *dash = strrchr(path, '-');
+    const size_t start = strlen("/assets");
+
+    if (!dash || strncmp(path, "/assets/", start + 1) != 0)
+        return path;
+    snprintf(out, size, "%.*s.%s", (int)(dash - path - (ptrdiff_t)start), path + start, dash + 1);
+    return out;
+}
+
 const char *jobq__assets_write(const jobq__server *server, const char *path, FILE *out)
 {
     const bool is_index = strcmp(path, "/") == 0;
-    const char *file = is_index ? "/index.html" : path;
-    const char *type = find_content_type(file);
+    char buffer[128];
+    const char *file = is_index ? "/index.html" : find_file_name(path, buffer, sizeof(buffer));
+    const char *type = find_content_type(file), *data;
+    size_t length = 0;
 
     if (!type)
         return NULL;
     /* A name with a slash is never looked up on disk, so a request cannot leave the directory. */
     if (server->options.assets && !strchr(file + 1, '/'))
         return write_file(server->options.assets, file + 1, out) ? type : NULL;
-    if (write_embedded(file, out))
-        return type;
-    if (!is_index)
+    data = find_built_in(file, &length);
+    if (!data && !is_index)
         return NULL;
-    fputs(page_without_dashboard, out);
+    if (!data)
+        fputs(page_without_dashboard, out);
+    else if (is_index && server->embedded)
+        write_application_page(data, server->embedded, out);
+    else
+        fwrite(data, 1, length, out);
     return type;
 }

@@ -115,7 +115,8 @@ void jobq__background_prepare(jobq__server *server, jobq__background_kind kind)
     jobq__background_task *task = &server->tasks[kind];
 
     /* If the task cannot start, requests compute their own replies. */
-    if (collect_run(task) && !is_younger_than(task->latest, kinds[kind].interval_ms) &&
+    if (!server->embedded && collect_run(task) &&
+        !is_younger_than(task->latest, kinds[kind].interval_ms) &&
         jobq__sampler_is_store_large(server->sampler))
         start_run(server, kind);
 }

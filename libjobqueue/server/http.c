@@ -23,20 +23,6 @@ enum { MAX_HEADER_BYTES = 32 * 1024, MAX_BODY_BYTES = 1024 };
 static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 enum { SIGNAL_COUNT = JOBQ_ARRAY_LENGTH(signals) };
 
-static const struct {
-    const char *name, *value;
-} security_headers[] = {
-    {"Content-Security-Policy",
-     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
-     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
-    {"X-Content-Type-Options", "nosniff"},
-    {"X-Frame-Options", "DENY"},
-    {"Referrer-Policy", "same-origin"},
-    {"Cross-Origin-Opener-Policy", "same-origin"},
-    {"Cross-Origin-Resource-Policy", "same-origin"},
-    {"Cache-Control", "no-store"},
-};
-
 typedef struct {
     jobq__server *server;
     struct event_base *base;
@@ -72,9 +58,8 @@ static bool send_reply(struct evhttp_request *request, const jobq__http_reply *r
     const enum evhttp_cmd_type method = jobq__ev.evhttp_request_get_command(request);
     int failed = jobq__ev.evhttp_add_header(headers, "Content-Type", reply->content_type);
 
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(security_headers); i++)
-        failed |= jobq__ev.evhttp_add_header(headers, security_headers[i].name,
-                                             security_headers[i].value);
+    for (const jobq__http_header *header = jobq__security_headers; header->name; header++)
+        failed |= jobq__ev.evhttp_add_header(headers, header->name, header->value);
     if (reply->header_name)
         failed |= jobq__ev.evhttp_add_header(headers, reply->header_name, reply->header_value);
     /* For some other methods, evhttp would take the body for the next request. */

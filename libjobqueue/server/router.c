@@ -16,6 +16,19 @@ enum { MAX_TARGET_BYTES = 8192, MAX_LOGGED_BYTES = 4096 };
 
 static const char json_type[] = "application/json";
 
+const jobq__http_header jobq__security_headers[] = {
+    {"Content-Security-Policy",
+     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
+     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
+    {"X-Content-Type-Options", "nosniff"},
+    {"X-Frame-Options", "DENY"},
+    {"Referrer-Policy", "same-origin"},
+    {"Cross-Origin-Opener-Policy", "same-origin"},
+    {"Cross-Origin-Resource-Policy", "same-origin"},
+    {"Cache-Control", "no-store"},
+    {0},
+};
+
 /* One request and its reply. */
 typedef struct {
     const jobq__http_request *http;
@@ -83,7 +96,8 @@ static const jobq__route *find_route(const char *method, const char *path)
     return other;
 }
 
-/* The segment is decoded after matching, so that a name may contain an encoded slash. */
+/* The segment is decoded after matching, so that a name may contain an encoded slash. Web servers
+ * and frameworks decode or reject those, so the embedded page encodes "/" and "%" twice. */
 static int decode_segment(exchange *x, const jobq__route *route)
 {
     const size_t start = strcspn(route->path, "{");
@@ -92,7 +106,8 @@ static int decode_segment(exchange *x, const jobq__route *route)
     if (!route->path[start])
         return 0;
     segment[strcspn(segment, "/")] = '\0';
-    if (!jobq__percent_decode(segment))
+    if (!jobq__percent_decode(segment) ||
+        (x->request.server->embedded && !jobq__percent_decode(segment)))
         return jobq__request_fail(&x->request, 400, "invalid_argument",
                                   "the path has an invalid %%XX escape or a NUL byte");
     x->request.segment = segment;
@@ -110,7 +125,8 @@ static int require_method(exchange *x, const char *method)
 
 static int require_token(exchange *x)
 {
-    if (jobq__access_has_token(x->request.server, x->http->authorization))
+    if (x->request.server->embedded ||
+        jobq__access_has_token(x->request.server, x->http->authorization))
         return 0;
     add_header(x->reply, "WWW-Authenticate", "Bearer realm=\"jobqueue\"");
     return jobq__request_fail(&x->request, 401, "unauthorized",
@@ -136,7 +152,9 @@ static int check_request(exchange *x, const jobq__route *route)
     x->is_change = route->changes;
     if (route->changes && request->server->options.read_only)
         return jobq__request_fail(request, 403, "read_only",
-                                  "the server was started with --read-only");
+                                  request->server->embedded
+                                      ? "your access is read-only"
+                                      : "the server was started with --read-only");
     if (decode_segment(x, route) < 0 || jobq__request_parse_query(request, x->query) < 0)
         return JOBQ_EINVAL;
     if (route->changes && jobq__request_check_change(request, route) < 0)
@@ -182,15 +200,18 @@ static int redirect_to_dashboard(exchange *x)
 
 static int dispatch(exchange *x)
 {
+    const bool is_embedded = x->request.server->embedded != NULL;
     const jobq__route *route;
 
-    if (jobq__access_check_site(&x->request, x->http->host, x->http->origin) < 0 ||
+    if ((!is_embedded &&
+         jobq__access_check_site(&x->request, x->http->host, x->http->origin) < 0) ||
         split_target(x) < 0)
         return JOBQ_EINVAL;
     if (!*x->path)
         return redirect_to_dashboard(x);
     route = find_route(x->http->method, x->path);
-    if (route)
+    /* /metrics and /health describe a server process. */
+    if (route && (!is_embedded || strncmp(x->path, "/api/", strlen("/api/")) == 0))
         return run_route(x, route);
     if (strncmp(x->path, "/api/", strlen("/api/")) == 0 && require_token(x) < 0)
         return JOBQ_EINVAL;
@@ -260,7 +281,7 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
         return false;
     dispatch(&x);
     complete = close_body(x.request.out);
-    if (x.is_change)
+    if (x.is_change && !server->embedded)
         log_change(&x);
     reply_out->status = x.request.status;
     return x.request.error_code ? write_error(&x.request, reply_out) : complete;

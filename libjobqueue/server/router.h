@@ -23,6 +23,13 @@ typedef struct {
     size_t length;
 } jobq__http_reply;
 
+typedef struct {
+    const char *name, *value;
+} jobq__http_header;
+
+/* The headers that every reply needs. A NULL name ends them. */
+extern const jobq__http_header jobq__security_headers[];
+
 /* Returns false if out of memory. In either case, the caller frees reply_out->body. */
 bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
                          jobq__http_reply *reply_out);

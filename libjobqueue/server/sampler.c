@@ -4,6 +4,9 @@
  * the queues that requests have changed. If the time budget allows, it continues with a "pass",
  * which reads the counts and the recent metrics of every queue.
  *
+ * An inline sampler runs a round during a request instead. Its pass stops at a deadline, and
+ * continues in a later round.
+ *
  * Only this thread adds, removes or updates queues in the snapshot. It therefore takes the lock to
  * write them but not to read them, and it never holds the lock while it uses the store.
  */
@@ -37,7 +40,10 @@ enum {
 };
 
 struct jobq__sampler {
-    jobq_queue *queue;
+    jobq_queue *queue; /* borrowed if inline */
+    bool is_inline;
+    size_t next_queue; /* of the pass; not 0 between rounds if the pass has reached its deadline */
+    int64_t pass_started_at_ms, pass_spent_ms;
     pthread_t thread;
     pthread_mutex_t lock; /* guards all fields below */
     pthread_cond_t condition;
@@ -263,21 +269,30 @@ static bool read_changed_queues(jobq__sampler *sampler)
 
 /* Returns true if the pass reached the last queue. A queue that cannot be read keeps its previous
  * values and does not hold up the others. */
-static bool read_all_queues(jobq__sampler *sampler)
+static bool read_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
 {
-    if (read_names(sampler) < 0 || read_workers(sampler) < 0) {
+    const size_t first = sampler->next_queue;
+
+    sampler->next_queue = 0;
+    if (first == 0 && (read_names(sampler) < 0 || read_workers(sampler) < 0)) {
         note_failure(sampler);
         return false;
     }
-    for (size_t i = 0; i < sampler->snapshot.count; i++) {
+    for (size_t i = first; i < sampler->snapshot.count; i++) {
         jobq__queue_sample *queue = sampler->snapshot.queues[i];
 
+        if (i > first && read_clock_ms(CLOCK_MONOTONIC) >= deadline_ms) {
+            sampler->next_queue = i;
+            return false;
+        }
         if (!read_changed_queues(sampler))
             return false;
         if ((read_metrics(sampler, queue) < 0 || read_stats(sampler, queue) < 0) &&
             !note_failure(sampler))
             return false;
     }
+    if (sampler->is_inline) /* only /metrics needs the rest */
+        return true;
     return (read_schedules(sampler) == 0 || note_failure(sampler)) &&
            (read_flows(sampler) == 0 || note_failure(sampler));
 }
@@ -285,13 +300,19 @@ static bool read_all_queues(jobq__sampler *sampler)
 static void run_pass(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
-    const int64_t started_at_ms = jobq__sampler_now_ms();
+    const bool is_resumed = sampler->next_queue > 0;
+    const int64_t started_at_ms = is_resumed ? sampler->pass_started_at_ms : jobq__sampler_now_ms();
     const int64_t start_ms = read_clock_ms(CLOCK_MONOTONIC);
-    const bool is_complete = read_all_queues(sampler);
+    const bool is_complete =
+        read_all_queues(sampler, sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX);
     const int64_t end_ms = read_clock_ms(CLOCK_MONOTONIC);
     const int64_t saved_since_ms = start_ms - (int64_t)SAVED_BUDGET_MS * BUDGET_DIVISOR;
 
+    sampler->pass_started_at_ms = started_at_ms;
+    sampler->pass_spent_ms = (is_resumed ? sampler->pass_spent_ms : 0) + end_ms - start_ms;
     pthread_mutex_lock(&sampler->lock);
+    if (is_complete || (sampler->next_queue > 0 && snapshot->sampled_at_ms == 0))
+        snapshot->pass_ms = sampler->pass_spent_ms;
     /* The first pass is not charged, because it reads a day of history. Neither is a timeout during
      * an outage, which would delay the recovery. */
     if (snapshot->sampled_at_ms != 0 && snapshot->is_store_up) {
@@ -305,7 +326,6 @@ static void run_pass(jobq__sampler *sampler)
     if (is_complete) {
         sampler->pass_forced_ms = end_ms + MAX_PAUSE_MS;
         snapshot->sampled_at_ms = started_at_ms;
-        snapshot->pass_ms = end_ms - start_ms;
         jobq__snapshot_record_backlogs(snapshot, jobq__sampler_now_ms());
     }
     pthread_mutex_unlock(&sampler->lock);
@@ -329,6 +349,12 @@ static int64_t next_round_ms(const jobq__sampler *sampler, int64_t now_ms)
                : sampler->round_ended_ms + MAX_PAUSE_MS;
 }
 
+static void run_round(jobq__sampler *sampler, bool is_pass_due)
+{
+    if (check_store(sampler) && read_changed_queues(sampler) && is_pass_due)
+        run_pass(sampler);
+}
+
 static void *run_sampler(void *argument)
 {
     jobq__sampler *sampler = argument;
@@ -347,8 +373,7 @@ static void *run_sampler(void *argument)
             continue;
         }
         pthread_mutex_unlock(&sampler->lock);
-        if (check_store(sampler) && read_changed_queues(sampler) && is_pass_due)
-            run_pass(sampler);
+        run_round(sampler, is_pass_due);
         pthread_mutex_lock(&sampler->lock);
         sampler->round_ended_ms = read_clock_ms(CLOCK_MONOTONIC);
         sampler->rounds_served = requested;
@@ -398,6 +423,11 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
 {
     const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
 
+    if (sampler->is_inline) {
+        run_round(sampler, now_ms >= sampler->pass_forced_ms || now_ms >= sampler->pass_allowed_ms);
+        pthread_mutex_lock(&sampler->lock);
+        return &sampler->snapshot;
+    }
     pthread_mutex_lock(&sampler->lock);
     if (now_ms >= sampler->active_until_ms[kind])
         request_round(sampler);
@@ -444,23 +474,44 @@ void jobq__sampler_unlock(jobq__sampler *sampler)
 static void free_sampler(jobq__sampler *sampler)
 {
     jobq__snapshot_free(&sampler->snapshot);
-    jobq_queue_free(sampler->queue);
+    if (!sampler->is_inline)
+        jobq_queue_free(sampler->queue);
     pthread_cond_destroy(&sampler->condition);
     pthread_mutex_destroy(&sampler->lock);
     free(sampler);
 }
 
-int jobq__sampler_start(jobq__server *server)
+static jobq__sampler *create_sampler(bool is_inline)
 {
     jobq__sampler *sampler = calloc(1, sizeof(*sampler));
-    int rc;
 
     if (!sampler)
-        return jobq__server_fail(server, JOBQ_ENOMEM, "cannot start the sampler: out of memory");
+        return NULL;
+    sampler->is_inline = is_inline;
     pthread_mutex_init(&sampler->lock, NULL);
     pthread_cond_init(&sampler->condition, NULL);
     /* The monotonic clock may have started only moments ago, so 0 would not be long past. */
     sampler->pass_allowed_ms = INT64_MIN;
+    return sampler;
+}
+
+jobq__sampler *jobq__sampler_new_inline(void)
+{
+    return create_sampler(/* is_inline */ true);
+}
+
+void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue)
+{
+    sampler->queue = queue;
+}
+
+int jobq__sampler_start(jobq__server *server)
+{
+    jobq__sampler *sampler = create_sampler(/* is_inline */ false);
+    int rc;
+
+    if (!sampler)
+        return jobq__server_fail(server, JOBQ_ENOMEM, "cannot start the sampler: out of memory");
     request_round(sampler);
     rc = jobq_queue_clone(server->queue, &sampler->queue);
     if (rc < 0)
@@ -480,10 +531,12 @@ void jobq__sampler_stop(jobq__sampler *sampler)
 {
     if (!sampler)
         return;
-    pthread_mutex_lock(&sampler->lock);
-    sampler->is_stopping = true;
-    pthread_cond_broadcast(&sampler->condition);
-    pthread_mutex_unlock(&sampler->lock);
-    pthread_join(sampler->thread, NULL);
+    if (!sampler->is_inline) {
+        pthread_mutex_lock(&sampler->lock);
+        sampler->is_stopping = true;
+        pthread_cond_broadcast(&sampler->condition);
+        pthread_mutex_unlock(&sampler->lock);
+        pthread_join(sampler->thread, NULL);
+    }
     free_sampler(sampler);
 }

@@ -56,7 +56,9 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request)
     scan->request = request;
     scan->only_queue = jobq__request_string(request, "queue");
     scan->deadline_ms = jobq__api_deadline();
-    if (scan->may_use_sample && !scan->only_queue && scan->state != JOBQ_DEAD)
+    /* Nothing keeps the sample of an embedded dashboard up to date between requests. */
+    if (scan->may_use_sample && !scan->only_queue && scan->state != JOBQ_DEAD &&
+        !request->server->embedded)
         scan->sampled_at_ms = usable_sample_time(request->server);
     scan->page_size = scan->expected && scan->expected < FIRST_PAGE ? scan->expected : FIRST_PAGE;
     for (size_t i = 0; i < JOBQ_STATES; i++)

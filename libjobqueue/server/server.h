@@ -2,11 +2,15 @@
  *
  * The state that all requests share. One thread runs the event loop and every handler. The sampler
  * is a second thread, which keeps a snapshot of all queues so that requests need not count jobs.
+ *
+ * When an application serves the dashboard ("embedded"), this state lasts for one request, except
+ * for the sampler. There are then no threads, background tasks or access token.
  */
 #ifndef JOBQ_SERVER_SERVER_H
 #define JOBQ_SERVER_SERVER_H
 
 #include <jobqueue/server.h>
+#include <jobqueue/sys/dashboard.h>
 
 enum { JOBQ__TOKEN_MAX = 256, JOBQ__HOST_MAX = 255, JOBQ__PREFIX_MAX = 255 };
 
@@ -26,6 +30,7 @@ typedef struct {
 typedef struct {
     jobq_queue *queue; /* for the handlers only; the sampler has a clone */
     jobq_server_options options;
+    const jobq_dashboard_request *embedded; /* NULL in `jobqueue serve` */
     jobq__sampler *sampler;
     jobq__background_task tasks[JOBQ__BACKGROUND_KINDS];
     int64_t changed_at_ms; /* when a request last changed the store, on the sampler's clock */

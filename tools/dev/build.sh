@@ -69,7 +69,20 @@ make_targets() {
 }
 
 build_target() { locked make_targets "$@"; }
-build_library() { locked make_targets all; }
+build_library() {
+    try_dashboard
+    locked make_targets all
+}
+
+# The library works without the dashboard's pages. After a failure, only ./dev build tries again.
+try_dashboard() {
+    local failed=$ROOT/build/.no-dashboard
+    [ ! -e "$failed" ] || return 0
+    if ! command -v npm >/dev/null && "$ROOT/tools/build-dashboard" 2>/dev/null; then return; fi
+    (build_dashboard) </dev/null >&2 && return
+    note "continuing without the dashboard's pages; ./dev build tries again"
+    mkdir -p "$ROOT/build" && touch "$failed"
+}
 
 # Prints nothing if the extension is up to date.
 make_extension() {

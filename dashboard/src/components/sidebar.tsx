@@ -14,7 +14,7 @@ import {
 } from "lucide-preact";
 import { serverInfo } from "../lib/api";
 import { link, route } from "../lib/router";
-import { signOut } from "../lib/session";
+import { application, signOut } from "../lib/session";
 import { chooseTheme, theme } from "../lib/theme";
 
 const SECTIONS = [
@@ -36,7 +36,12 @@ const THEMES = [
 export function Brand() {
     return (
         <div class="brand">
-            <img src="favicon.svg" alt="" width={28} height={28} />
+            <img
+                src={document.querySelector<HTMLLinkElement>("link[rel=icon]")?.href}
+                alt=""
+                width={28}
+                height={28}
+            />
             jobqueue
         </div>
     );
@@ -80,10 +85,12 @@ export function Sidebar() {
                             </button>
                         ))}
                     </div>
-                    <button class="button" onClick={() => signOut()}>
-                        <LogOut />
-                        Sign out
-                    </button>
+                    {!application && (
+                        <button class="button" onClick={() => signOut()}>
+                            <LogOut />
+                            Sign out
+                        </button>
+                    )}
                 </div>
             </div>
         </header>

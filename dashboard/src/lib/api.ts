@@ -1,7 +1,7 @@
 // The client of the JSON API, which libjobqueue/server/openapi.json describes.
 import { signal } from "@preact/signals";
 import { parseReply } from "./json";
-import { signOut, token } from "./session";
+import { application, signOut, token } from "./session";
 import type { Info } from "./types";
 import { withQuery, type Params } from "./url";
 
@@ -16,7 +16,7 @@ export const serverInfo = signal<Info | null>(null);
 
 export class ApiError extends Error {
     constructor(
-        /** The server's error code, or "unreachable" if it sent no valid reply. */
+        /** The server's error code, "denied" if the application refused, or "unreachable". */
         readonly code: string,
         message: string,
         readonly status = 0,
@@ -26,7 +26,7 @@ export class ApiError extends Error {
 
     /** Whether the error affects the whole dashboard and not only one request. */
     get isOutage(): boolean {
-        return this.code === "store_unavailable" || this.code === "unreachable";
+        return ["store_unavailable", "unreachable", "denied"].includes(this.code);
     }
 }
 
@@ -39,14 +39,30 @@ function noteServerTime(response: Response) {
 /** Returns the current time by the server's clock, in milliseconds since the Unix epoch. */
 export const serverNow = () => Date.now() + clockOffsetMs;
 
+function headersFor(method: string): Record<string, string> {
+    if (!application) return { Authorization: `Bearer ${token.peek()}` };
+    const { csrfHeader, csrfToken } = application;
+    return {
+        // Frameworks then do not take this URL for the page to show after a login.
+        Accept: "application/json",
+        "X-Requested-With": "XMLHttpRequest",
+        ...(method === "POST" && csrfHeader && { [csrfHeader]: csrfToken }),
+    };
+}
+
+/** Applications redirect to their login page or refuse. Laravel uses 419 for an old CSRF token. */
+const isDenied = (response: Response) =>
+    response.type === "opaqueredirect" || [401, 403, 419].includes(response.status);
+
 async function request<T>(method: string, url: string): Promise<T> {
     const sentToken = token.peek();
     let response: Response;
     try {
         // The URL is relative, so that the dashboard works under a path prefix.
-        response = await fetch(`api/${url}`, {
+        response = await fetch(`${application ? application.base : "."}/api/${url}`, {
             method,
-            headers: { Authorization: `Bearer ${sentToken}` },
+            headers: headersFor(method),
+            redirect: application ? "manual" : "follow",
             cache: "no-store",
             signal: AbortSignal.timeout(TIMEOUT_MS),
         });
@@ -62,6 +78,10 @@ async function request<T>(method: string, url: string): Promise<T> {
         .then(parseReply)
         .catch(() => null);
     if (response.ok && body) return body as T;
+    if (application && isDenied(response) && body?.error?.code !== "read_only") {
+        const message = "Your session has expired, or you no longer have access. Reload the page.";
+        throw new ApiError("denied", message, response.status);
+    }
     throw new ApiError(
         body?.error?.code ?? "unreachable",
         body?.error?.message ?? `The reply was not valid (HTTP status ${response.status}).`,

@@ -1,6 +1,16 @@
 // The access token. It is kept in sessionStorage, so it is forgotten when the tab is closed.
 import { signal } from "@preact/signals";
 
+const meta = (name: string) =>
+    document.querySelector<HTMLMetaElement>(`meta[name="${name}"]`)?.content;
+const base = meta("jobqueue-base");
+
+/** Set if an application serves the page. Its login then replaces the token. */
+export const application =
+    base === undefined
+        ? null
+        : { base, csrfHeader: meta("csrf-header"), csrfToken: meta("csrf-token") ?? "" };
+
 // Dashboards under different path prefixes share one sessionStorage, but not their tokens.
 const STORAGE_KEY = `jobqueue.token:${location.pathname}`;
 
@@ -23,7 +33,7 @@ export function signOut({ rejected = false } = {}) {
 
 /** Signs in with a "#token=..." fragment, and removes it from the address bar. */
 export function takeTokenFromUrl() {
-    if (!location.hash.startsWith("#token=")) return;
+    if (application || !location.hash.startsWith("#token=")) return;
     // A token may contain "+", which URLSearchParams would turn into a space.
     const value = new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B")).get("token");
     history.replaceState(null, "", "#/");

@@ -1,4 +1,5 @@
 // Builds URLs for both the router and the API.
+import { application } from "./session";
 
 export type Params = Record<string, string | number | boolean | null | undefined>;
 
@@ -11,7 +12,11 @@ export function withQuery(path: string, params: Params): string {
     return query.size > 0 ? `${path}?${query.toString().replaceAll("+", "%20")}` : path;
 }
 
+/** Web servers and frameworks decode or reject "%2F" and "%5C", so those are encoded twice. */
+const encodeSegment = (value: string) =>
+    encodeURIComponent(application ? value.replace(/[%/\\]/g, encodeURIComponent) : value);
+
 /** A template tag that percent-encodes each value: path`queues/${name}/pause`. */
 export function path(parts: TemplateStringsArray, ...values: string[]): string {
-    return String.raw(parts, ...values.map(encodeURIComponent));
+    return String.raw(parts, ...values.map(encodeSegment));
 }

@@ -180,3 +180,14 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
     }
     jobq_queue_free(queue);
 }
+
+void jobq_queue_attach(jobq_queue *queue, void *data, void (*destroy)(void *data))
+{
+    queue->store->attachment.data = data;
+    queue->store->attachment.destroy = destroy;
+}
+
+void *jobq_queue_attachment(const jobq_queue *queue)
+{
+    return queue->store->attachment.data;
+}

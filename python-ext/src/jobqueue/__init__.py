@@ -12,6 +12,7 @@ from . import _client_libraries  # noqa: F401 - must precede every import of _co
 from . import console
 from ._arguments import register_type
 from ._core import Job, version as __version__
+from .dashboard import Dashboard
 from .errors import (
     DuplicateJob,
     GuardFailed,
@@ -38,6 +39,7 @@ from .tasks import Task, set_default, task
 from .worker import Worker
 
 __all__ = [
+    "Dashboard",
     "DuplicateJob",
     "Event",
     "FlowInfo",

@@ -32,5 +32,11 @@ JOBQ_API void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_q
  * jobq_connection_cache_acquire. A full cache closes its least recently used one. @since 0.1 */
 JOBQ_API void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue);
 
+/* Attaches data to the handle's connection, with which it passes to later handles. `destroy` is
+ * called when the connection is freed. This is for jobq_dashboard_handle, which calls it once. */
+JOBQ_API void jobq_queue_attach(jobq_queue *queue, void *data, void (*destroy)(void *data));
+/* Returns the attached data, or NULL. */
+JOBQ_API void *jobq_queue_attachment(const jobq_queue *queue);
+
 JOBQ_END_DECLS
 #endif

@@ -327,6 +327,7 @@ static PyMethodDef methods[] = {
     {"next_runs", METHOD(core_queue_next_runs), KEYWORDS, DOC_NEXT_RUNS},
     {"_restart_mark", METHOD(core_queue_restart_mark), METH_NOARGS, NULL},
     {"workers", METHOD(core_queue_workers), METH_NOARGS, DOC_WORKERS},
+    {"_dashboard", METHOD(core_queue_dashboard), METH_VARARGS, NULL},
     {"doctor", METHOD(core_queue_doctor), KEYWORDS, DOC_DOCTOR},
     {"migrate", METHOD(queue_migrate), METH_NOARGS, DOC_MIGRATE},
     {"ping", METHOD(queue_ping), METH_NOARGS, DOC_PING},

@@ -78,6 +78,7 @@ PyObject *core_queue_restart_mark(core_queue *self, PyObject *unused);
 PyObject *core_queue_cancel(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_clear(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_prune(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_dashboard(core_queue *self, PyObject *args);
 PyObject *core_queue_workers(core_queue *self, PyObject *unused);
 PyObject *core_queue_doctor(core_queue *self, PyObject *args, PyObject *kwargs);
 

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The pages and the JSON API of `jobqueue serve`, for a web application that serves them itself.
+ * The application must authenticate and authorise each request, and verify the CSRF token of each
+ * POST. Only POST requests change the store.
+ */
+#ifndef JOBQUEUE_SYS_DASHBOARD_H
+#define JOBQUEUE_SYS_DASHBOARD_H
+
+#include <jobqueue/queue.h>
+
+JOBQ_BEGIN_DECLS
+
+/* No string may be NULL. */
+typedef struct {
+    const char *method;
+    /* The percent-encoded path below base_path, and the query string, as in "/api/jobs?limit=5".
+     * The leading slash is optional. */
+    const char *target;
+    const char *base_path; /* the URL path of the dashboard's page, such as "/admin/jobs" */
+    /* The page sends this header with each POST request, unless the name is empty. */
+    const char *csrf_header, *csrf_token;
+    bool read_only, hide_payloads; /* as in jobq_server_options */
+} jobq_dashboard_request;
+
+#define JOBQ_DASHBOARD_MAX_HEADERS 12
+
+typedef struct {
+    int status;
+    size_t header_count;
+    struct {
+        const char *name; /* static */
+        char value[260];
+    } headers[JOBQ_DASHBOARD_MAX_HEADERS];
+    char *body;
+    size_t length;
+} jobq_dashboard_reply;
+
+/* Handles one request on the calling thread. An invalid request or an unavailable store results in
+ * an error reply. Returns 0, after which the caller must call jobq_dashboard_reply_free, or
+ * JOBQ_ENOMEM.
+ *
+ * The counts of all queues are kept with the queue's connection between requests. A request stops
+ * counting further queues after a second, and the next request continues. @since 0.1 */
+JOBQ_API int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *request,
+                                   jobq_dashboard_reply *reply_out);
+JOBQ_API void jobq_dashboard_reply_free(jobq_dashboard_reply *reply);
+
+JOBQ_END_DECLS
+#endif

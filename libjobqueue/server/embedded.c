@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Passes a request that an application has received to the router (jobqueue/sys/dashboard.h).
+ */
+#include <jobqueue/sys/dashboard.h>
+#include <jobqueue/sys/persistent.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/router.h"
+#include "server/sampler.h"
+#include "util/error.h"
+
+static void free_sampler(void *sampler)
+{
+    jobq__sampler_stop(sampler);
+}
+
+/* Returns NULL if out of memory. */
+static jobq__sampler *find_sampler(jobq_queue *queue)
+{
+    jobq__sampler *sampler = jobq_queue_attachment(queue);
+
+    if (!sampler && (sampler = jobq__sampler_new_inline()) != NULL)
+        jobq_queue_attach(queue, sampler, free_sampler);
+    if (sampler)
+        jobq__sampler_use_queue(sampler, queue);
+    return sampler;
+}
+
+static void add_header(jobq_dashboard_reply *reply, const char *name, const char *value)
+{
+    const size_t i = reply->header_count++;
+
+    reply->headers[i].name = name;
+    snprintf(reply->headers[i].value, sizeof(reply->headers[i].value), "%s", value);
+}
+
+static void convert_reply(const jobq__http_reply *from, jobq_dashboard_reply *to)
+{
+    *to =
+        (jobq_dashboard_reply){.status = from->status, .body = from->body, .length = from->length};
+    add_header(to, "Content-Type", from->content_type);
+    for (const jobq__http_header *header = jobq__security_headers; header->name; header++)
+        add_header(to, header->name, header->value);
+    if (from->header_name)
+        add_header(to, from->header_name, from->header_value);
+}
+
+int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *request,
+                          jobq_dashboard_reply *reply_out)
+{
+    jobq__server server = {
+        .queue = queue,
+        .options = {.read_only = request->read_only, .hide_payloads = request->hide_payloads},
+        .embedded = request,
+        .sampler = find_sampler(queue),
+    };
+    const size_t size = strlen(request->target) + sizeof("/");
+    char *target = malloc(size);
+    const jobq__http_request http = {
+        .method = strcmp(request->method, "HEAD") == 0 ? "GET" : request->method,
+        .target = target,
+    };
+    jobq__http_reply reply = {0};
+    bool complete = server.sampler && target;
+
+    if (complete) {
+        snprintf(target, size, "%s%s", *request->target == '/' ? "" : "/", request->target);
+        complete = jobq__router_handle(&server, &http, &reply);
+    }
+    free(target);
+    if (!complete) {
+        free(reply.body);
+        return jobq__error_nomem();
+    }
+    convert_reply(&reply, reply_out);
+    return 0;
+}
+
+void jobq_dashboard_reply_free(jobq_dashboard_reply *reply)
+{
+    free(reply->body);
+    reply->body = NULL;
+}

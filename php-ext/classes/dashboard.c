@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Dashboard: passes a web request to the library's dashboard.
+ */
+#include "php_jobqueue.h"
+
+#include <jobqueue/sys/dashboard.h>
+
+#include "dashboard_arginfo.h"
+
+static zend_class_entry *dashboard_class;
+
+ZEND_METHOD(JobQueue_Dashboard, __construct)
+{
+    zval *queue;
+    bool read_only = false, hide_payloads = false;
+    ZEND_PARSE_PARAMETERS_START(1, 3)
+        Z_PARAM_OBJECT_OF_CLASS(queue, php_jobq_ce_queue)
+        Z_PARAM_OPTIONAL
+        PHP_JOBQ_PARAM_FLAG(read_only)
+        PHP_JOBQ_PARAM_FLAG(hide_payloads)
+    ZEND_PARSE_PARAMETERS_END();
+    zend_object *self = Z_OBJ_P(ZEND_THIS);
+    zend_update_property(dashboard_class, self, ZEND_STRL("queue"), queue);
+    if (EG(exception)) {
+        RETURN_THROWS();
+    }
+    zend_update_property_bool(dashboard_class, self, ZEND_STRL("readOnly"), read_only);
+    zend_update_property_bool(dashboard_class, self, ZEND_STRL("hidePayloads"), hide_payloads);
+}
+
+static void convert_reply(const jobq_dashboard_reply *reply, zval *out)
+{
+    zval headers;
+    array_init(out);
+    add_next_index_long(out, reply->status);
+    array_init(&headers);
+    for (size_t i = 0; i < reply->header_count; i++) {
+        add_assoc_string(&headers, reply->headers[i].name, reply->headers[i].value);
+    }
+    add_next_index_zval(out, &headers);
+    add_next_index_stringl(out, reply->body, reply->length);
+}
+
+ZEND_METHOD(JobQueue_Dashboard, handle)
+{
+    zend_string *method, *target, *base_path, *csrf_header, *csrf_token;
+    ZEND_PARSE_PARAMETERS_START(5, 5)
+        Z_PARAM_PATH_STR(method)
+        Z_PARAM_PATH_STR(target)
+        Z_PARAM_PATH_STR(base_path)
+        Z_PARAM_PATH_STR(csrf_header)
+        Z_PARAM_PATH_STR(csrf_token)
+    ZEND_PARSE_PARAMETERS_END();
+    /* The slots are in the order of the stub's properties. */
+    zend_object *self = Z_OBJ_P(ZEND_THIS);
+    if (Z_TYPE_P(OBJ_PROP_NUM(self, 0)) != IS_OBJECT) {
+        zend_throw_error(NULL, "the Dashboard's constructor was not called");
+        RETURN_THROWS();
+    }
+    const jobq_dashboard_request request = {
+        .method = ZSTR_VAL(method),
+        .target = ZSTR_VAL(target),
+        .base_path = ZSTR_VAL(base_path),
+        .csrf_header = ZSTR_VAL(csrf_header),
+        .csrf_token = ZSTR_VAL(csrf_token),
+        .read_only = Z_TYPE_P(OBJ_PROP_NUM(self, 1)) == IS_TRUE,
+        .hide_payloads = Z_TYPE_P(OBJ_PROP_NUM(self, 2)) == IS_TRUE,
+    };
+    jobq_dashboard_reply reply;
+    php_jobq_queue *queue = php_jobq_queue_get(OBJ_PROP_NUM(self, 0));
+    if (!queue ||
+        php_jobq_check(jobq_dashboard_handle(queue->queue, &request, &reply)) == FAILURE) {
+        RETURN_THROWS();
+    }
+    /* A large payload can exceed memory_limit, which must not leak the reply. */
+    zend_try
+    {
+        convert_reply(&reply, return_value);
+    }
+    zend_catch
+    {
+        jobq_dashboard_reply_free(&reply);
+        zend_bailout();
+    }
+    zend_end_try();
+    jobq_dashboard_reply_free(&reply);
+}
+
+void php_jobq_register_dashboard(void)
+{
+    dashboard_class = register_class_JobQueue_Dashboard();
+}

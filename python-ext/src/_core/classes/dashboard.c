@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Queue._dashboard(), which passes a web request to the library for jobqueue.Dashboard.
+ */
+#include "classes/queue.h"
+
+#include <jobqueue/sys/dashboard.h>
+
+static PyObject *make_headers(const jobq_dashboard_reply *reply)
+{
+    PyObject *headers = PyDict_New();
+    for (size_t i = 0; headers && i < reply->header_count; i++) {
+        PyObject *value = PyUnicode_FromString(reply->headers[i].value);
+        if (!value || PyDict_SetItemString(headers, reply->headers[i].name, value) < 0) {
+            Py_CLEAR(headers);
+        }
+        Py_XDECREF(value);
+    }
+    return headers;
+}
+
+PyObject *core_queue_dashboard(core_queue *self, PyObject *args)
+{
+    jobq_dashboard_request request = {0};
+    jobq_dashboard_reply reply = {0};
+    int read_only, hide_payloads, rc = 0;
+    if (!PyArg_ParseTuple(args, "ssssspp:handle", &request.method, &request.target,
+                          &request.base_path, &request.csrf_header, &request.csrf_token, &read_only,
+                          &hide_payloads)) {
+        return NULL;
+    }
+    request.read_only = read_only;
+    request.hide_payloads = hide_payloads;
+    CORE_CALL(self, rc, jobq_dashboard_handle(self->queue, &request, &reply));
+    if (!core_check(self->state, rc)) {
+        return NULL;
+    }
+    PyObject *result = Py_BuildValue("iNy#", reply.status, make_headers(&reply), reply.body,
+                                     (Py_ssize_t)reply.length);
+    jobq_dashboard_reply_free(&reply);
+    return result;
+}
