@@ -68,7 +68,7 @@ static int check_owner(const char *path, const struct stat *database, jobq_diagn
         return jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "access",
                                  "change its owner to that of the database file",
                                  "%s cannot be written by this user: %s", path, strerror(errno));
-    if (st.st_uid != database->st_uid)
+    if (st.st_uid != database->st_uid && !(database->st_mode & (S_IWGRP | S_IWOTH)))
         return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "access",
                                  "run all programs that use the store as the same user",
                                  "%s belongs to user %u, the database file to user %u", path,
@@ -104,7 +104,7 @@ static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
             report, JOBQ_DIAGNOSE_PROBLEM, "access",
             "make the directory writable: SQLite creates the -wal and -shm files there",
             "this user cannot create files in %s: %s", store->directory, strerror(errno));
-    else if (st.st_mode & (S_IRWXG | S_IRWXO))
+    else if (st.st_mode & (S_IRWXG | S_IRWXO) & ~jobq__sqlite_shared_mode(store, NULL))
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "mode",
                                "run `chmod 0600` on it, unless other users need access",
                                "users other than its owner can open %s (mode %04o)", store->path,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the database file with mode 0600, and checks that it is on a local file system and has
+ * Creates the database file with a safe mode, and checks that it is on a local file system and has
  * not been replaced. The checks never open the file directly, because closing a descriptor of it
  * would release the process's POSIX locks on it.
  */
@@ -87,15 +87,36 @@ static int check_file_system(const sqlite_store *store)
     return 0;
 }
 
+mode_t jobq__sqlite_shared_mode(const sqlite_store *store, gid_t *group_out)
+{
+    struct stat directory;
+    mode_t writers;
+
+    if (stat(store->directory, &directory) != 0 || (directory.st_mode & S_ISVTX))
+        return 0;
+    if (group_out)
+        *group_out = directory.st_gid;
+    writers = directory.st_mode & (S_IWGRP | S_IWOTH);
+    return writers | writers << 1; /* the read bit is above the write bit */
+}
+
 /* Creates the file before SQLite does, to control its mode. The -wal and -shm files inherit it. */
 static int create_file(const sqlite_store *store)
 {
     int fd = open(store->path, O_CREAT | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
+    mode_t shared;
+    gid_t group;
 
     if (fd < 0)
         return errno == EEXIST ? 0
                                : jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno,
                                                          store, strerror(errno));
+    /* Whoever can write to the directory could replace the file anyway. With a default ACL, the
+     * group's bits are the mask, which enables the inherited entries. */
+    if ((shared = jobq__sqlite_shared_mode(store, &group)) != 0) {
+        (void)!fchown(fd, (uid_t)-1, group);
+        fchmod(fd, 0600 | shared);
+    }
     close(fd); /* safe: the file is new, so this process has no locks on it */
     return 0;
 }

@@ -101,6 +101,9 @@ typedef struct {
 } sqlite_file_system;
 /* Returns the file system of the database's directory, or NULL with errno set. */
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
+/* Returns the read and write bits of the group and of others, for those who can replace files in
+ * the store's directory. Unless that is 0, sets the optional *group_out to the directory's. */
+mode_t jobq__sqlite_shared_mode(const sqlite_store *store, gid_t *group_out);
 /* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_check_file(sqlite_store *store, bool create);
 int jobq__sqlite_record_inode(sqlite_store *store);

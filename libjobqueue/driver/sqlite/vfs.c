@@ -239,8 +239,7 @@ static int shm_open_file(database_file *file)
         return SQLITE_CANTOPEN;
     if (fstat(file->shm_fd, &shm) == 0 && shm.st_size == 0) {
         fchmod(file->shm_fd, database.st_mode & 0777);
-        if (geteuid() == 0)
-            (void)!fchown(file->shm_fd, database.st_uid, database.st_gid);
+        (void)!fchown(file->shm_fd, geteuid() == 0 ? database.st_uid : (uid_t)-1, database.st_gid);
     }
     return SQLITE_OK;
 }
@@ -401,12 +400,26 @@ static const sqlite3_io_methods methods = {
 };
 
 /* The database must exist: file.c creates it. */
+/* SQLite gives the -wal file the database's mode, but its group only when it runs as root. */
+static int open_wal(const char *path, sqlite3_file *base, int flags, int *flags_out)
+{
+    const int rc = default_vfs->xOpen(default_vfs, path, base, flags, flags_out);
+    struct stat database;
+
+    if (rc == SQLITE_OK && stat(sqlite3_filename_database(path), &database) == 0 &&
+        (database.st_mode & S_IWGRP))
+        (void)!lchown(path, (uid_t)-1, database.st_gid);
+    return rc;
+}
+
 static int vfs_open(sqlite3_vfs *self, const char *path, sqlite3_file *base, int flags,
                     int *flags_out)
 {
     database_file *file = file_of(base);
 
     (void)self;
+    if (path && (flags & SQLITE_OPEN_WAL))
+        return open_wal(path, base, flags, flags_out);
     if (!path || !(flags & SQLITE_OPEN_MAIN_DB))
         return default_vfs->xOpen(default_vfs, path, base, flags, flags_out);
     *file = (database_file){.path = path, .fd = jobq__lock_fd_open(path, O_RDWR, 0), .shm_fd = -1};
