@@ -86,7 +86,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/job.c classes/job_info.c classes/next.c \
     classes/pools.c classes/queue.c classes/queue_control.c \
     classes/queue_dead.c classes/queue_health.c classes/queue_push.c classes/queue_push_many.c \
-    classes/queue_limits.c \
+    classes/queue_limits.c classes/queue_view.c \
     classes/queue_schedules.c \
     classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/transactions.c classes/value_types.c classes/worker.c \

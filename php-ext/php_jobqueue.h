@@ -93,6 +93,10 @@ typedef struct php_jobq_queue {
     jobq_message *message;               /* reused by every push */
     jobq_conf *extras; /* additional camelCase push options; allocated on first use */
     zval listeners;    /* event name -> list of callables, or undefined */
+    /* Set in the result of using(), whose `queue` is a view: the original Queue, and the PDO or
+     * callable. */
+    zval parent, connection;
+    bool is_executing; /* the connection is running a statement of this view */
     zend_object std;
 } php_jobq_queue;
 
@@ -172,6 +176,13 @@ static inline const char *php_jobq_connection_name(const php_jobq_worker *worker
 
 /* Return the native part of the object. Throw and return NULL if its constructor was not called. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
+/* The same for the push methods, which use a view instead of its parent. */
+php_jobq_queue *php_jobq_queue_get_pusher(zval *object);
+/* Returns the parent of a view, and otherwise `queue`. */
+static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
+{
+    return Z_ISUNDEF(queue->parent) ? queue : php_jobq_queue_from(Z_OBJ(queue->parent));
+}
 php_jobq_worker *php_jobq_worker_get(zval *object);
 /* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
 void php_jobq_queues_disconnect(void);

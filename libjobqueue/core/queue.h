@@ -63,7 +63,8 @@ typedef struct {
 
 struct jobq_queue {
     jobq__store *store;
-    jobq_conf *conf; /* scope connection */
+    jobq_queue *parent; /* NULL unless this is a view (client/view.c) */
+    jobq_conf *conf;    /* scope connection */
     /* The caller's own options, for jobq_queue_select. NULL if the caller gave a DSN. */
     jobq_conf *base_conf;
     int64_t counters[JOBQ__COUNTERS];
@@ -82,6 +83,12 @@ struct jobq_queue {
     int round_failures;          /* consecutive failed rounds */
     jobq__rescue rescue;
 };
+
+/* A view counts in its parent. */
+static inline int64_t *jobq__counters_of(jobq_queue *queue)
+{
+    return queue->parent ? queue->parent->counters : queue->counters;
+}
 
 /* Deregisters the idle lease if this process created it. Errors are ignored. */
 void jobq__queue_release_idle_lease(jobq_queue *queue);

@@ -458,14 +458,44 @@ typedef struct {
 } jobq_fenced_params;
 
 /* Builds a statement that pushes a job or completes a reserved one. The application executes it in
- * its own transaction. Exactly one of `push` and `done` is set. */
+ * its own transaction. Exactly one of `push`, `done` and `sql` is set. */
 typedef struct {
     const jobq_push *push;
     const jobq_settlement *done;
+    const char *sql;   /* text from the jobq_tx_dialect, in which to qualify the table names */
     jobq_slice worker; /* used with `done` */
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in the batch */
 } jobq_tx_params;
+
+/* The other statements that create a flow through the application's connection
+ * (core/client/view.c). Each uses its parameters once and in the listed order. None may lock a row
+ * that another producer or a worker needs. */
+typedef struct {
+    int default_port;
+    bool sends_hex;             /* binary parameters are text of the form \x00ff */
+    const char *capacity_get;   /* queue; returns its capacity, NULL or no row */
+    const char *size_get;       /* queue; returns the number of jobs that occupy capacity */
+    const char *key_get;        /* queue, key; returns the value in hexadecimal, or no row */
+    const char *key_get_latest; /* the same after key_swap, whatever the transaction's snapshot */
+    const char *keys_add;       /* an INSERT, to which a list of keys_add_row is appended */
+    const char *keys_add_row;   /* queue, key, value */
+    const char *key_swap;       /* queue, key, value, expected; see jobq__view_swap_key */
+    const char *message_add;    /* queue, data; also wakes a worker after the commit */
+
+    /* The application's transaction blocks all other writers, including the store's own connection.
+     * tx_statement must then work without a handle, and the remaining fields are required. */
+    bool has_single_writer;
+    const char *savepoint, *undo, *release; /* these also work outside a transaction */
+    const char *lock;                       /* waits for the write lock */
+    const char *queue_add;                  /* queue; creates it unless it exists */
+    const char *capacity_init;              /* capacity, queue; sets it if it was never set */
+    const char *has_schema, *version_get;
+    int version;
+    const char *schema; /* the statements that create the schema */
+    /* Returns the length of the first statement in `sql`, or 0 if there is none or no memory. */
+    size_t (*statement_length)(const char *sql);
+} jobq_tx_dialect;
 
 /* ---- coordination ---------------------------------------------------------------------------- */
 
@@ -709,6 +739,7 @@ typedef struct jobq_driver {
     /* --- optional --- */
     int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
     int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
+    const jobq_tx_dialect *tx_dialect; /* needs tx_statement; NULL if there can be no views */
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
     int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */

@@ -60,6 +60,24 @@ void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, in
         minute->buckets[metric_id - JOBQ__METRIC_BUCKETS_OFFSET] = n;
 }
 
+jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
+{
+    static const char digits[] = "0123456789abcdef";
+    const unsigned char *from = bytes.p;
+    char *to = bytes.p ? jobq_batch_alloc(out, bytes.n * 2 + sizeof("\\x")) : NULL;
+
+    *out_of_memory |= bytes.p && !to;
+    if (!to)
+        return (jobq_param){.type = JOBQ_PARAM_NULL};
+    to[0] = '\\';
+    to[1] = 'x';
+    for (size_t i = 0; i < bytes.n; i++) {
+        to[i * 2 + 2] = digits[from[i] >> 4];
+        to[i * 2 + 3] = digits[from[i] & 15];
+    }
+    return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {to, bytes.n * 2 + 2}};
+}
+
 jobq_param jobq__tx_conflict_id(const jobq_push *item)
 {
     if (item->on_duplicate != JOBQ_DUPLICATE_ERROR)
@@ -70,13 +88,13 @@ jobq_param jobq__tx_conflict_id(const jobq_push *item)
 int jobq__tx_set_statement(jobq_tx_params *r, const char *text, const jobq_param *params,
                            size_t count)
 {
-    jobq_param *copy = jobq_batch_alloc(r->out, count * sizeof(*copy));
+    jobq_param *copy = jobq_batch_alloc(r->out, (count + 1) * sizeof(*copy));
     const jobq_slice sql = jobq_batch_copy(r->out, text, strlen(text));
 
     if (!copy || !sql.p)
         return jobq__error_nomem();
-    memcpy(copy, params, count * sizeof(*copy));
     for (size_t i = 0; i < count; i++) {
+        copy[i] = params[i];
         if (!params[i].bytes.p)
             continue;
         copy[i].bytes = jobq_batch_copy(r->out, params[i].bytes.p, params[i].bytes.n);

@@ -29,6 +29,9 @@ void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, in
  * key. With on_duplicate=error it is the id of the push, and the statement reports "duplicate",
  * which is an error. Otherwise it is NULL, and the statement reports "conflict", which is not. */
 jobq_param jobq__tx_conflict_id(const jobq_push *item);
+/* Encodes bytes as "\x..." in the batch. An absent slice becomes NULL. Sets *out_of_memory if the
+ * allocation fails. */
+jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory);
 /* Copies the SQL and its parameters into r->statement. Returns 0 or JOBQ_ENOMEM. */
 int jobq__tx_set_statement(jobq_tx_params *r, const char *text, const jobq_param *params,
                            size_t count);

@@ -118,9 +118,9 @@ static int open_handle(jobq__store *store)
 /* Opens the store and, if automatic migration is enabled, ensures that the schema is current. */
 static int ensure_ready(jobq__store *store)
 {
-    int rc = open_handle(store);
+    int rc = store->is_view ? 0 : open_handle(store);
 
-    if (rc < 0 || store->schema_done)
+    if (rc < 0 || store->is_view || store->schema_done)
         return rc;
     if (store->config.migrate)
         rc = store->driver->schema(store->handle);

@@ -5,6 +5,7 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/view.h>
 #include <zend_attributes.h>
 
 #include "queue_arginfo.h"
@@ -38,15 +39,25 @@ static void free_queue(zend_object *object)
     jobq_conf_free(queue->extras);
     /* While a worker runs, the connection is closed instead of being cached for the next Queue. A
      * forked child would inherit a cached connection, and a job may close its descriptor. */
-    jobq_connection_cache_release(JQG(worker_running) ? NULL : JQG(connections), queue->queue);
+    if (Z_ISUNDEF(queue->parent)) {
+        jobq_connection_cache_release(JQG(worker_running) ? NULL : JQG(connections), queue->queue);
+    } else {
+        jobq_view_free(queue->queue);
+    }
+    zval_ptr_dtor(&queue->connection);
+    zval_ptr_dtor(&queue->parent);
     zval_ptr_dtor(&queue->listeners);
     zend_object_std_dtor(object);
 }
 
 static HashTable *get_gc(zend_object *object, zval **table, int *n)
 {
-    *table = &php_jobq_queue_from(object)->listeners;
-    *n = 1;
+    php_jobq_queue *queue = php_jobq_queue_from(object);
+    zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
+    zend_get_gc_buffer_add_zval(buffer, &queue->listeners);
+    zend_get_gc_buffer_add_zval(buffer, &queue->parent);
+    zend_get_gc_buffer_add_zval(buffer, &queue->connection);
+    zend_get_gc_buffer_use(buffer, table, n);
     return NULL;
 }
 
@@ -54,20 +65,33 @@ void php_jobq_queues_disconnect(void)
 {
     jobq_connection_cache_clear(JQG(connections));
     for (php_jobq_queue *queue = JQG(queues); queue; queue = queue->next) {
-        if (queue->queue && strcmp(jobq_queue_driver(queue->queue), "memory") != 0) {
+        if (queue->queue && Z_ISUNDEF(queue->parent) &&
+            strcmp(jobq_queue_driver(queue->queue), "memory") != 0) {
             jobq_queue_disconnect(queue->queue);
         }
     }
 }
 
-php_jobq_queue *php_jobq_queue_get(zval *object)
+php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
 {
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(object));
     if (UNEXPECTED(!queue->queue)) {
         zend_throw_error(NULL, "the Queue's constructor was not called");
         return NULL;
     }
+    if (UNEXPECTED(queue->is_executing)) {
+        zend_throw_error(NULL, "cannot use a view while its connection executes a push; call "
+                               "using() again for another view");
+        return NULL;
+    }
     return queue;
+}
+
+php_jobq_queue *php_jobq_queue_get(zval *object)
+{
+    zval root;
+    ZVAL_OBJ(&root, &php_jobq_queue_root(php_jobq_queue_from(Z_OBJ_P(object)))->std);
+    return php_jobq_queue_get_pusher(&root);
 }
 
 ZEND_METHOD(JobQueue_Queue, __construct)

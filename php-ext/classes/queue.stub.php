@@ -64,6 +64,27 @@ final class Queue
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string {}
 
     /**
+     * Returns a view of this Queue that pushes through your database connection, so that its jobs
+     * and flows commit or roll back with your open transaction. The store must be in that database.
+     *
+     * push(), pushMany(), batch(), chain() and graph() return, throw and fire events as usual. A
+     * rejected push leaves the transaction usable, and a push cannot have a guard. If a statement
+     * fails, the connection's own exception is thrown. All other methods act on this Queue.
+     *
+     * @param \PDO|callable $connection a PDO, or a function that executes SQL with "?" placeholders and returns
+     *     its rows as lists ([] if the statement has no result)
+     * @phpstan-param \PDO|callable(string, list<int|float|string|null>): array<array<mixed>> $connection
+     * @throws QueueException the store is not an SQL database
+     */
+    public function using(\PDO|callable $connection): Queue {}
+
+    /**
+     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
+     * the driver, host, port and database name, or the SQLite file, and does not connect.
+     */
+    public function usesDatabase(#[\SensitiveParameter] string $dsn): bool {}
+
+    /**
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
      * The statement returns one row with the columns id and result. The result is one of:
      *

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: b7d1febcb73df9c94899ba0c9035047e2df7b6df */
+ * Stub hash: eba830b27f0ef9719235e0484dc9d5fc74751636 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -21,6 +21,14 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_push, 0, 1,
 	ZEND_ARG_TYPE_MASK(0, backoff, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_ARRAY|MAY_BE_STRING|MAY_BE_NULL, "null")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, context, IS_ARRAY, 0, "[]")
 	ZEND_ARG_VARIADIC_TYPE_INFO(0, options, IS_MIXED, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_OBJ_INFO_EX(arginfo_class_JobQueue_Queue_using, 0, 1, JobQueue\\Queue, 0)
+	ZEND_ARG_OBJ_TYPE_MASK(0, connection, PDO, MAY_BE_CALLABLE, NULL)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_usesDatabase, 0, 1, _IS_BOOL, 0)
+	ZEND_ARG_TYPE_INFO(0, dsn, IS_STRING, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pushStatement, 0, 1, IS_ARRAY, 0)
@@ -246,6 +254,8 @@ ZEND_END_ARG_INFO()
 
 ZEND_METHOD(JobQueue_Queue, __construct);
 ZEND_METHOD(JobQueue_Queue, push);
+ZEND_METHOD(JobQueue_Queue, using);
+ZEND_METHOD(JobQueue_Queue, usesDatabase);
 ZEND_METHOD(JobQueue_Queue, pushStatement);
 ZEND_METHOD(JobQueue_Queue, pushMany);
 ZEND_METHOD(JobQueue_Queue, batch);
@@ -295,6 +305,8 @@ ZEND_METHOD(JobQueue_Queue, ping);
 static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, __construct, arginfo_class_JobQueue_Queue___construct, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, push, arginfo_class_JobQueue_Queue_push, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, using, arginfo_class_JobQueue_Queue_using, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, usesDatabase, arginfo_class_JobQueue_Queue_usesDatabase, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pushStatement, arginfo_class_JobQueue_Queue_pushStatement, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pushMany, arginfo_class_JobQueue_Queue_pushMany, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, batch, arginfo_class_JobQueue_Queue_batch, ZEND_ACC_PUBLIC)
@@ -352,6 +364,8 @@ static zend_class_entry *register_class_JobQueue_Queue(void)
 
 
 	zend_add_parameter_attribute(zend_hash_str_find_ptr(&class_entry->function_table, "__construct", sizeof("__construct") - 1), 0, ZSTR_KNOWN(ZEND_STR_SENSITIVEPARAMETER), 0);
+
+	zend_add_parameter_attribute(zend_hash_str_find_ptr(&class_entry->function_table, "usesdatabase", sizeof("usesdatabase") - 1), 0, ZSTR_KNOWN(ZEND_STR_SENSITIVEPARAMETER), 0);
 
 	return class_entry;
 }

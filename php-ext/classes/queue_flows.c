@@ -155,7 +155,7 @@ static zend_result begin_flow(builder *b, zval *const *options)
         php_jobq_check(jobq_flow_new(b->queue->queue, b->kind, conf, &b->flow));
     }
     jobq_conf_free(conf);
-    if (Z_TYPE(b->queue->listeners) == IS_ARRAY) {
+    if (Z_TYPE(php_jobq_queue_root(b->queue)->listeners) == IS_ARRAY) {
         jobq_flow_track_members(b->flow);
     }
     return b->flow ? SUCCESS : FAILURE;
@@ -192,7 +192,7 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
                                  zend_zval_type_name(jobs));
         RETURN_THROWS();
     }
-    builder b = {.queue = php_jobq_queue_get(ZEND_THIS), .kind = kind};
+    builder b = {.queue = php_jobq_queue_get_pusher(ZEND_THIS), .kind = kind};
     if (b.queue && begin_flow(&b, options) == SUCCESS && set_callbacks(&b, callbacks) == SUCCESS) {
         add_members(&b, jobs);
     }

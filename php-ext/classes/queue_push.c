@@ -58,8 +58,8 @@ static zend_result add_context(jobq_message *m, HashTable *context)
 static void fire(php_jobq_queue *queue, const char *queue_name, zval *data)
 {
     int status = 0;
-    php_jobq_call_status call_status =
-        php_jobq_fire_producer(queue, "job.pushed", queue_name, strlen(queue_name), data, &status);
+    php_jobq_call_status call_status = php_jobq_fire_producer(
+        php_jobq_queue_root(queue), "job.pushed", queue_name, strlen(queue_name), data, &status);
     zval_ptr_dtor(data);
     if (call_status == PHP_JOBQ_FATAL) {
         zend_bailout();
@@ -72,7 +72,7 @@ static void fire(php_jobq_queue *queue, const char *queue_name, zval *data)
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job)
 {
     zval data;
-    if (Z_TYPE(queue->listeners) != IS_ARRAY) {
+    if (Z_TYPE(php_jobq_queue_root(queue)->listeners) != IS_ARRAY) {
         return;
     }
     array_init_size(&data, 2);
@@ -255,7 +255,7 @@ static php_jobq_queue *parse_push_arguments(zend_execute_data *execute_data, Has
         zend_wrong_parameters_count_error(1, PARAMETER_COUNT);
         return NULL;
     }
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
     if (!queue) {
         return NULL;
     }
@@ -321,7 +321,8 @@ ZEND_METHOD(JobQueue_Queue, pushStatement)
     if (!queue) {
         RETURN_THROWS();
     }
-    if (jobq_queue_push_statement(queue->queue, queue->message, placeholders, &statement) < 0) {
+    if (jobq_queue_push_statement(php_jobq_queue_root(queue)->queue, queue->message, placeholders,
+                                  &statement) < 0) {
         php_jobq_throw_last();
         RETURN_THROWS();
     }

@@ -219,7 +219,7 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
         Z_PARAM_OPTIONAL
         Z_PARAM_FUNC_OR_NULL(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
     if (!queue) {
         RETURN_THROWS();
     }

@@ -116,7 +116,7 @@ ZEND_METHOD(JobQueue_Worker, __construct)
         zval_ptr_dtor(&output);
     } else {
         ZVAL_COPY_VALUE(&worker->output, &output);
-        ZVAL_COPY(&worker->queue, queue);
+        ZVAL_OBJ_COPY(&worker->queue, &handle->std);
         php_jobq_install_hooks(worker->worker);
     }
     jobq_conf_free(conf);

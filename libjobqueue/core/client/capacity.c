@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/client/capacity.h"
+#include "core/client/view.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -73,12 +74,14 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
         .queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
     int rc;
 
+    queue = jobq__queue_for_shared_rows(queue);
     if (is_applied(&queue->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
         return 0;
     rc = jobq__store_capacity(queue->store, &params);
     if (rc == JOBQ_EUNKNOWN)
         return fail_unconfirmed(name);
-    return rc < 0 ? rc : mark_applied(&queue->capacity_applied, name);
+    /* A rollback would undo what a view has written. */
+    return rc < 0 || queue->parent ? rc : mark_applied(&queue->capacity_applied, name);
 }
 
 /* ---- full queues ----------------------------------------------------------------------------- */

@@ -5,6 +5,9 @@
  * the flow. These commits only add keys, jobs and journal messages. They need no claim (the lock of
  * the coordinator), so a web request never waits for a worker. The exception is the first chunk of
  * a flow with the option `id`, which must find that id unused.
+ *
+ * Through a view (view.c), all chunks are part of the application's transaction. No round can see
+ * them yet, so the members for other queues are pushed directly instead of being forwarded.
  */
 #include "core/client/flow.h"
 
@@ -14,6 +17,7 @@
 #include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/client/capacity.h"
+#include "core/client/view.h"
 #include "core/coordinator/round.h"
 #include "core/flows/graph.h"
 #include "core/txn/index.h"
@@ -156,6 +160,25 @@ static used_queue *use_queue(jobq_flow *flow, jobq_slice name)
 
 /* ---- the option `id` ------------------------------------------------------------------------- */
 
+static void report_repetition(jobq_flow *flow, jobq__txn *txn, jobq_slice owner, bool is_abandoned)
+{
+    /* Success would hide that the rest of an abandoned flow never runs, and a new flow would repeat
+     * the members that did run. */
+    if (!flow->is_idempotent || is_abandoned) {
+        jobq__txn_fail(
+            txn, jobq__error_set_subject(
+                     JOBQ_EEXISTS, owner.p, owner.n, "the id \"%s\" belongs to flow \"%.*s\"%s",
+                     flow->alias, (int)owner.n, (const char *)owner.p,
+                     is_abandoned
+                         ? ", which was abandoned while it was being stored; check which of its "
+                           "members ran, and use another id"
+                         : ""));
+        return;
+    }
+    memcpy(flow->id, owner.p, owner.n);
+    flow->is_repeated = flow->is_dry_run = true;
+}
+
 /* Sets `is_repeated`, or fails the transaction, if another flow has the alias. */
 static void check_alias(jobq_flow *flow, jobq__txn *txn)
 {
@@ -173,21 +196,7 @@ static void check_alias(jobq_flow *flow, jobq__txn *txn)
         (jobq__flow_summary_get(txn, owner, &summary) &&
          jobq__flow_is_expired(&summary, txn->now_ms)))
         return;
-    /* Success would hide that the rest of an abandoned flow never runs, and a new flow would repeat
-     * the members that did run. */
-    if (!flow->is_idempotent || summary.state == JOBQ_FLOW_ABANDONED) {
-        jobq__txn_fail(
-            txn, jobq__error_set_subject(
-                     JOBQ_EEXISTS, owner.p, owner.n, "the id \"%s\" belongs to flow \"%.*s\"%s",
-                     flow->alias, (int)owner.n, (const char *)owner.p,
-                     summary.state == JOBQ_FLOW_ABANDONED
-                         ? ", which was abandoned while it was being stored; check which of its "
-                           "members ran, and use another id"
-                         : ""));
-        return;
-    }
-    memcpy(flow->id, owner.p, owner.n);
-    flow->is_repeated = flow->is_dry_run = true;
+    report_repetition(flow, txn, owner, summary.state == JOBQ_FLOW_ABANDONED);
 }
 
 /* Commits the first chunk together with the alias. */
@@ -201,6 +210,35 @@ static void store_with_alias(jobq__txn *txn, void *user_data)
     jobq__flow_alias_put(txn, flow->summary.alias, flow->summary.id);
     jobq__txn_merge(txn, &flow->txn);
     txn->commit.must_fit = true;
+}
+
+/* A view must not hold the claim until the application commits. It writes the alias on the
+ * condition that nobody else has done so since the check. */
+static int store_with_alias_in_view(jobq_flow *flow)
+{
+    jobq_slice key, previous, ours, current = {0}, owner;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, flow->queue->store, flow->txn.queue);
+    check_alias(flow, &txn);
+    key = jobq__txn_key(&txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
+    previous = jobq__txn_get(&txn, key);
+    jobq__flow_alias_put(&txn, flow->summary.alias, flow->summary.id);
+    ours = jobq__txn_get(&txn, key);
+    if (!txn.error && !flow->is_repeated)
+        jobq__txn_fail(&txn, jobq__view_swap_key(flow->queue, txn.queue, (jobq_kv){key, ours},
+                                                 previous, &txn.batch, &current));
+    if (!txn.error && !flow->is_repeated && !jobq__slice_equal(current, ours)) {
+        jobq__txn_put(&txn, key, current);
+        if (jobq__flow_alias_get(&txn, flow->summary.alias, &owner) == JOBQ__RECORD_READABLE)
+            report_repetition(flow, &txn, owner, /* is_abandoned */ false);
+        else
+            check_alias(flow, &txn); /* reports the damage */
+    }
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc < 0 || flow->is_repeated ? rc : jobq__txn_commit(&flow->txn);
 }
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
@@ -232,8 +270,8 @@ static jobq_slice encode_queues(jobq_flow *flow)
     return jobq__txn_encoded(&flow->txn);
 }
 
-/* The commit checks the capacity of the home queue. For other queues this check comes first, so
- * concurrent producers can exceed their capacity by a chunk. */
+/* The commit checks the capacity of the home queue. For other queues, and in a view, this check
+ * comes first, so concurrent producers can exceed their capacity by a chunk. */
 static int check_capacity(jobq_flow *flow, const used_queue *used)
 {
     jobq_queue *queue = flow->queue;
@@ -241,7 +279,7 @@ static int check_capacity(jobq_flow *flow, const used_queue *used)
     jobq_counts counts;
     int rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, params.queue) : 0;
 
-    if (rc < 0 || strcmp(used->name, flow->home) == 0)
+    if (rc < 0 || (strcmp(used->name, flow->home) == 0 && !queue->parent))
         return rc;
     if ((rc = jobq__store_capacity(queue->store, &params)) < 0 || params.capacity == 0 ||
         (rc = jobq__store_counts(queue->store, params.queue, &counts)) < 0)
@@ -312,12 +350,14 @@ static int commit_chunk(jobq_flow *flow)
 
     jobq__event_list_append(&flow->events, &flow->txn);
     if (!flow->is_stored && !flow->txn.error)
-        jobq__txn_fail(&flow->txn,
-                       jobq__index_add_queue(queue->store, JOBQ__KEY_FLOW, flow->txn.queue));
-    if (flow->alias[0] && !flow->is_stored && !flow->txn.error)
-        rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
-    else
+        jobq__txn_fail(&flow->txn, jobq__index_add_queue(jobq__queue_for_shared_rows(queue)->store,
+                                                         JOBQ__KEY_FLOW, flow->txn.queue));
+    if (!flow->alias[0] || flow->is_stored || flow->txn.error)
         rc = jobq__txn_commit(&flow->txn);
+    else if (queue->parent)
+        rc = store_with_alias_in_view(flow);
+    else
+        rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
     if (flow->is_repeated)
         return 0;
     flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
@@ -328,7 +368,7 @@ static int commit_chunk(jobq_flow *flow)
     if (rc == JOBQ_ENOMEM) /* validating a later job may have cleared the last error */
         return jobq__error_nomem();
     if (rc == 0) {
-        queue->counters[JOBQ__COUNT_PUSHED] += (int64_t)flow->chunk_jobs;
+        jobq__counters_of(queue)[JOBQ__COUNT_PUSHED] += (int64_t)flow->chunk_jobs;
         return 0;
     }
     jobq__error_save(&error);
@@ -344,6 +384,13 @@ static int check_capacities(jobq_flow *flow)
         if (flow->queues[i].in_chunk > 0)
             rc = check_capacity(flow, &flow->queues[i]);
     return rc;
+}
+
+/* A round could not see what a view has written, so that is left to the workers. */
+static void catch_up(const jobq_flow *flow, int64_t timeout_ms)
+{
+    if (!flow->queue->parent)
+        jobq__coordinator_catch_up(flow->queue->store, jobq__slice_text(flow->home), timeout_ms);
 }
 
 static int write_chunk(jobq_flow *flow, bool is_last)
@@ -364,7 +411,7 @@ static int write_chunk(jobq_flow *flow, bool is_last)
                                             .data = encode_queues(flow)});
     rc = jobq__count_if_failed(flow->queue, rc < 0 ? rc : commit_chunk(flow));
     if (rc == 0 && (needs_round || (is_last && !is_first)))
-        jobq__coordinator_catch_up(flow->queue->store, flow->txn.queue, /* timeout_ms */ 0);
+        catch_up(flow, /* timeout_ms */ 0);
     return rc;
 }
 
@@ -403,7 +450,7 @@ static void start_member(jobq_flow *flow, jobq_slice encoded)
     used->in_chunk++;
     flow->chunk_jobs++;
     flow->chunk_bytes += encoded.n;
-    if (jobq__slice_equal(push.queue, flow->txn.queue))
+    if (flow->queue->parent || jobq__slice_equal(push.queue, flow->txn.queue))
         jobq__txn_push(&flow->txn, &push);
     else
         add_event(flow, &(jobq__flow_event){
@@ -627,7 +674,7 @@ static void abandon(jobq_flow *flow)
 
     jobq__error_save(&cause);
     if (jobq__flow_send(flow->queue->store, &event) == 0)
-        jobq__coordinator_catch_up(flow->queue->store, event.to, JOBQ__CATCH_UP_MS);
+        catch_up(flow, JOBQ__CATCH_UP_MS);
     jobq__error_restore(&cause);
 }
 

@@ -3,6 +3,8 @@
  * What a running member or callback can do with its flow: read results and add members. These calls
  * use the store connection of the job's owner.
  */
+#include <jobqueue/sys/view.h>
+
 #include "core/admin/flows.h"
 #include "core/client/flow.h"
 #include "core/job/job.h"
@@ -104,23 +106,43 @@ static int send_added(const jobq_job *job, jobq__store *store, jobq_message *con
     return rc;
 }
 
-int jobq_job_add_members(jobq_job *job, jobq_message *const *m, size_t n)
+static int check_can_add(const jobq_job *job, jobq_message *const *m, size_t n)
 {
-    jobq__job_store_access access = {0};
-    jobq_push push;
-    int rc;
-
     jobq__error_clear();
     if (!job || (n > 0 && !m))
         return jobq__error_set(JOBQ_EINVAL, "job and messages must not be NULL");
     if (index_of(job) < 0 || index_of(job) >= JOBQ__FIRST_CALLBACK_INDEX)
         return jobq__error_set(
             JOBQ_EINVAL, "job \"%s\" is not a member of a flow, so it cannot add members", job->id);
-    if ((rc = jobq__job_acquire_store(job, &access)) < 0)
-        return rc;
+    return 0;
+}
+
+static int add_members(const jobq_job *job, jobq__store *store, jobq_message *const *m, size_t n)
+{
+    jobq_push push;
+    int rc = 0;
+
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = prepare_added(job, access.store, m[i], &push);
+        rc = prepare_added(job, store, m[i], &push);
     for (size_t position = 0; position < n && rc == 0;)
-        rc = send_added(job, access.store, m, n, &position);
+        rc = send_added(job, store, m, n, &position);
+    return rc;
+}
+
+int jobq_job_add_members(jobq_job *job, jobq_message *const *m, size_t n)
+{
+    jobq__job_store_access access = {0};
+    int rc = check_can_add(job, m, n);
+
+    if (rc < 0 || (rc = jobq__job_acquire_store(job, &access)) < 0)
+        return rc;
+    rc = add_members(job, access.store, m, n);
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
+}
+
+int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *m, size_t n)
+{
+    const int rc = check_can_add(job, m, n);
+
+    return rc < 0 ? rc : add_members(job, view->store, m, n);
 }

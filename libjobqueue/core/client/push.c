@@ -19,9 +19,9 @@ static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 {
     m->result = rc;
     if (rc == JOBQ_PUSH_STORED)
-        queue->counters[JOBQ__COUNT_PUSHED]++;
+        jobq__counters_of(queue)[JOBQ__COUNT_PUSHED]++;
     if (rc < 0) {
-        queue->counters[JOBQ__COUNT_PUSH_REJECTED]++;
+        jobq__counters_of(queue)[JOBQ__COUNT_PUSH_REJECTED]++;
         jobq__error_save(&m->error);
     }
     return rc;

@@ -74,6 +74,7 @@ const jobq_driver jobq__mysql_driver = {
     .kv_commit = jobq__mysql_kv_commit,
     .execute_fenced = jobq__mysql_execute_fenced,
     .tx_statement = jobq__mysql_tx_statement,
+    .tx_dialect = &jobq__mysql_tx_dialect,
     .is_key_locked = jobq__mysql_is_key_locked,
     .list = jobq__mysql_list,
     .counts = jobq__mysql_counts,

@@ -343,6 +343,7 @@ int jobq__mysql_kv_read(void *handle, jobq_kv_read *r);
 int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c);
 int jobq__mysql_execute_fenced(void *handle, jobq_fenced_params *params);
 int jobq__mysql_is_key_locked(void *handle, jobq_slice queue, jobq_slice key);
+extern const jobq_tx_dialect jobq__mysql_tx_dialect;
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params);
 int jobq__mysql_now(void *handle, int64_t *now_ms_out);
 

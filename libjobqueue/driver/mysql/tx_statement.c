@@ -113,5 +113,20 @@ int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 
     if (rc < 0)
         return rc;
+    if (params->sql)
+        return build_statement(store, params, params->sql, NULL, 0);
     return params->push ? build_push(store, params) : build_done(store, params);
 }
+
+const jobq_tx_dialect jobq__mysql_tx_dialect = {
+    .default_port = 3306,
+    .sends_hex = true,
+    .capacity_get = SQL_TX_CAPACITY_GET,
+    .size_get = SQL_TX_SIZE_GET,
+    .key_get = SQL_TX_KEY_GET,
+    .key_get_latest = SQL_TX_KEY_GET_LATEST,
+    .keys_add = SQL_TX_KEYS_ADD,
+    .keys_add_row = SQL_TX_KEYS_ADD_ROW,
+    .key_swap = SQL_TX_KEY_SWAP,
+    .message_add = SQL_TX_MESSAGE_ADD,
+};

@@ -98,6 +98,7 @@ const jobq_driver jobq__pgsql_driver = {
     .kv_commit = jobq__pgsql_kv_commit,
     .execute_fenced = jobq__pgsql_execute_fenced,
     .tx_statement = jobq__pgsql_tx_statement,
+    .tx_dialect = &jobq__pgsql_tx_dialect,
     .is_key_locked = jobq__pgsql_is_key_locked,
     .list = jobq__pgsql_list,
     .counts = jobq__pgsql_counts,

@@ -399,6 +399,7 @@ int jobq__pgsql_kv_read(void *store, jobq_kv_read *read);
 int jobq__pgsql_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__pgsql_execute_fenced(void *store, jobq_fenced_params *params);
 int jobq__pgsql_is_key_locked(void *store, jobq_slice queue, jobq_slice key);
+extern const jobq_tx_dialect jobq__pgsql_tx_dialect;
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
 
 #endif

@@ -11,26 +11,6 @@
 #include "driver/pgsql/sql/queries/application.sql.inc"
 #include "util/alloc.h"
 
-/* Encodes bytes as "\x..." in the batch. An absent slice becomes NULL. Sets *out_of_memory if the
- * allocation fails. */
-static jobq_param encode_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
-{
-    static const char digits[] = "0123456789abcdef";
-    const unsigned char *from = bytes.p;
-    char *to = bytes.p ? jobq_batch_alloc(out, bytes.n * 2 + sizeof("\\x")) : NULL;
-
-    *out_of_memory |= bytes.p && !to;
-    if (!to)
-        return (jobq_param){.type = JOBQ_PARAM_NULL};
-    to[0] = '\\';
-    to[1] = 'x';
-    for (size_t i = 0; i < bytes.n; i++) {
-        to[i * 2 + 2] = digits[from[i] >> 4];
-        to[i * 2 + 3] = digits[from[i] & 15];
-    }
-    return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {to, bytes.n * 2 + 2}};
-}
-
 static int build_statement(pgsql_store *store, jobq_tx_params *params, const char *sql,
                            const jobq_param *values, size_t count)
 {
@@ -56,12 +36,12 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
         jobq__sql_integer(item->version),
         jobq__sql_integer(item->priority),
         jobq__sql_integer(jobq__pgsql_encode_due(item)),
-        encode_hex(params->out, item->unique, &out_of_memory),
-        encode_hex(params->out, item->header, &out_of_memory),
-        encode_hex(params->out, item->body, &out_of_memory),
+        jobq__tx_hex(params->out, item->unique, &out_of_memory),
+        jobq__tx_hex(params->out, item->header, &out_of_memory),
+        jobq__tx_hex(params->out, item->body, &out_of_memory),
         max_wait_ms >= 0 ? jobq__sql_integer(max_wait_ms) : (jobq_param){.type = JOBQ_PARAM_NULL},
         jobq__sql_integer(item->idempotent),
-        encode_hex(params->out, item->group, &out_of_memory),
+        jobq__tx_hex(params->out, item->group, &out_of_memory),
         jobq__sql_integer(item->journaled),
     };
 
@@ -85,8 +65,8 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
         jobq__sql_integer(jobq__sql_token_nonce(done->token)),
         jobq__sql_integer(done->keep_ms > 0 ? done->keep_ms : 0),
         jobq__sql_integer(done->keep_tombstone),
-        encode_hex(params->out, done->stored_result, &out_of_memory),
-        encode_hex(params->out, done->history, &out_of_memory),
+        jobq__tx_hex(params->out, done->stored_result, &out_of_memory),
+        jobq__tx_hex(params->out, done->history, &out_of_memory),
     };
 
     if (out_of_memory)
@@ -96,5 +76,20 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
 
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 {
+    if (params->sql)
+        return build_statement(store, params, params->sql, NULL, 0);
     return params->push ? build_push(store, params) : build_done(store, params);
 }
+
+const jobq_tx_dialect jobq__pgsql_tx_dialect = {
+    .default_port = 5432,
+    .sends_hex = true,
+    .capacity_get = SQL_TX_CAPACITY_GET,
+    .size_get = SQL_TX_SIZE_GET,
+    .key_get = SQL_TX_KEY_GET,
+    .key_get_latest = SQL_TX_KEY_GET,
+    .keys_add = SQL_TX_KEYS_ADD,
+    .keys_add_row = SQL_TX_KEYS_ADD_ROW,
+    .key_swap = SQL_TX_KEY_SWAP,
+    .message_add = SQL_TX_MESSAGE_ADD,
+};

@@ -140,6 +140,7 @@ const jobq_driver jobq__sqlite_driver = {
     .kv_commit = jobq__sqlite_kv_commit,
     .execute_fenced = jobq__sqlite_execute_fenced,
     .tx_statement = jobq__sqlite_tx_statement,
+    .tx_dialect = &jobq__sqlite_tx_dialect,
     .now = jobq__sqlite_now,
     .can_persist = jobq__sqlite_can_persist,
 };

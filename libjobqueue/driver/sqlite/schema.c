@@ -5,9 +5,12 @@
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "driver/sqlite/sql/queries/application.sql.inc"
 #include "driver/sqlite/sql/queries/schema.sql.inc"
 #include "driver/sqlite/sqlite.h"
+#include "util/alloc.h"
 
 static const char version_2[] =
 #include "driver/sqlite/sql/schema.sql.inc"
@@ -89,6 +92,49 @@ int jobq__sqlite_check_schema(sqlite_store *store)
         return version < 0 ? version : 0;
     return jobq__error_schema_version("sqlite", store->path, version, SCHEMA_VERSION);
 }
+
+/* A semicolon can also be part of a trigger. */
+static size_t statement_length(const char *sql)
+{
+    for (const char *end = strchr(sql, ';'); end; end = strchr(end + 1, ';')) {
+        const size_t n = (size_t)(end - sql) + 1;
+        char *statement = jobq__zalloc(n + 1);
+        bool is_complete;
+
+        if (!statement)
+            return 0;
+        is_complete = sqlite3_complete(memcpy(statement, sql, n));
+        jobq__free(statement);
+        if (is_complete)
+            return n;
+    }
+    return 0;
+}
+
+_Static_assert(MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
+
+const jobq_tx_dialect jobq__sqlite_tx_dialect = {
+    .capacity_get = SQL_TX_CAPACITY_GET,
+    .size_get = SQL_TX_SIZE_GET,
+    .key_get = SQL_TX_KEY_GET,
+    .key_get_latest = SQL_TX_KEY_GET,
+    .keys_add = SQL_TX_KEYS_ADD,
+    .keys_add_row = SQL_TX_KEYS_ADD_ROW,
+    .key_swap = SQL_TX_KEY_SWAP,
+    .message_add = SQL_TX_MESSAGE_ADD,
+    .has_single_writer = true,
+    .savepoint = SQL_TX_SAVEPOINT,
+    .undo = SQL_TX_UNDO,
+    .release = SQL_TX_RELEASE,
+    .lock = SQL_TX_LOCK,
+    .queue_add = SQL_TX_QUEUE_ADD,
+    .capacity_init = SQL_TX_CAPACITY_INIT,
+    .has_schema = SQL_HAS_TABLES,
+    .version_get = SQL_GET_SCHEMA_VERSION,
+    .version = SCHEMA_VERSION,
+    .schema = version_2,
+    .statement_length = statement_length,
+};
 
 enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
 

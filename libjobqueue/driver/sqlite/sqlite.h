@@ -342,6 +342,7 @@ int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__sqlite_kv_read(void *store, jobq_kv_read *params);
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__sqlite_execute_fenced(void *store, jobq_fenced_params *params);
+extern const jobq_tx_dialect jobq__sqlite_tx_dialect;
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params);
 
 #endif

@@ -38,5 +38,7 @@ static int build_done(jobq_tx_params *params, const jobq_settlement *done)
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params)
 {
     (void)store;
+    if (params->sql)
+        return jobq__tx_set_statement(params, params->sql, NULL, 0);
     return params->push ? build_push(params, params->push) : build_done(params, params->done);
 }

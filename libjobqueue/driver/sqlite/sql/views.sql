@@ -122,7 +122,8 @@ BEGIN
             WHEN owner.seq IS NOT NULL AND new.on_duplicate = 0 THEN 'conflict'
             WHEN successor.seq IS NOT NULL THEN 'replaced'
             WHEN owner.seq IS NOT NULL AND reserved.seq IS NULL THEN 'replaced'
-            WHEN q.capacity > 0
+            -- A journaled job belongs to a flow, whose creator has checked the capacity.
+            WHEN q.capacity > 0 AND NOT ifnull(new.journaled, 0)
                 AND (SELECT size FROM jobqueue_size WHERE queue = q.id) >= q.capacity THEN 'full'
             WHEN owner.seq IS NOT NULL THEN 'successor'
             ELSE 'stored'

@@ -116,3 +116,37 @@ CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?);
 
 -- name: tx_done
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);
+
+-- The remaining statements are those of jobq_tx_dialect, which describes them.
+
+-- name: tx_capacity_get
+SELECT capacity FROM ~.jobqueue_capacity WHERE queue = ?;
+
+-- name: tx_size_get
+SELECT COUNT(*) FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE queue = ? AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
+    {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR},
+    {STATE_BLOCKED}));
+
+-- name: tx_key_get
+SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = UNHEX(SUBSTRING(?, 3));
+
+-- name: tx_key_get_latest
+-- The key exists, so this locks no gap.
+SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = UNHEX(SUBSTRING(?, 3))
+LOCK IN SHARE MODE;
+
+-- name: tx_keys_add
+INSERT INTO ~.jobqueue_kv (queue, name, value) VALUES;
+
+-- name: tx_keys_add_row
+(?, UNHEX(SUBSTRING(?, 3)), UNHEX(SUBSTRING(?, 3)));
+
+-- name: tx_key_swap
+INSERT INTO ~.jobqueue_kv (queue, name, value)
+VALUES (?, UNHEX(SUBSTRING(?, 3)), UNHEX(SUBSTRING(?, 3)))
+ON DUPLICATE KEY UPDATE value = IF(value = UNHEX(SUBSTRING(?, 3)), VALUES(value), value);
+
+-- name: tx_message_add
+INSERT INTO ~.jobqueue_journal (queue, kind, data)
+VALUES (?, {JOURNAL_MESSAGE}, UNHEX(SUBSTRING(?, 3)));

@@ -218,7 +218,8 @@ BEGIN
                         {STATE_SUCCESSOR},
                     {STATE_BLOCKED}));
             END IF;
-            IF v_remaining <= 0 THEN
+            -- A journaled job belongs to a flow, whose creator has checked the capacity.
+            IF v_remaining <= 0 AND NOT p_journaled THEN
                 SET v_result = 'full';
                 LEAVE attempts;
             END IF;

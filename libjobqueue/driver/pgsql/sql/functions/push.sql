@@ -72,14 +72,16 @@ CREATE OR REPLACE FUNCTION @.push_single(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     key bytea, job_header bytea, job_body bytea, max_wait bigint,
     job_group bytea DEFAULT NULL, is_journaled boolean DEFAULT false,
-    always_notify boolean DEFAULT false, OUT result int, OUT owner_id text
+    from_application boolean DEFAULT false, OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
     due_at bigint := @.resolve_due(due, now_ms);
     remaining bigint := @.remaining_capacity(queue_name, 1);
     pushed record := @.push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
-        due_at, key, job_header, job_body, job_group, is_journaled, remaining, max_wait, now_ms);
+        due_at, key, job_header, job_body, job_group, is_journaled,
+        -- An application's journaled job belongs to a flow, whose creator has checked the capacity.
+        CASE WHEN NOT (from_application AND is_journaled) THEN remaining END, max_wait, now_ms);
 BEGIN
     result := pushed.result;
     owner_id := pushed.owner_id;
@@ -95,7 +97,7 @@ BEGIN
         IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
             INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;
-        PERFORM @.notify_queue(queue_name, due_at, now_ms, always => always_notify);
+        PERFORM @.notify_queue(queue_name, due_at, now_ms, always => from_application);
     END IF;
 END $$;
 
@@ -319,7 +321,7 @@ CREATE OR REPLACE FUNCTION @.push_message(
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     pushed record := @.push_single(message_id, queue, name, version, {TOP_PRIORITY} - priority,
-        due, key, header, body, max_wait, job_group, is_journaled <> 0, always_notify => true);
+        due, key, header, body, max_wait, job_group, is_journaled <> 0, from_application => true);
 BEGIN
     id := coalesce(pushed.owner_id, message_id);
     result := CASE pushed.result

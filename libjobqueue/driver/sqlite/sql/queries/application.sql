@@ -47,3 +47,60 @@ RETURNING (SELECT job_id FROM jobqueue_push_result) AS id, (
 INSERT INTO jobqueue_done (seq, nonce, keep_ms, result, history, tombstone) VALUES (
     CAST(:seq AS INTEGER), CAST(:nonce AS INTEGER), CAST(:keep_ms AS INTEGER),
     CAST(:result AS BLOB), CAST(:history AS BLOB), CAST(:tombstone AS INTEGER));
+
+-- The remaining statements are those of jobq_tx_dialect, which describes them.
+
+-- name: tx_savepoint
+SAVEPOINT jobqueue_push;
+
+-- name: tx_undo
+ROLLBACK TO jobqueue_push;
+
+-- name: tx_release
+RELEASE jobqueue_push;
+
+-- name: tx_lock
+-- Takes the write lock without needing a table, and at most frees an unused page. A transaction
+-- that has read first could not wait for that lock.
+PRAGMA main.incremental_vacuum(1);
+
+-- name: tx_queue_add
+-- params: queue
+INSERT INTO jobqueue_queue (name) SELECT name FROM (SELECT CAST(:queue AS TEXT) AS name) wanted
+WHERE NOT EXISTS (SELECT 1 FROM jobqueue_queue q WHERE q.name = wanted.name);
+
+-- name: tx_capacity_get
+-- params: queue
+SELECT capacity FROM jobqueue_queue WHERE name = :queue;
+
+-- name: tx_capacity_init
+-- params: capacity, queue
+UPDATE jobqueue_queue SET capacity = CAST(:capacity AS INTEGER), remaining = 0
+WHERE name = :queue AND capacity IS NULL;
+
+-- name: tx_size_get
+-- params: queue
+SELECT size FROM jobqueue_size WHERE queue = (SELECT id FROM jobqueue_queue WHERE name = :queue);
+
+-- name: tx_key_get
+-- params: queue, key
+SELECT hex(value) FROM jobqueue_kv
+WHERE queue = (SELECT id FROM jobqueue_queue WHERE name = :queue) AND key = CAST(:key AS BLOB);
+
+-- name: tx_keys_add
+INSERT INTO jobqueue_kv (queue, key, value) VALUES;
+
+-- name: tx_keys_add_row
+-- params: queue, key, value
+((SELECT id FROM jobqueue_queue WHERE name = :queue), CAST(:key AS BLOB), CAST(:value AS BLOB));
+
+-- name: tx_key_swap
+-- params: queue, key, value, expected
+INSERT INTO jobqueue_kv (queue, key, value) VALUES (
+    (SELECT id FROM jobqueue_queue WHERE name = :queue), CAST(:key AS BLOB), CAST(:value AS BLOB))
+ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value WHERE value = CAST(:expected AS BLOB);
+
+-- name: tx_message_add
+-- params: queue, data
+INSERT INTO jobqueue_journal (queue, kind, data) VALUES (
+    (SELECT id FROM jobqueue_queue WHERE name = :queue), {JOURNAL_MESSAGE}, CAST(:data AS BLOB));

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides from two DSNs whether a queue's store is in the application's database.
+ */
+#include <jobqueue/sys/view.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "core/queue.h"
+#include "driver/store.h"
+#include "util/error.h"
+
+static const char *option_or(const jobq__store *store, const char *name, jobq_slice otherwise)
+{
+    for (size_t i = 0; i < store->config.extra_count; i++)
+        if (strcmp(store->config.extra[i].name, name) == 0)
+            return store->config.extra[i].value;
+    return otherwise.n ? otherwise.p : "";
+}
+
+static const char *host_of(const jobq__store *store)
+{
+    const char *host = option_or(store, "host", store->config.host);
+    const bool is_local = !host[0] || host[0] == '/' || strcmp(host, "127.0.0.1") == 0 ||
+                          strcmp(host, "::1") == 0 || strcmp(host, "[::1]") == 0;
+
+    return is_local ? "localhost" : host;
+}
+
+static long port_of(const jobq__store *store)
+{
+    const long port = strtol(option_or(store, "port", jobq__slice(NULL, 0)), NULL, 10);
+
+    if (port)
+        return port;
+    return store->config.port ? store->config.port : store->driver->tx_dialect->default_port;
+}
+
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return strcmp(a, b) == 0 ||
+           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+static bool is_same_database(const jobq__store *a, const jobq__store *b)
+{
+    if (!a->driver->tx_dialect || a->driver->tx_dialect != b->driver->tx_dialect)
+        return false;
+    if (a->file || b->file)
+        return a->file && b->file && is_same_file(a->file, b->file);
+    return strcasecmp(host_of(a), host_of(b)) == 0 && port_of(a) == port_of(b) &&
+           strcmp(option_or(a, "dbname", a->config.path), option_or(b, "dbname", b->config.path)) ==
+               0;
+}
+
+int jobq_queue_uses_database(const jobq_queue *queue, const char *dsn)
+{
+    jobq_queue *other = NULL;
+    int rc;
+
+    jobq__error_clear();
+    /* Without a colon it would be the name of a connection. */
+    if (!queue || !dsn || !strchr(dsn, ':'))
+        return 0;
+    rc = jobq_queue_new(dsn, NULL, &other);
+    if (rc == JOBQ_ENOMEM)
+        return rc;
+    rc = rc == 0 && is_same_database(queue->store, other->store);
+    jobq_queue_free(other);
+    jobq__error_clear();
+    return rc;
+}

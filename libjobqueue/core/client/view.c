@@ -1,0 +1,500 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Views: handles that push through the application's connection (jobqueue/sys/view.h).
+ *
+ * The store of a view has a driver of its own, with only the operations that pushes and new flows
+ * need. They execute the real driver's statements (jobq_tx_dialect) through the application's
+ * callback. The application may keep its transaction open for long, so the statements insert new
+ * rows and take no claim.
+ */
+#include "core/client/view.h"
+
+#include <jobqueue/sys/array.h>
+#include <jobqueue/sys/view.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/job/statement.h"
+#include "driver/common.h"
+#include "driver/output.h"
+#include "driver/store.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* A statement takes further jobs or keys until it reaches either limit. */
+enum { STATEMENT_ITEMS = 100, STATEMENT_BYTES = 1 << 20 };
+
+struct jobq_rows {
+    jobq_batch *memory;
+    jobq__buf values; /* an array of NUL-terminated jobq_slice */
+};
+
+typedef struct {
+    jobq_queue queue; /* first, so that the handle is also the view */
+    jobq__store store;
+    jobq_driver driver;
+    const jobq_tx_dialect *sql;
+    int placeholders;
+    jobq_execute_fn execute;
+    void *user_data;
+} view;
+
+/* One operation of a view. After an error, its further steps do nothing. */
+typedef struct {
+    view *view;
+    int error;
+    bool has_savepoint;
+    jobq_batch memory;
+    jobq__buf text, params; /* the next statement; `params` is an array of jobq_param */
+    size_t bytes;           /* the size of its parameters */
+    jobq_rows rows;         /* the result of the last statement */
+} operation;
+
+/* ---- statements ------------------------------------------------------------------------------ */
+
+static void fail(operation *op, int rc)
+{
+    if (op->error == 0 && rc < 0)
+        op->error = rc;
+}
+
+void jobq_rows_add(jobq_rows *rows, const char *p, size_t n)
+{
+    const jobq_slice value = p ? jobq_batch_copy(rows->memory, p, n) : jobq__slice(NULL, 0);
+
+    rows->values.failed |= p && !value.p;
+    jobq__buf_add(&rows->values, &value, sizeof(value));
+}
+
+static void add_param(operation *op, jobq_param param)
+{
+    op->bytes += param.bytes.n;
+    jobq__buf_add(&op->params, &param, sizeof(param));
+}
+
+static void add_text(operation *op, jobq_slice text)
+{
+    add_param(op, (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = text});
+}
+
+static void add_bytes(operation *op, jobq_slice bytes)
+{
+    bool out_of_memory = false;
+
+    if (op->view->sql->sends_hex)
+        add_param(op, jobq__tx_hex(&op->memory, bytes, &out_of_memory));
+    else
+        add_param(
+            op, (jobq_param){.type = bytes.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = bytes});
+    op->params.failed |= out_of_memory;
+}
+
+/* Lets the real driver build a statement. Only a server's driver needs its connection for that. */
+static void build(operation *op, jobq_tx_params *params)
+{
+    jobq__store *store = op->view->queue.parent->store;
+
+    params->out = &op->memory;
+    if (!op->error)
+        fail(op, op->view->sql->has_single_writer ? store->driver->tx_statement(NULL, params)
+                                                  : jobq__store_tx_statement(store, params));
+}
+
+static void execute(operation *op, jobq_statement statement)
+{
+    const view *v = op->view;
+
+    jobq__buf_reset(&op->rows.values);
+    if (!op->error && (op->text.failed || op->params.failed))
+        fail(op, jobq__error_nomem());
+    if (!op->error)
+        fail(op, jobq__statement_adapt(&op->memory.arena, v->placeholders, &statement));
+    if (!op->error && !v->execute(v->user_data, &statement, &op->rows))
+        fail(op,
+             jobq__error_set(JOBQ_ECALLBACK,
+                             "cannot push: a statement failed on the application's connection"));
+    if (!op->error && op->rows.values.failed)
+        fail(op, jobq__error_nomem());
+    jobq__buf_reset(&op->text);
+    jobq__buf_reset(&op->params);
+    op->bytes = 0;
+}
+
+static void execute_with_params(operation *op, jobq_slice text)
+{
+    execute(op,
+            (jobq_statement){text, (const void *)op->params.p, op->params.n / sizeof(jobq_param)});
+}
+
+/* Executes a statement of the dialect with the parameters that have been added. */
+static void run(operation *op, const char *sql)
+{
+    jobq_tx_params params = {.sql = sql};
+
+    build(op, &params);
+    execute_with_params(op, params.statement.text);
+}
+
+static size_t value_count(const operation *op)
+{
+    return op->error ? 0 : op->rows.values.n / sizeof(jobq_slice);
+}
+
+/* The value is absent if it is NULL or the result has fewer values. */
+static jobq_slice value_at(const operation *op, size_t i)
+{
+    const jobq_slice *values = (const void *)op->rows.values.p;
+
+    return i < value_count(op) ? values[i] : jobq__slice(NULL, 0);
+}
+
+static int64_t integer_at(const operation *op, size_t i)
+{
+    return value_at(op, i).p ? strtoll(value_at(op, i).p, NULL, 10) : 0;
+}
+
+/* Decodes the first value of the result, which is hexadecimal. */
+static jobq_slice bytes_of_result(operation *op, jobq_batch *out)
+{
+    const jobq_slice hex = value_at(op, 0);
+    unsigned char *bytes = hex.p ? jobq_batch_alloc(out, hex.n / 2 + 1) : NULL;
+
+    if (hex.p && !bytes)
+        fail(op, jobq__error_nomem());
+    for (size_t i = 0; bytes && i < hex.n / 2; i++) {
+        const char *digits = (const char *)hex.p + 2 * i;
+
+        bytes[i] = (unsigned char)strtol((char[]){digits[0], digits[1], '\0'}, NULL, 16);
+    }
+    return jobq__slice(bytes, bytes ? hex.n / 2 : 0);
+}
+
+static void fail_result(operation *op)
+{
+    if (!op->error)
+        fail(op, jobq__error_set(JOBQ_EPROTO,
+                                 "cannot push: the application's connection returned an unexpected "
+                                 "result; it must return all rows, each as a list of values"));
+}
+
+/* ---- the beginning and end of an operation --------------------------------------------------- */
+
+/* The application may hold the only write lock, so the schema is created through its connection. A
+ * rollback can remove the schema again, and therefore every operation checks for it. */
+static void ensure_schema(operation *op)
+{
+    const jobq_tx_dialect *sql = op->view->sql;
+    const jobq__store *store = op->view->queue.parent->store;
+    int version = 0;
+    size_t n;
+
+    run(op, sql->has_schema);
+    if (integer_at(op, 0)) {
+        run(op, sql->version_get);
+        version = (int)integer_at(op, 0);
+    }
+    if (op->error || version == sql->version)
+        return;
+    if (version != 0 || !store->config.migrate)
+        fail(op, jobq__error_schema_version(store->driver->name, store->masked_dsn, version,
+                                            sql->version));
+    for (const char *rest = sql->schema; !op->error && strchr(rest, ';'); rest += n) {
+        if ((n = sql->statement_length(rest)) == 0)
+            fail(op, jobq__error_nomem());
+        execute_with_params(op, jobq__slice(rest, n));
+    }
+}
+
+static void begin(operation *op, view *v)
+{
+    *op = (operation){.view = v, .rows.memory = &op->memory};
+    if (!v->sql->has_single_writer)
+        return;
+    run(op, v->sql->savepoint);
+    op->has_savepoint = op->error == 0;
+    run(op, v->sql->lock);
+    ensure_schema(op);
+}
+
+static int end(operation *op)
+{
+    struct jobq_error cause;
+    const int rc = op->error;
+
+    if (op->has_savepoint) {
+        jobq__error_save(&cause);
+        op->error = 0;
+        if (rc < 0)
+            run(op, op->view->sql->undo);
+        run(op, op->view->sql->release);
+        if (rc < 0)
+            op->error = jobq__error_restore(&cause);
+    }
+    jobq__batch_free(&op->memory);
+    jobq__buf_free(&op->text);
+    jobq__buf_free(&op->params);
+    jobq__buf_free(&op->rows.values);
+    return op->error;
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+static jobq_statement build_push(operation *op, const jobq_push *item)
+{
+    jobq_push plain = *item;
+    jobq_tx_params params = {.push = &plain};
+
+    /* The statement then reports "duplicate" only for an id, and "conflict" only for a key. */
+    plain.idempotent = false;
+    if (plain.on_duplicate == JOBQ_DUPLICATE_ERROR)
+        plain.on_duplicate = JOBQ_DUPLICATE_KEEP;
+    build(op, &params);
+    return params.statement;
+}
+
+/* `column` is the position of the values `id` and `result`. */
+static void read_push_result(operation *op, size_t column, jobq_push *item)
+{
+    static const struct {
+        const char *name;
+        int result;
+    } results[] = {{"stored", JOBQ_PUSH_STORED},
+                   {"conflict", JOBQ_PUSH_CONFLICT},
+                   {"replaced", JOBQ_PUSH_REPLACED},
+                   {"duplicate", JOBQ_EEXISTS},
+                   {"full", JOBQ_EFULL}};
+    const jobq_slice id = value_at(op, column), name = value_at(op, column + 1);
+
+    for (size_t i = 0; id.p && name.p && i < JOBQ_ARRAY_LENGTH(results); i++) {
+        if (strcmp(name.p, results[i].name) == 0) {
+            item->result = results[i].result;
+            jobq__format(item->key_owner, sizeof(item->key_owner), "%s", (const char *)id.p);
+            return;
+        }
+    }
+    fail_result(op);
+}
+
+/* Pushes the first items with one statement, and returns their number. Statements that are queries
+ * are joined, to save round trips. */
+static size_t push_some(operation *op, jobq_push *items, size_t n)
+{
+    enum { POSITION, ID, COLUMNS = 3 };
+    size_t count = 0;
+
+    while (count < n && count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES) {
+        const jobq_statement one = build_push(op, &items[count]);
+
+        if (op->error)
+            return 0;
+        if (n == 1 || strncmp(one.text.p, "SELECT", strlen("SELECT")) != 0) {
+            execute(op, one);
+            read_push_result(op, 0, items);
+            return 1;
+        }
+        jobq__buf_addf(&op->text, "%sSELECT %zu AS item, id, result FROM (%s) job",
+                       count ? " UNION ALL " : "", count, (const char *)one.text.p);
+        for (size_t i = 0; i < one.param_count; i++)
+            add_param(op, one.params[i]);
+        count++;
+    }
+    jobq__buf_adds(&op->text, " ORDER BY item");
+    execute_with_params(op, jobq__slice(op->text.p, op->text.n));
+    for (size_t i = 0; i < count; i++)
+        read_push_result(op, i * COLUMNS + ID, &items[i]);
+    return count;
+}
+
+static void push_all(operation *op, jobq_push *items, size_t n)
+{
+    for (size_t done = 0; done < n && !op->error;)
+        done += push_some(op, items + done, n - done);
+}
+
+static int view_push(void *handle, jobq_push *items, size_t n)
+{
+    operation op;
+
+    begin(&op, handle);
+    push_all(&op, items, n);
+    return end(&op);
+}
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+static void add_queue(operation *op, jobq_slice queue)
+{
+    if (!op->view->sql->queue_add)
+        return;
+    add_text(op, queue);
+    run(op, op->view->sql->queue_add);
+}
+
+/* Reads the capacity, or sets it if it was never set. */
+static int view_capacity(void *handle, jobq_capacity_params *params)
+{
+    operation op;
+
+    begin(&op, handle);
+    if (!params->read) {
+        add_queue(&op, params->queue);
+        add_param(&op, (jobq_param){.type = JOBQ_PARAM_INT, .integer = params->value});
+    }
+    add_text(&op, params->queue);
+    run(&op, params->read ? op.view->sql->capacity_get : op.view->sql->capacity_init);
+    params->capacity = integer_at(&op, 0);
+    return end(&op);
+}
+
+/* Reports all jobs that occupy capacity as ready. */
+static int view_counts(void *handle, jobq_slice queue, jobq_counts *counts)
+{
+    operation op;
+
+    begin(&op, handle);
+    add_text(&op, queue);
+    run(&op, op.view->sql->size_get);
+    *counts = (jobq_counts){.ready = integer_at(&op, 0)};
+    return end(&op);
+}
+
+/* ---- the coordinator's keys and journal ------------------------------------------------------ */
+
+static jobq_slice read_key(operation *op, const char *sql, jobq_slice queue, jobq_slice key,
+                           jobq_batch *out)
+{
+    add_text(op, queue);
+    add_bytes(op, key);
+    run(op, sql);
+    return bytes_of_result(op, out);
+}
+
+/* Reads only single keys. */
+static int view_kv_read(void *handle, jobq_kv_read *read)
+{
+    operation op;
+
+    begin(&op, handle);
+    for (size_t i = 0; i < read->key_count; i++)
+        read->keys[i].value =
+            read_key(&op, op.view->sql->key_get, read->queue, read->keys[i].key, read->out);
+    read->now_ms = jobq__clock_wall_ms();
+    return end(&op);
+}
+
+static void add_key(operation *op, jobq_slice queue, jobq_kv item)
+{
+    add_text(op, queue);
+    add_bytes(op, item.key);
+    add_bytes(op, item.value);
+}
+
+static void insert_keys(operation *op, const jobq_kv_commit *commit)
+{
+    for (size_t i = 0; i < commit->write_count && !op->error;) {
+        jobq__buf_adds(&op->text, op->view->sql->keys_add);
+        for (size_t count = 0;
+             i < commit->write_count && count < STATEMENT_ITEMS && op->bytes < STATEMENT_BYTES;
+             count++) {
+            jobq__buf_addf(&op->text, "%s %s", count ? "," : "", op->view->sql->keys_add_row);
+            add_key(op, commit->queue, commit->writes[i++]);
+        }
+        run(op, jobq__buf_text(&op->text));
+    }
+}
+
+/* Writes new keys, messages, and members of flows for any queue. The caller has checked the
+ * capacity. The jobs come last, so that they find their flow even if no transaction is open. */
+static int view_kv_commit(void *handle, jobq_kv_commit *commit)
+{
+    operation op;
+
+    begin(&op, handle);
+    add_queue(&op, commit->queue);
+    insert_keys(&op, commit);
+    for (size_t i = 0; i < commit->message_count; i++) {
+        add_text(&op, commit->queue);
+        add_bytes(&op, commit->messages[i]);
+        run(&op, op.view->sql->message_add);
+    }
+    push_all(&op, commit->pushes, commit->push_count);
+    commit->result = 0;
+    commit->now_ms = jobq__clock_wall_ms();
+    return end(&op);
+}
+
+int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jobq_slice expected,
+                        jobq_batch *out, jobq_slice *current_out)
+{
+    operation op;
+
+    begin(&op, (view *)handle);
+    add_queue(&op, queue);
+    add_key(&op, queue, change);
+    add_bytes(&op, expected);
+    run(&op, op.view->sql->key_swap);
+    *current_out = read_key(&op, op.view->sql->key_get_latest, queue, change.key, out);
+    if (!current_out->p)
+        fail_result(&op);
+    return end(&op);
+}
+
+/* ---- the handle ------------------------------------------------------------------------------ */
+
+jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
+{
+    return queue->parent && !((view *)queue)->sql->has_single_writer ? queue->parent : queue;
+}
+
+int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_fn, void *user_data,
+                  jobq_queue **view_out)
+{
+    const jobq_driver *real;
+    view *v;
+
+    jobq__error_clear();
+    if (!parent || parent->parent || !execute_fn || !view_out ||
+        placeholders == JOBQ_PLACEHOLDER_NATIVE || jobq__placeholders_check(placeholders) < 0)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "expected a queue, a placeholder style, a callback and view_out");
+    real = parent->store->driver;
+    if (!real->tx_dialect)
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "cannot push through the application's connection: the %s store is "
+                               "not an SQL database; push after the commit instead",
+                               real->name);
+    v = jobq__zalloc(sizeof(*v));
+    if (!v || !(v->queue.conf = jobq__conf_copy(parent->conf))) {
+        jobq__free(v);
+        return jobq__error_nomem();
+    }
+    v->driver = (jobq_driver){.name = real->name,
+                              .features = real->features,
+                              .max_batch = real->max_batch,
+                              .max_body = real->max_body,
+                              .push = view_push,
+                              .capacity = view_capacity,
+                              .counts = view_counts,
+                              .kv_read = view_kv_read,
+                              .kv_commit = view_kv_commit};
+    v->store = (jobq__store){.driver = &v->driver, .handle = v, .is_view = true};
+    v->queue.store = &v->store;
+    v->queue.parent = parent;
+    v->sql = real->tx_dialect;
+    v->placeholders = placeholders;
+    v->execute = execute_fn;
+    v->user_data = user_data;
+    *view_out = &v->queue;
+    return 0;
+}
+
+void jobq_view_free(jobq_queue *handle)
+{
+    if (!handle)
+        return;
+    jobq_conf_free(handle->conf);
+    jobq__free(handle->items);
+    jobq__free(handle);
+}
