@@ -73,7 +73,7 @@ typedef struct {
         memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
         max_reserve_failures, unknown_handler_timeout_ms;
     int64_t prefetch; /* -1 = auto */
-    int64_t max_processes, scale_down_after_ms;
+    int64_t max_processes, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
     bool preload, check_connections, rolling_restart;

@@ -24,6 +24,7 @@ typedef enum {
     JOBQ__KEY_ASIDE = 'x',          /* txn/aside.c */
     JOBQ__KEY_ASIDE_RETRY = 'X',    /* txn/aside.c */
     JOBQ__KEY_RESTART = 'w',        /* admin/restarts.c; only in the index (txn/index.h) */
+    JOBQ__KEY_LONG_WAIT = 'W',      /* worker/scheduler/long_wait.c; only in the index */
     /* limits/ */
     JOBQ__KEY_GROUP = 'g',
     JOBQ__KEY_RUNNABLE = 'r',

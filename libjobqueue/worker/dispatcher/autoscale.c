@@ -124,8 +124,8 @@ static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
 /* ---- shrinking ------------------------------------------------------------------------------- */
 
 /* The pool may have a full set of children that are due for recycling, and a full set of others.
- * There are more if a child was removed and its replacement remained, or if a dispatcher died while
- * it was removing one. */
+ * There are more if a child was removed and its replacement remained, if a dispatcher died while it
+ * was removing one, or if a spare child was started for an event (scheduler/long_wait.c). */
 static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     const uint32_t recycle_due = atomic_load(&child->slot->recycle_due);
@@ -183,9 +183,9 @@ static void shrink(jobq__scheduler *scheduler)
 
 void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler)
 {
-    if (scheduler->settings->max_processes <= scheduler->settings->processes ||
-        scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
+    if (scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
     shrink(scheduler);
-    grow(state, scheduler);
+    if (scheduler->settings->max_processes > scheduler->settings->processes)
+        grow(state, scheduler);
 }

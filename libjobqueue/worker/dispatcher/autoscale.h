@@ -19,7 +19,7 @@ typedef struct {
 } jobq__autoscale;
 
 /* Call in each round of the dispatcher, after assigning jobs and updating scheduler->input. May
- * make store calls. Does nothing in a pool of fixed size. */
+ * make store calls. In a pool of fixed size, it only removes surplus children. */
 void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler);
 
 #endif

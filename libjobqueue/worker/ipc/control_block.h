@@ -81,6 +81,7 @@ typedef struct {
     jobq__atomic_u32 assigned; /* jobs in children */
     /* The number of children that the master maintains. Only autoscaling changes it. */
     jobq__atomic_u32 processes;
+    jobq__atomic_u32 spare; /* 1 while an event needs an additional child (scheduler/long_wait.c) */
     jobq__atomic_i64 next_delivery;
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
     jobq__atomic_i64 jobs_run; /* handlers that ran (compared with the worker's job limit) */

@@ -183,7 +183,8 @@ static int64_t count_missing_children(const jobq__master *master)
             active++;
     }
     /* The dispatcher lowers the size before it removes a child, so the size is read last. */
-    size = atomic_load(&master->control_block->processes);
+    size =
+        atomic_load(&master->control_block->processes) + atomic_load(&master->control_block->spare);
     return leaving > size ? 2 * size - leaving - active : size - active;
 }
 

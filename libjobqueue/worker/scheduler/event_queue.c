@@ -94,11 +94,12 @@ static bool is_still_reading(const jobq__scheduler *scheduler)
 {
     const jobq__child_state *child = scheduler->events->listener;
 
-    return child && (child->open || child->stuck || child->vetoed) &&
+    return child && (child->open || child->stuck || child->vetoed || child->standby) &&
            (int64_t)(scheduler->events->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
 }
 
-/* Prefers the child with unread events, then the least loaded child without a long-running job. */
+/* Prefers the child with unread events, then the least loaded child without a long-running job,
+ * then a child on standby. */
 static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
 {
     jobq__child_state *best = NULL;
@@ -112,6 +113,9 @@ static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
             (!best || child->assigned.count < best->assigned.count))
             best = child;
     }
+    for (size_t i = 0; !best && i < scheduler->child_count; i++)
+        if (scheduler->children[i].standby && scheduler->children[i].assigned.count == 0)
+            best = &scheduler->children[i];
     return best;
 }
 

@@ -19,6 +19,7 @@
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
+#include "worker/scheduler/long_wait.h"
 #include "worker/scheduler/maintenance.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/peers.h"
@@ -45,6 +46,7 @@ typedef struct {
     jobq__heartbeat heartbeat;
     jobq__hooks hooks;
     jobq__job_table jobs;
+    jobq__long_wait long_wait;
     jobq__maintenance maintenance;
     jobq__outage outage;
     jobq__peers peers;
@@ -70,6 +72,7 @@ static jobq__scheduler *allocate(void)
     all->common.heartbeat = &all->heartbeat;
     all->common.hooks = &all->hooks;
     all->common.jobs = &all->jobs;
+    all->common.long_wait = &all->long_wait;
     all->common.maintenance = &all->maintenance;
     all->common.outage = &all->outage;
     all->common.peers = &all->peers;
@@ -115,6 +118,7 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     jobq__weights_init(scheduler);
     if ((rc = jobq__hooks_init(scheduler)) < 0 || (rc = jobq__control_init(scheduler)) < 0 ||
         (rc = jobq__coordination_init(scheduler)) < 0 ||
+        (rc = jobq__long_wait_init(scheduler)) < 0 ||
         (rc = jobq__settlements_init(scheduler, n)) < 0)
         return rc;
     return jobq__jobs_init(scheduler, deliveries, n);
@@ -156,6 +160,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
     jobq__control_free(scheduler);
     jobq__coordination_free(scheduler);
     jobq__hooks_free(scheduler);
+    jobq__long_wait_free(scheduler);
     jobq__heartbeat_free(scheduler);
     while (scheduler->events->first)
         jobq__event_queue_drop(scheduler);
@@ -357,6 +362,8 @@ void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *ac
     if (actions->requeue)
         jobq__jobs_requeue_prefetched(scheduler);
     call_store(scheduler, actions, want_rescued);
+    if (jobq__scheduler_is_connected(scheduler))
+        jobq__long_wait_tick(scheduler);
     if (actions->give_up) {
         apply_stop(scheduler, actions);
         jobq__settlement_abandon_all(scheduler);

@@ -36,6 +36,7 @@ typedef struct {
     struct jobq__heartbeat *heartbeat;
     struct jobq__hooks *hooks;
     struct jobq__job_table *jobs;
+    struct jobq__long_wait *long_wait;
     struct jobq__maintenance *maintenance;
     struct jobq__outage *outage;
     struct jobq__peers *peers;

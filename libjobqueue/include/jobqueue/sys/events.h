@@ -18,10 +18,11 @@
  *     store.recovered   -     failures, downtime (length of the outage)
  *     queue.paused      -     none; see jobq_event_queue
  *     queue.resumed     -     none; see jobq_event_queue
+ *     queue.long_wait   -     wait; see jobq_event_queue
  *     worker.scaled     -     processes (the new number of children), message
  *
- * delay, duration, retry and downtime are in seconds; attempt and failures are counts. Fields with
- * unknown values are omitted.
+ * delay, duration, retry, downtime and wait are in seconds; attempt and failures are counts. Fields
+ * with unknown values are omitted.
  */
 #ifndef JOBQUEUE_SYS_EVENTS_H
 #define JOBQUEUE_SYS_EVENTS_H
@@ -52,6 +53,7 @@ JOBQ_BEGIN_DECLS
     X("store.recovered", "next free child") \
     X("queue.paused", "next free child")    \
     X("queue.resumed", "next free child")   \
+    X("queue.long_wait", "next free child") \
     X("worker.scaled", "next free child")   \
     X("job.pushed", "producer")
 

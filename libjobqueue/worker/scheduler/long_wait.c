@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Detects and reports long waits (long_wait.h). A blocked job waits for the coordinator, which
+ * admits it (makes it ready) when a worker asks for jobs and the limits allow it.
+ */
+#include "worker/scheduler/long_wait.h"
+
+#include "core/txn/index.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/coordination.h"
+#include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/job_table.h"
+
+enum {
+    CHECKS_PER_PERIOD = 4,
+    CHECK_INTERVAL_MAX_MS = 15000,
+    CLAIM_MS = 1000,
+    SPARE_CHILD_AFTER_MS = 1000
+};
+
+int jobq__long_wait_init(jobq__scheduler *scheduler)
+{
+    jobq__long_wait *state = scheduler->long_wait;
+
+    state->checked_ms = scheduler->now_ms;
+    state->queues = jobq__zalloc((scheduler->worker->queue_count + 1) * sizeof(*state->queues));
+    return state->queues ? 0 : jobq__error_nomem();
+}
+
+void jobq__long_wait_free(jobq__scheduler *scheduler)
+{
+    jobq__free(scheduler->long_wait->queues);
+}
+
+/* ---- measuring ------------------------------------------------------------------------------- */
+
+static int64_t age_of(const jobq__scheduler *scheduler, const jobq_record *record)
+{
+    const int64_t age_ms = jobq__scheduler_store_now(scheduler) - record->available_at_ms;
+
+    return age_ms > 0 ? age_ms : 0;
+}
+
+/* Returns the wait of the first job in a state, 0, or an error code. This lists one job instead of
+ * reading the queue's statistics, which take longer the more jobs there are. */
+static int64_t first_job_wait_ms(jobq__scheduler *scheduler, jobq_slice queue, uint8_t state)
+{
+    jobq_list_params list = {
+        .queue = queue, .state = state, .limit = 1, .keys_only = true, .out = &scheduler->scratch};
+    int rc;
+
+    jobq__batch_reset(list.out);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if ((rc = jobq__store_list(scheduler->store, &list)) < 0 || !list.out->first)
+        return rc;
+    if (state == JOBQ_BLOCKED || !jobq__coordination_must_block(scheduler, list.out->first))
+        return age_of(scheduler, list.out->first);
+    /* Whether the queue's limit has room for this job is known only once it is blocked. */
+    jobq__coordination_request_blocking(scheduler, queue);
+    return 0;
+}
+
+/* A blocked job's age includes the time for which a limit held it. It therefore counts only as far
+ * back as this worker has been too busy for the jobs that could be admitted. */
+static int64_t blocked_wait_ms(jobq__scheduler *scheduler, size_t i)
+{
+    int64_t *since_ms = &scheduler->long_wait->queues[i].runnable_since_ms, wait_ms;
+
+    if (scheduler->input.fetch.idle_children > 0 ||
+        !jobq__coordination_has_runnable(scheduler, scheduler->queues[i]))
+        return *since_ms = 0;
+    if (*since_ms == 0)
+        *since_ms = scheduler->now_ms;
+    wait_ms = first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_BLOCKED);
+    return wait_ms < scheduler->now_ms - *since_ms ? wait_ms : scheduler->now_ms - *since_ms;
+}
+
+/* Returns the queue's wait, or an error code. */
+static int64_t measure_wait_ms(jobq__scheduler *scheduler, size_t i)
+{
+    const int64_t ready_ms = first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_READY);
+    int64_t wait_ms = ready_ms < 0 ? ready_ms : blocked_wait_ms(scheduler, i);
+
+    if (wait_ms < 0)
+        return wait_ms;
+    wait_ms = ready_ms > wait_ms ? ready_ms : wait_ms;
+    for (const jobq__inflight *job = scheduler->jobs->prefetched.first; job; job = job->next)
+        if (job->record && jobq__slice_equal(job->record->queue, scheduler->queues[i]) &&
+            age_of(scheduler, job->record) > wait_ms)
+            wait_ms = age_of(scheduler, job->record);
+    return wait_ms;
+}
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+/* An unreadable time, or one in the future, counts as no report. */
+static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t period_ms)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
+    const int64_t reported_ms = jobq__decode_int(&in);
+
+    return reported_ms > txn->last_read_ms || reported_ms <= txn->last_read_ms - period_ms;
+}
+
+/* Returns 1 if this worker is the one to report the queue now, 0 if not, or an error code. It does
+ * not wait for the index's claim, because the next check tries again. */
+static int claim_report(jobq__scheduler *scheduler, jobq_slice queue)
+{
+    jobq_kv_read read = {.claim_ms = CLAIM_MS};
+    jobq_slice key;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, scheduler->store, JOBQ__INDEX_QUEUE);
+    key = jobq__txn_key(&txn, JOBQ__KEY_LONG_WAIT, queue);
+    jobq__txn_prefetch(&txn, key);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if ((rc = jobq__txn_try_claim(&txn, &read)) > 0) {
+        const bool due = is_report_due(&txn, key, scheduler->settings->long_wait_ms);
+
+        if (due) {
+            jobq__encode_int(jobq__txn_encoder(&txn), txn.last_read_ms);
+            jobq__txn_put(&txn, key, jobq__txn_sealed(&txn));
+        }
+        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+        rc = jobq__txn_commit(&txn);
+        rc = rc < 0 ? rc : due && rc != JOBQ_COMMIT_CLAIM_LOST;
+    }
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+static void report(jobq__scheduler *scheduler, jobq_slice queue, int64_t wait_ms)
+{
+    const jobq__event_field data = {.key = "wait", .number = (double)wait_ms / 1000};
+
+    jobq__logger_warning(scheduler->logger,
+                         "long wait on queue \"%.*s\": its next job has been waiting for %lld s",
+                         (int)queue.n, (const char *)queue.p, (long long)(wait_ms / 1000));
+    jobq__event_queue_add(scheduler, "queue.long_wait", queue, &data, 1);
+    if (!scheduler->long_wait->undelivered_since_ms)
+        scheduler->long_wait->undelivered_since_ms = scheduler->now_ms;
+}
+
+static int check_queue(jobq__scheduler *scheduler, size_t i)
+{
+    jobq__watched_queue *watched = &scheduler->long_wait->queues[i];
+    const int64_t period_ms = scheduler->settings->long_wait_ms;
+    int64_t wait_ms;
+    int rc;
+
+    if (scheduler->now_ms < watched->quiet_until_ms)
+        return 0;
+    if ((wait_ms = measure_wait_ms(scheduler, i)) < period_ms)
+        return wait_ms < 0 ? (int)wait_ms : 0;
+    if ((rc = claim_report(scheduler, scheduler->queues[i])) > 0)
+        report(scheduler, scheduler->queues[i], wait_ms);
+    return rc;
+}
+
+/* ---- each round ------------------------------------------------------------------------------ */
+
+/* Long jobs in every child are a common cause of a long wait, and would also hold up its event. The
+ * master then starts a spare child. It gets no jobs, and autoscale.c removes it. */
+static void request_spare_child(jobq__scheduler *scheduler)
+{
+    int64_t *since_ms = &scheduler->long_wait->undelivered_since_ms;
+    bool needed;
+
+    if (!scheduler->events->first)
+        *since_ms = 0;
+    needed = *since_ms && scheduler->now_ms - *since_ms >= SPARE_CHILD_AFTER_MS;
+    if (!scheduler->children || atomic_load(&scheduler->control_block->spare) == (uint32_t)needed)
+        return;
+    atomic_store(&scheduler->control_block->spare, needed);
+    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+}
+
+/* The jobs that a pause has held up get one period to start. */
+static void record_pauses(jobq__scheduler *scheduler)
+{
+    const jobq__policy_input *input = &scheduler->input;
+
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        if (scheduler->control->paused[i] || input->control.paused || input->fetch.vetoed)
+            scheduler->long_wait->queues[i] = (jobq__watched_queue){
+                .quiet_until_ms = scheduler->now_ms + scheduler->settings->long_wait_ms};
+}
+
+void jobq__long_wait_tick(jobq__scheduler *scheduler)
+{
+    const int64_t period_ms = scheduler->settings->long_wait_ms,
+                  elapsed_ms = scheduler->now_ms - scheduler->long_wait->checked_ms;
+    int rc = 0;
+
+    if (period_ms == 0 || scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
+        return;
+    request_spare_child(scheduler);
+    record_pauses(scheduler);
+    if (elapsed_ms < period_ms / CHECKS_PER_PERIOD && elapsed_ms < CHECK_INTERVAL_MAX_MS)
+        return;
+    scheduler->long_wait->checked_ms = scheduler->now_ms;
+    for (size_t i = 0; i < scheduler->worker->queue_count && rc >= 0; i++)
+        rc = check_queue(scheduler, i);
+    /* This error must not hold up the jobs. The worker's other store calls detect an outage. */
+    if (rc < 0 && jobq__scheduler_should_log(scheduler, "long_wait", scheduler->id))
+        jobq__logger_warning(scheduler->logger, "cannot check for long waits: %s",
+                             jobq_error_message(jobq_error_last()));
+}

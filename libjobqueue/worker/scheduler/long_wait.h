@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reports queues whose next job has waited for longer than the option `long_wait` (rule N8). Each
+ * worker checks its own queues. A key in the store's index holds the time of a queue's last report,
+ * so that only one worker makes the next.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_LONG_WAIT_H
+#define JOBQ_WORKER_SCHEDULER_LONG_WAIT_H
+
+#include "worker/scheduler/state.h"
+
+/* All times are monotonic. */
+typedef struct {
+    int64_t quiet_until_ms;    /* one period after the queue was last paused */
+    int64_t runnable_since_ms; /* every check since then found blocked jobs that could start */
+} jobq__watched_queue;
+
+typedef struct jobq__long_wait {
+    jobq__watched_queue *queues; /* parallel to scheduler->queues */
+    int64_t checked_ms;
+    int64_t undelivered_since_ms; /* an event has been waiting for a child since then, or 0 */
+} jobq__long_wait;
+
+int jobq__long_wait_init(jobq__scheduler *scheduler);
+void jobq__long_wait_free(jobq__scheduler *scheduler);
+/* Call in each round. Makes store calls only when a check is due. */
+void jobq__long_wait_tick(jobq__scheduler *scheduler);
+
+#endif
