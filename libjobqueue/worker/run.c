@@ -94,6 +94,11 @@ static void flush_output(void)
         fflush(stdout);
 }
 
+static bool has_error_class(void *job, const char *name)
+{
+    return jobq__slice_equal(((const jobq_job *)job)->job_error.class_name, jobq__slice_text(name));
+}
+
 static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
 {
     jobq_outcome outcome;
@@ -107,8 +112,12 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
         jobq__signals_reset_handlers(/* all */ false);
     }
     flush_output();
-    if (!job->settled)
-        jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
+    if (job->settled)
+        return;
+    if (outcome == JOBQ_OUTCOME_FAILED &&
+        !jobq_worker_may_retry(current.worker, job, has_error_class, job, /* requested */ false))
+        outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+    jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
 }
 
 /* Runs the exit handlers that a child's jobs registered. exit() calls the newest first, so

@@ -1367,6 +1367,8 @@ final class Worker
      * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
      * @param array|string|null $dontRetry exception classes that mark the job dead without a retry
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
+     * @param array|string|null $retryOn the only exception classes that are retried; any other marks the job dead
+     * @phpstan-param non-empty-list<string>|string|null $retryOn
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
@@ -1400,7 +1402,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1420,6 +1422,8 @@ final class Worker
      * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
      * @param array|string|null $dontRetry exception classes that mark the job dead without a retry
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
+     * @param array|string|null $retryOn the only exception classes that are retried; any other marks the job dead
+     * @phpstan-param non-empty-list<string>|string|null $retryOn
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
@@ -1428,7 +1432,7 @@ final class Worker
      * @phpstan-param (callable(JobInfo, ?\Throwable): mixed)|null $failed
      * @throws \ValueError the name and version are registered already, or the worker has started
      */
-    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
+    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
     /**
      * Registers job classes that have the #[AsJob] attribute, and the schedules that they declare.
@@ -1507,6 +1511,8 @@ final class Worker
      * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
      * @param array|string|null $dontRetry exception classes that mark the job dead without a retry
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
+     * @param array|string|null $retryOn the only exception classes that are retried; any other marks the job dead
+     * @phpstan-param non-empty-list<string>|string|null $retryOn
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
@@ -1540,7 +1546,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

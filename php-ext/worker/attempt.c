@@ -23,22 +23,20 @@ static void set_outcome(php_jobq_attempt *a, jobq_outcome outcome, int64_t delay
     a->delay_ms = delay_ms;
 }
 
-/* Returns whether the class implements NotRetryable or matches the dont_retry option. */
+static bool is_instance(void *thrown, const char *name)
+{
+    zend_string *key = zend_string_init(name, strlen(name), 0);
+    zend_class_entry *ce = zend_lookup_class_ex(key, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    zend_string_release(key);
+    return ce && instanceof_function(thrown, ce);
+}
+
+/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it. */
 static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
 {
-    const char *name;
-    if (instanceof_function(thrown, php_jobq_ce_not_retryable)) {
-        return true;
-    }
-    for (size_t i = 0; (name = jobq_worker_dont_retry(a->worker->worker, a->job, i)); i++) {
-        zend_string *key = zend_string_init(name, strlen(name), 0);
-        zend_class_entry *ce = zend_lookup_class_ex(key, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
-        zend_string_release(key);
-        if (ce && instanceof_function(thrown, ce)) {
-            return true;
-        }
-    }
-    return false;
+    return instanceof_function(thrown, php_jobq_ce_not_retryable) ||
+           !jobq_worker_may_retry(a->worker->worker, a->job, is_instance, thrown,
+                                  instanceof_function(thrown, php_jobq_ce_retry_after));
 }
 
 /* Also searches the previous exceptions, because a library may have wrapped the timeout. */

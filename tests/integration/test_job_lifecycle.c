@@ -92,6 +92,9 @@ static const outcome_case cases[] = {
      "dead not_retryable 1 0 0: failed"},
     {"E2", "fail", 0, "tries=2", "dont_retry=Other", "dont_retry=TestError", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
+    {"E2", "fail", 0, "tries=5", "", "retry_on=Other", 1, "dead not_retryable 1 0 0: failed"},
+    {"E2", "fail", 0, "tries=2", "retry_on=TestError", "retry_on=Other", 2,
+     "dead attempts_exhausted 2 0 0: failed failed"},
     {"E2", "fail", 0, "tries=2 retry_until=300", "", "", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
     /* retry_until does not prevent the first attempt */

@@ -65,7 +65,7 @@ typedef struct {
     bool fail_on_timeout;
     jobq__backoff backoff;
     double jitter;
-    jobq__names dont_retry;
+    jobq__names dont_retry, retry_on;
     int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
     int64_t async_concurrency; /* handler (Python) */
     /* worker */

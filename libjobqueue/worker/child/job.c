@@ -146,7 +146,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     const uint64_t delivery_number = delivery_of(job);
     const int64_t now_us = jobq__clock_mono_us();
     jobq__result_message result = {.delivery = delivery_number,
-                                   .outcome = jobq__worker_adjust_outcome(worker, job, outcome),
+                                   .outcome = outcome,
                                    .delay_ms = delay_ms,
                                    .ran_us = -1,
                                    .ended_mono_ms = now_us / 1000};

@@ -77,27 +77,29 @@ static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
     return job->has_resolved_options ? worker->resolved_conf : NULL;
 }
 
-const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *job, size_t i)
+static bool is_listed(const jobq__names *list, bool (*is_instance)(void *, const char *),
+                      void *exception)
 {
-    const jobq_conf *conf = conf_for(worker, job);
-
-    if (!conf || !jobq__conf_is_set(conf, dont_retry))
-        conf = worker->run_conf ? worker->run_conf : worker->conf;
-    return i < conf->s.dont_retry.count ? conf->s.dont_retry.names[i] : NULL;
+    for (size_t i = 0; i < list->count; i++)
+        if (is_instance(exception, list->names[i]))
+            return true;
+    return false;
 }
 
-jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
-                                         jobq_outcome outcome)
+bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
+                           bool (*is_instance)(void *exception, const char *class_name),
+                           void *exception, bool requested)
 {
-    const jobq_slice thrown = job->job_error.class_name;
-    const char *name;
+    const jobq_conf *own = conf_for(worker, job);
+    const jobq_conf *shared = worker->run_conf ? worker->run_conf : worker->conf;
+    const jobq_conf *denies = own && jobq__conf_is_set(own, dont_retry) ? own : shared;
+    const jobq_conf *allows = own && jobq__conf_is_set(own, retry_on) ? own : shared;
 
-    for (size_t i = 0; outcome == JOBQ_OUTCOME_FAILED && thrown.n > 0 &&
-                       (name = jobq_worker_dont_retry(worker, job, i)) != NULL;
-         i++)
-        if (jobq__slice_equal(thrown, jobq__slice_text(name)))
-            return JOBQ_OUTCOME_NOT_RETRYABLE;
-    return outcome;
+    if (is_listed(&denies->s.dont_retry, is_instance, exception))
+        return false;
+    /* retry_on lists the exceptions of the handler, not those of its failure hook. */
+    return requested || allows->s.retry_on.count == 0 || jobq__queue_is_internal(job->queue) ||
+           is_listed(&allows->s.retry_on, is_instance, exception);
 }
 
 bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)

@@ -18,9 +18,6 @@ const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
  * registered handlers. */
 uint16_t jobq__handler_concurrency(const jobq_conf *conf);
 uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
-/* Turns a failure into JOBQ_OUTCOME_NOT_RETRYABLE if its class is listed in dont_retry. */
-jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
-                                         jobq_outcome outcome);
 /* Whether the job's interruption makes this process unfit for further jobs. The tag range
  * identifies the processes that the job may have started (subprocess.h). */
 bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag);

@@ -195,15 +195,12 @@ class Attempt:
         return any(isinstance(e, (cls, asyncio.CancelledError)) for e in exception_chain(error))
 
     def _is_not_retryable(self, error: BaseException) -> bool:
-        """Returns whether the error is a NotRetryable or matches the dont_retry option."""
+        """Returns whether the error is a NotRetryable, or dont_retry or retry_on excludes it."""
         if isinstance(error, NotRetryable):
             return True
-        names = set(self.core.dont_retry(self.job))
-        if not names:
-            return False
-        return any(
-            names & {cls.__name__, cls.__qualname__, class_name(cls)} for cls in type(error).__mro__
-        )
+        classes = type(error).__mro__
+        names = {name for c in classes for name in (c.__name__, c.__qualname__, class_name(c))}
+        return not self.core.may_retry(self.job, names, isinstance(error, RetryAfter))
 
     def _store_result(self, result: Any) -> None:
         """Records the result. If that fails, the error is logged and the job is still done."""

@@ -119,6 +119,18 @@ static void test_run_options_override_constructor(void **state)
     jobq_conf_free(overrides);
 }
 
+static bool is_same_name(void *thrown, const char *name)
+{
+    return strcmp(thrown, name) == 0;
+}
+
+static bool may_retry(const jobq_worker *worker, const jobq_job *job, char thrown)
+{
+    char name[] = {thrown, 0};
+
+    return jobq_worker_may_retry(worker, job, is_same_name, name, /* requested */ false);
+}
+
 /* The handler's option overrides the worker's. */
 static void test_dont_retry(void **state)
 {
@@ -131,12 +143,12 @@ static void test_dont_retry(void **state)
     assert_ok(jobq_worker_new(f->queue, worker_conf, &worker));
     assert_ok(jobq_worker_handle(worker, "own", 3, /* version */ 1, handler_conf));
     assert_ok(jobq_worker_handle(worker, "plain", 5, /* version */ 1, NULL));
-    assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "H");
-    assert_null(jobq_worker_dont_retry(worker, &job, 1));
+    assert_false(may_retry(worker, &job, 'H'));
+    assert_true(may_retry(worker, &job, 'W'));
     job.name = jobq__slice("plain", 5);
-    assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "W");
+    assert_false(may_retry(worker, &job, 'W'));
     job.name = jobq__slice("unknown", 7);
-    assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "W");
+    assert_false(may_retry(worker, &job, 'W'));
     assert_int_equal(jobq_worker_handler_index(worker, &job), -1);
     assert_false(jobq_worker_maps_as_objects(worker, &job));
     jobq_worker_free(worker);

@@ -43,11 +43,13 @@ JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_jo
 /* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
  * hook, a handler with the same name and another version also matches. */
 JOBQ_API int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job);
-/* jobq_worker_dont_retry returns the i-th class name of the job's effective `dont_retry` option, or
- * NULL if `i` is out of range. The library compares names exactly, so the binding must check for
- * subclasses. jobq_worker_maps_as_objects reports the handler's `maps` option. */
-JOBQ_API const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *job,
-                                            size_t i);
+/* Returns whether the options `dont_retry` and `retry_on` allow a retry after the job's exception.
+ * `is_instance` reports whether `exception` has the named class or a subclass of it. `requested`
+ * means that the exception asks for a retry, so that `retry_on` need not list it. @since 0.1 */
+JOBQ_API bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
+                                    bool (*is_instance)(void *exception, const char *class_name),
+                                    void *exception, bool requested);
+/* Reports the handler's `maps` option. */
 JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job);
 /* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
  * the hooks. Call this before the worker starts. @since 0.1 */

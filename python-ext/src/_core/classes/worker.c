@@ -154,20 +154,28 @@ static PyObject *worker_listen(core_worker *self, PyObject *event)
     return name ? core_none_or_raise(self->state, jobq_worker_listen(self->worker, name)) : NULL;
 }
 
-/* dont_retry(job) -> the names of the exception classes that the job is not retried for */
-static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
+static bool has_name(void *names, const char *name)
 {
-    const char *name;
+    PyObject *key = PyErr_Occurred() ? NULL : core_str_or_none(name);
+    const bool found = key && PySet_Contains(names, key) == 1;
+    Py_XDECREF(key);
+    return found;
+}
+
+/* may_retry(job, class_names, requested): jobq_worker_may_retry() for an exception whose class and
+ * base classes have this set of names. */
+static PyObject *worker_may_retry(core_worker *self, PyObject *args)
+{
     core_job *job;
-    if (!PyArg_ParseTuple(args, "O!:dont_retry", self->state->job_type, &job) ||
+    PyObject *names;
+    int requested;
+    if (!PyArg_ParseTuple(args, "O!O!p:may_retry", self->state->job_type, &job, &PySet_Type, &names,
+                          &requested) ||
         !core_job_check_not_ended(job)) {
         return NULL;
     }
-    PyObject *names = PyList_New(0);
-    for (size_t i = 0; names && (name = jobq_worker_dont_retry(self->worker, job->job, i)); i++) {
-        core_list_add(&names, core_str_or_none(name));
-    }
-    return names;
+    const bool retries = jobq_worker_may_retry(self->worker, job->job, has_name, names, requested);
+    return PyErr_Occurred() ? NULL : PyBool_FromLong(retries);
 }
 
 /* ---- control and status ---------------------------------------------------------------------- */
@@ -306,7 +314,7 @@ static PyMethodDef methods[] = {
     {"configure", METHOD(core_worker_configure), METH_O, NULL},
     {"set_restart_mark", METHOD(worker_set_restart_mark), METH_VARARGS, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
-    {"dont_retry", METHOD(worker_dont_retry), METH_VARARGS, NULL},
+    {"may_retry", METHOD(worker_may_retry), METH_VARARGS, NULL},
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},
     {"next", METHOD(core_worker_next), METH_NOARGS, NULL},
     {"poll", METHOD(core_worker_poll), METH_NOARGS, NULL},
