@@ -8,7 +8,7 @@ from dataclasses import InitVar, dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum, Flag, StrEnum
-from pathlib import PurePath, PurePosixPath
+from pathlib import Path, PurePath, PurePosixPath
 from typing import (
     TYPE_CHECKING,
     Annotated,
@@ -181,6 +181,20 @@ def seen_tree() -> Tree:
         (Nested, [Decimal(1), [Decimal(2)]], ["1", ["2"]]),
         ("Collection[date]", [DAY], ["2020-01-02"]),  # imported only for type checkers
         (Any, {"a": [1]}, {"a": [1]}),
+        (Path, Path("a.pdf"), "a.pdf"),
+        (PurePosixPath, PurePosixPath("/a"), "/a"),
+        (datetime | None, datetime(2020, 1, 2), "2020-01-02T00:00:00"),
+        (date | datetime, datetime(2020, 1, 2), "2020-01-02T00:00:00"),
+        # A tag gives the type where the annotation does not.
+        (dict, {1: [DAY, NOW]}, {1: [{"$py:date": "2020-01-02"}, NOW]}),
+        (list, [datetime(2020, 1, 2)], [{"$py:datetime": "2020-01-02T00:00:00"}]),
+        (Any, [Path("a"), KEY], [{"$py:Path": "a"}, {"$py:UUID": KEY_TEXT}]),
+        (Any, {"$py:date": "text"}, {"$py:dict": ["$py:date", "text"]}),
+        (Any, {"$py:dict": Decimal(1)}, {"$py:dict": ["$py:dict", {"$py:Decimal": "1"}]}),
+        (str | UUID, KEY, {"$py:UUID": KEY_TEXT}),
+        (Path | str, Path("a"), {"$py:Path": "a"}),
+        (Path | str, "a", "a"),
+        (datetime | str, "2020-01-02", "2020-01-02"),
     ],
 )
 def test_round_trip(queue: Queue, annotation: Any, value: Any, stored: Any) -> None:
@@ -243,7 +257,6 @@ def endless_tree() -> Tree:
         (Filter, {}, "", '"day" is missing'),
         (Literal[1], True, "", "expects Literal[1], got bool"),
         (int | None, "7", "", "expects int | None, got str"),
-        (str | UUID, KEY, "", "would arrive as str"),
         (UUID | str, KEY_TEXT, "", "would arrive as UUID"),
         (str | Colour, Colour.RED, "", "would arrive as str"),
         (list[int] | set[int], {1}, "", "would arrive as list[int]"),
@@ -265,6 +278,8 @@ def test_push_rejects_a_mismatch(
         (int, "7", 'payload.value: the task "t" expects int, got str'),
         (Mode, "live", "expects Mode, got str ('live')"),
         (UUID, "x", "expects UUID, got str"),
+        (Any, {"$py:date": 1}, "expects date, got int"),
+        (Any, {"$py:dict": 1}, "requires a key and a value"),
         (Decimal, "x", "not a decimal number"),
         (Decimal, 1.1, "expects Decimal, got float"),
         (timedelta, 1e300, "expects timedelta, got float"),

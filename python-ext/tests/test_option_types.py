@@ -23,7 +23,7 @@ TIME = "a number, a string or a time"
         ("track", 1, BOOL, "int"),
         ("idempotent", "yes", BOOL, "str"),
         ("unique", 5, STRING, "int"),
-        ("unique", True, STRING, "bool"),
+        ("group", True, STRING, "bool"),
         ("unique", ["a"], STRING, "list"),
         ("queue", 3, STRING, "int"),
         ("on_duplicate", 3, STRING, "int"),

@@ -15,7 +15,7 @@ from jobqueue import _core
 
 GOOD = """
 import asyncio
-from jobqueue import Job, JobInfo, Queue, State, Task, Worker, task
+from jobqueue import Job, JobHandle, JobInfo, Queue, State, Task, Worker, task
 
 @task("invoice.send", queue="mail", tries=5, backoff=[10, 60])
 def send_invoice(job: Job, invoice: int, to: str = "ada") -> bool:
@@ -24,6 +24,14 @@ def send_invoice(job: Job, invoice: int, to: str = "ada") -> bool:
 @task("log.trim")
 async def trim(days: int) -> None:
     await asyncio.sleep(days)
+
+@task
+async def count(job: Job, word: str) -> int:
+    return len(word)
+
+@task(retry_on=[OSError, "shop.Busy"], unique=True, track=True)
+def double(n: int) -> int:
+    return 2 * n
 
 def plain(job: Job, payload: object) -> None: ...
 
@@ -35,7 +43,11 @@ worker: Worker = Worker(queue, tasks=[send_invoice, trim], processes=4).handle("
 code: int = worker.run(["high", "default"], stop_when_empty=True)
 info: JobInfo | None = queue.find(a)
 jobs: list[JobInfo] = queue.jobs("default", State.DEAD)
-async def main() -> str:
+handle: JobHandle[int] = count.delay("a")
+total: int = handle.wait() + double.get_handle(handle.id).wait(5) + double(1)
+async def main(job: Job) -> str:
+    print(await count(job, "a") + await (await count.adelay("a")).await_())
+    await trim(1)
     return await queue.apush("a", {"n": 1}, delay=1)
 """
 # invalid line -> the error code that mypy must report
@@ -46,6 +58,15 @@ BAD = {
     "send_invoice.push(invoice=7)": "call-arg",
     "queue.push(7)": "arg-type",
     "asyncio.run(queue.apush(7))": "arg-type",
+    'double("two")': "arg-type",
+    'text: str = count.delay("a").wait()': "assignment",
+    'task("a", trys=3)': "call-overload",
+    'task("a", tries="3")': "call-overload",
+    "double.using(dely=3)": "call-arg",
+    'double.using(on_duplicate="drop")': "arg-type",
+    "Worker(queue, procesess=3)": "call-arg",
+    'worker.run(once="yes")': "arg-type",
+    'worker.handle("y", plain, max_retries=3)': "call-arg",
 }
 
 
@@ -64,6 +85,7 @@ def mypy(directory: Path, source: str, *options: str) -> subprocess.CompletedPro
             "-m",
             "mypy",
             "--strict",
+            "--enable-incomplete-feature=Unpack",  # for mypy before 1.7
             "--cache-dir",
             str(directory / "cache"),
             *options,
@@ -99,6 +121,8 @@ def test_stub_matches_the_module(directory: Path) -> None:
     # The stub cannot use @disjoint_base, because older versions of mypy reject that decorator.
     knows_decorator = hasattr(stubtest.parse_options(["jobqueue"]), "ignore_disjoint_bases")
     options = ["--ignore-disjoint-bases"] if knows_decorator else []
+    (directory / "mypy.ini").write_text("[mypy]\nenable_incomplete_feature = Unpack\n")
+    options.append("--mypy-config-file=mypy.ini")
     result = subprocess.run(
         [sys.executable, "-m", "mypy.stubtest", *options, "jobqueue._core"],
         capture_output=True,

@@ -300,13 +300,6 @@ def test_callables_of_every_kind(queue: Queue, handler: Callable[..., Any], expe
     assert worker.run_next() and queue.find(id) is None and payloads == [[expected]]
 
 
-def test_task_requires_a_name() -> None:
-    """Other libraries allow a bare @task. Here the name is required, because it identifies the
-    job."""
-    with pytest.raises(TypeError, match="requires a job name"):
-        task(print)  # type: ignore[arg-type]
-
-
 def test_misspelled_event_gets_a_suggestion(queue: Queue) -> None:
     with pytest.raises(ValueError, match='did you mean "job.processed"'):
         Worker(queue, processes=0).on("job.proccessed", must_not_run)

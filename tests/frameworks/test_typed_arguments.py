@@ -73,9 +73,31 @@ def test_model_is_stored_as_a_map_and_rebuilt() -> None:
         "tags": ["a", "b"],
         "scan": b"\xff",
         "link": "https://example.com/",
+        "$py:unset": ["key", "due", "sent", "grace", "tags", "scan", "link", "lines.0.mode"],
     }
     days = RootModel[list[date]]([DAY])
     assert result_of(send, invoice, days) == (invoice, days)
+
+
+class Patch(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    name: str = None
+    email: str | None = None
+    key: UUID = Field(default_factory=uuid4)
+    seen: list[datetime] = []
+    children: dict[int, list[Patch]] = {}
+
+
+def test_unset_fields_stay_unset_and_keep_their_values() -> None:
+    @task("update")
+    def update(patches: RootModel[list[Patch]], patch: Patch) -> Any:
+        return patches.root[0], patch
+
+    patch = Patch(email=None, children={1: [Patch(name="Ada")]})
+    patch.seen.append(datetime(2020, 1, 2))
+    for received in result_of(update, RootModel[list[Patch]]([patch]), patch):
+        assert received.model_dump(exclude_unset=True) == patch.model_dump(exclude_unset=True)
+        assert received.model_dump() == patch.model_dump()
 
 
 def test_invalid_model_is_undecodable() -> None:

@@ -7,6 +7,7 @@ load ../helpers
 @test "functions stay within the length and complexity limits" { "$ROOT/tools/check-budgets"; }
 @test "every copy of the version number agrees with version.h" { "$ROOT/tools/check-version"; }
 @test "the option and error references are up to date" { "$ROOT/tools/gen-docs" --check; }
+@test "the types of the Python options are up to date" { "$ROOT/tools/gen-python-options" --check; }
 @test "the command reference is up to date" { "$ROOT/tools/gen-commands" --check; }
 
 @test "the layering check finds a cycle of calls that the includes do not show" {

@@ -34,7 +34,7 @@ format() {
 check_python_format() { python_files | xargs black --check -l 100 -t py311; }
 python_types() {
     cd "$ROOT/examples/python" &&
-        MYPYPATH=$ROOT/python-ext/src:. "$PYTHON" -m mypy --strict --cache-dir "$BUILD/mypy" -p jobqueue -p shop
+        MYPYPATH=$ROOT/python-ext/src:. "$PYTHON" -m mypy --strict --enable-incomplete-feature=Unpack --cache-dir "$BUILD/mypy" -p jobqueue -p shop
 }
 check_c_format() { c_files | xargs clang-format --dry-run -Werror; }
 

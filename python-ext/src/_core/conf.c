@@ -5,6 +5,55 @@
  */
 #include "codec/codec.h"
 
+#include <jobqueue/sys/array.h>
+
+static const struct {
+    const char *name, *hint;
+} celery_options[] = {
+    {"acks_late", "omit it, because a job is always acknowledged after it has run"},
+    {"autoretry_for", "use retry_on"},
+    {"autoscale", "use processes and max_processes"},
+    {"base", "use Worker.middleware() or the option failed"},
+    {"bind", "annotate the task's first parameter as Job"},
+    {"concurrency", "use the worker option processes, or Queue.limit()"},
+    {"countdown", "use delay"},
+    {"default_retry_delay", "use backoff"},
+    {"dont_autoretry_for", "use dont_retry"},
+    {"eta", "use at"},
+    {"headers", "use context"},
+    {"ignore_result", "a result is kept only with track=True"},
+    {"link", "use Queue.chain()"},
+    {"link_error", "use the option failed, or catch in Queue.chain()"},
+    {"max_memory_per_child", "use memory, in megabytes"},
+    {"max_retries", "use tries, which includes the first attempt"},
+    {"max_tasks_per_child", "use recycle_jobs"},
+    {"prefetch_multiplier", "use prefetch"},
+    {"rate_limit", "use Queue.limit()"},
+    {"reject_on_worker_lost", "omit it, because a job is retried after a crash"},
+    {"retry_backoff", "use backoff=\"exponential:BASE,CAP\""},
+    {"retry_backoff_max", "use backoff=\"exponential:BASE,CAP\""},
+    {"retry_jitter", "use jitter"},
+    {"retry_kwargs", "use tries and backoff"},
+    {"routing_key", "use queue"},
+    {"serializer", "omit it, and annotate the task's parameters"},
+    {"soft_time_limit", "use timeout"},
+    {"task_id", "use id"},
+    {"throws", "use dont_retry"},
+    {"time_limit", "use timeout, and the worker option timeout_grace"},
+    {"track_started", "omit it, because a running job always has the state reserved"},
+};
+
+/* Replaces the error for an unknown option if Celery has an option of that name. */
+static void add_celery_hint(jobq_conf *conf, const char *name)
+{
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(celery_options); i++) {
+        if (strcmp(name, celery_options[i].name) == 0 && jobq_conf_check(conf, name) < 0) {
+            PyErr_Format(PyExc_ValueError, "unknown option \"%s\" (from Celery); %s", name,
+                         celery_options[i].hint);
+        }
+    }
+}
+
 /* Validates only the option's name, for values that may never reach the library. */
 static bool check_option(core_state *state, jobq_conf *conf, const char *name)
 {
@@ -185,7 +234,11 @@ static bool set_value(core_state *state, jobq_conf *conf, const char *name, PyOb
 bool core_conf_set(core_state *state, jobq_conf *conf, PyObject *key, PyObject *value)
 {
     const char *name = core_read_cstring(key, "option name");
-    return name && set_value(state, conf, name, value);
+    const bool ok = name && set_value(state, conf, name, value);
+    if (name && !ok) {
+        add_celery_hint(conf, name);
+    }
+    return ok;
 }
 
 bool core_conf_set_all(core_state *state, jobq_conf *conf, PyObject *options)

@@ -32,6 +32,7 @@ from .errors import (
     UncommittedTransaction,
     WaitTimeout,
 )
+from .handles import JobHandle
 from .pools import check_pools, run_pools
 from .queue import Queue
 from .records import Event, FlowInfo, JobInfo, State, Stats
@@ -46,6 +47,7 @@ __all__ = [
     "GuardFailed",
     "Job",
     "JobDead",
+    "JobHandle",
     "JobInfo",
     "JobStop",
     "JobTimeout",

@@ -11,6 +11,7 @@ import dataclasses
 import datetime
 import decimal
 import inspect
+import pathlib
 import sys
 import typing
 import uuid
@@ -35,9 +36,11 @@ _WELL_KNOWN: dict[str, Any] = {
     "Any": Any,
     "Decimal": decimal.Decimal,
     "Job": Job,
+    "Path": pathlib.Path,
     "UUID": uuid.UUID,
     "decimal": decimal,
     "jobqueue": sys.modules[__package__ or ""],
+    "pathlib": pathlib,
     "uuid": uuid,
 }
 

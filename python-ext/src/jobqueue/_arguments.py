@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Checks and converts a task's arguments according to the annotations of its parameters."""
+"""Checks and converts a task's arguments and result according to its annotations."""
 from __future__ import annotations
 
 import collections
@@ -11,6 +11,7 @@ from collections import abc
 from collections.abc import Callable, Iterable
 from enum import Enum
 from inspect import Parameter
+from pathlib import PurePath
 from typing import Any, TypeVar
 
 from . import _converters as converters
@@ -45,9 +46,9 @@ _registered: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], Any]]] 
 def register_type(
     cls: type[T], *, encode: Callable[[T], Any], decode: Callable[[type[T], Any], T]
 ) -> None:
-    """Allows `cls` and its subclasses as the types of task parameters, also inside other types.
+    """Allows `cls` and its subclasses in the annotations of tasks, also inside other types.
 
-        register_type(PurePath, encode=str, decode=lambda cls, text: cls(text))
+        register_type(Fraction, encode=str, decode=lambda cls, text: cls(text))
 
     encode(value) returns a payload value. decode(declared_class, stored) rebuilds the argument.
     Both reject a value by raising ValueError or TypeError: the push then fails, or the job becomes
@@ -138,6 +139,8 @@ class _Builder:
             return STANDARD[cls]
         if cls in _COLLECTIONS or cls in _MAPPINGS:
             return self._container(annotation, cls, scope)
+        if issubclass(cls, PurePath):
+            return converters.FilePath(cls)
         if issubclass(cls, Enum):
             return converters.Enumeration(cls)
         if hasattr(cls, "__pydantic_root_model__"):  # any BaseModel, without importing pydantic
@@ -234,7 +237,7 @@ def _required_by_constructor(cls: type, fields: list[str]) -> set[str]:
 
 
 class Arguments:
-    """The conversion of one task's arguments. It is thread-safe.
+    """The conversion of one task's arguments and result. It is thread-safe.
 
     An annotation is evaluated when its parameter first has a value, so it can name a class that is
     defined after the task. An unsupported annotation raises TypeError at that time.
@@ -244,16 +247,15 @@ class Arguments:
         self._task = task
         self._scope = function_scope(function)
         self._named: dict[str, Converter] = {}
-        self._others = ANY  # converts the dict of the arguments that **kwargs receives
+        self._others: Converter = ANY  # converts the dict of the arguments that **kwargs receives
         for p in parameters:
-            converter = ANY
-            if p.annotation is not Parameter.empty:
-                converter = Lazy(p.name, functools.partial(self._build, p))
+            converter = Lazy(p.name, functools.partial(self._build, p))
             if p.kind is Parameter.VAR_KEYWORD:
                 self._others = converter
             elif p.kind is not Parameter.VAR_POSITIONAL:
                 self._named[p.name] = converter
-        self.annotated = any(c is not ANY for c in (*self._named.values(), self._others))
+        returned = signature(function).return_annotation
+        self._result = Lazy("result", lambda: _Builder().build(returned, self._scope))
 
     def _build(self, parameter: Parameter) -> Converter:
         annotation = self._scope.evaluate(parameter.annotation)
@@ -276,6 +278,14 @@ class Arguments:
         """Returns the stored form of the named parameter's value."""
         return self._apply(self._named[name], name, value, False)
 
+    def encode_result(self, value: Any) -> Any:
+        """Returns the stored form of a return value. Raises PayloadError for a mismatch."""
+        return self._apply(self._result, None, value, False)
+
+    def decode_result(self, stored: Any) -> Any:
+        """Returns the return value for a stored result. Raises PayloadError for a mismatch."""
+        return self._apply(self._result, None, stored, True)
+
     def _convert(self, values: dict[str, Any], decoding: bool) -> dict[str, Any]:
         result, others = {}, {}
         for name, value in values.items():
@@ -288,7 +298,8 @@ class Arguments:
         return result
 
     def _apply(self, converter: Converter, name: str | None, value: Any, decoding: bool) -> Any:
-        """Converts one argument, or those of **kwargs if `name` is None."""
+        """Converts one argument or, if `name` is None, those of **kwargs or the result."""
+        is_result = converter is self._result
         try:
             return converter.decode(value) if decoding else converter.encode(value)
         except Mismatch as mismatch:
@@ -296,10 +307,10 @@ class Arguments:
         except RecursionError:
             problem, keys, cause = "got a value that contains itself or is too deep", [], None
         except TypeError as error:
-            raise TypeError(
-                f'task "{self._task}", parameter "{name or converter.name}": {error}'
-            ) from error.__cause__
-        path = ".".join(str(key)[:200] for key in ("payload", name, *keys) if key is not None)
+            subject = "return type" if is_result else f'parameter "{name or converter.name}"'
+            raise TypeError(f'task "{self._task}", {subject}: {error}') from error.__cause__
+        root = "result" if is_result else "payload"
+        path = ".".join(str(key)[:200] for key in (root, name, *keys) if key is not None)
         path = "".join(c if c.isprintable() else "?" for c in path)
         message = f'the task "{self._task}" {problem}'
-        raise payload_error(message, path, undecodable=decoding) from cause
+        raise payload_error(message, path, undecodable=decoding and not is_result) from cause

@@ -61,6 +61,7 @@ class Attempt:
         self.handler_index = handler_index
         self.decode_error = decode_error
         self.handler: Callback | None = None
+        self.declared_task: Task[..., Any] | None = None  # converts the handler's result
         self.failure_hook: Callback | None = None
         self.outcome = _core.OUTCOME_DONE
         self.delay_ms = -1  # before the next attempt; -1 uses the backoff
@@ -206,7 +207,8 @@ class Attempt:
         """Records the result. If that fails, the error is logged and the job is still done."""
         if result is None:
             return
-        error = self.job._set_result(result)
+        task = self.declared_task
+        error = self.job._set_result(result, task._arguments.encode_result if task else None)
         if error is not None:
             cause = str(error).removeprefix("result: ")
             log.error("the result of %s %s cannot be stored: %s", self.job.name, self.job.id, cause)
@@ -239,6 +241,7 @@ class Attempt:
         if self.handler_index >= 0:
             self.handler = worker._handlers[self.handler_index].function
             self.failure_hook = worker._handlers[self.handler_index].failed
+            self.declared_task = worker._handlers[self.handler_index].task
             return True
         if worker._resolver is not None:
             ok, handler = self.runner.call(worker._resolver, self.job.name)
@@ -267,6 +270,7 @@ class Attempt:
             if handler.version != self.job.version and not isinstance(self, FailureHookAttempt):
                 self._set_outcome(_core.OUTCOME_UNSUPPORTED_VERSION)
                 return False
+            self.declared_task = handler
             self.failure_hook, concurrent, options = split_options(
                 handler.name, handler.function, handler.options
             )

@@ -2,21 +2,25 @@
 """Converters between values of one declared type and the language-neutral values of a payload.
 
 _arguments.py selects the converter for an annotation. doc/reference/payload.md specifies the
-stored forms. A payload never names a class: only annotations determine what is constructed.
+stored forms. A payload cannot name a class. Only the classes in annotations and those in _TAGGED
+are constructed.
 """
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import dataclasses
 import decimal
 import functools
 import importlib
+import operator
 import reprlib
 from collections import abc
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from pathlib import Path, PurePath
 from typing import Any
 from uuid import UUID
 
@@ -59,7 +63,7 @@ def _sorted(items: list[Any]) -> list[Any]:
 
 
 class Converter:
-    """The base class. It leaves values unchanged, which is the conversion for Any."""
+    """The base class. It leaves values unchanged."""
 
     name = "Any"  # the declared type, for messages
     cls: Any = object  # the class of the declared values
@@ -75,9 +79,6 @@ class Converter:
 
     def mismatch(self, value: Any, reason: object = None) -> Mismatch:
         return Mismatch(self.name, type_name(value) + (f" ({reason})" if reason else ""))
-
-
-ANY = Converter()
 
 
 class Lazy(Converter):
@@ -161,6 +162,44 @@ class Functions(Converter):
         return result
 
 
+class DateTime(Converter):
+    """An aware datetime is a timestamp. A naive one is a string, because it names no instant."""
+
+    name, cls, stored = "datetime", datetime, datetime
+
+    def encode(self, value: Any) -> Any:
+        if not isinstance(value, datetime):
+            raise self.mismatch(value)
+        return value.isoformat() if value.utcoffset() is None else value
+
+    def decode(self, value: Any) -> Any:
+        if isinstance(value, datetime):
+            return value
+        try:
+            return datetime.fromisoformat(value)
+        except (ValueError, TypeError):
+            raise self.mismatch(value) from None
+
+
+class FilePath(Converter):
+    """A path of pathlib, stored as a string."""
+
+    stored = ()  # so that a string stays a string in `Path | str`
+
+    def __init__(self, cls: type[PurePath]) -> None:
+        self.name, self.cls = cls.__name__, cls
+
+    def encode(self, value: Any) -> Any:
+        if not isinstance(value, self.cls):
+            raise self.mismatch(value)
+        return str(value)
+
+    def decode(self, value: Any) -> Any:
+        if not isinstance(value, str):
+            raise self.mismatch(value)
+        return self.cls(value)
+
+
 def _encode_decimal(value: Decimal) -> str:
     # Other languages' decimal libraries often reject an exponent, so only extreme values have one.
     return format(value, "f") if abs(value.adjusted()) < 100 else str(value)
@@ -201,7 +240,9 @@ def _decode_timedelta(value: float) -> timedelta:
 STANDARD: dict[type, Converter] = {
     converter.cls: converter
     for converter in (
-        *map(Native, (NoneType, bool, int, float, str, bytes, datetime)),
+        *map(Native, (NoneType, bool, int, float, str, bytes)),
+        DateTime(),
+        FilePath(Path),
         Functions(UUID, str, to_stored=str, from_stored=UUID),
         Functions(Decimal, (str, int), to_stored=_encode_decimal, from_stored=_decode_decimal),
         Functions(date, str, to_stored=_encode_date, from_stored=date.fromisoformat),
@@ -213,7 +254,68 @@ STANDARD: dict[type, Converter] = {
 }
 
 
-def stored_form(value: Any, other: Callable[[Any], Any] = ANY.encode) -> Any:
+# ---- values without a declared type ----------------------------------------------------------
+
+# Where no annotation determines the type, a value of these classes is stored as {tag: stored form}.
+# datetime precedes its base class date.
+_TAGGED = {
+    f"$py:{cls.__name__}": STANDARD[cls]
+    for cls in (datetime, date, time, timedelta, UUID, Decimal, Path)
+}
+_ESCAPED = "$py:dict"  # the tag of an application's dict that looks like a tagged value
+_SCALARS = frozenset((NoneType, bool, int, float, str, bytes))
+
+
+def _tag(value: Any) -> dict[str, Any] | None:
+    """Returns the tagged form of a value, or None if its class has none."""
+    for tag, converter in _TAGGED.items():
+        if isinstance(value, converter.cls):
+            return {tag: converter.encode(value)}
+    return None
+
+
+def _is_tagged(value: Any) -> bool:
+    if not isinstance(value, dict) or len(value) != 1:
+        return False
+    return _ESCAPED in value or next(iter(value)) in _TAGGED
+
+
+class Untyped(Converter):
+    """A value without a declared type. The payload's encoder rejects classes that are unknown."""
+
+    def encode(self, value: Any) -> Any:
+        if type(value) in _SCALARS or isinstance(value, datetime) and value.utcoffset() is not None:
+            return value
+        if dataclasses.is_dataclass(type(value)):
+            value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        if isinstance(value, Enum):
+            return self.encode(value.value)
+        if not isinstance(value, (dict, list, tuple)):
+            return _tag(value) or value
+        stored = self._convert(self.encode, value)
+        return {_ESCAPED: list(stored.popitem())} if _is_tagged(stored) else stored
+
+    def decode(self, value: Any) -> Any:
+        if not _is_tagged(value):
+            return self._convert(self.decode, value) if isinstance(value, (dict, list)) else value
+        ((tag, stored),) = value.items()
+        if tag in _TAGGED:
+            return _TAGGED[tag].decode(stored)
+        if isinstance(stored, list) and len(stored) == 2 and isinstance(stored[0], str):
+            return {stored[0]: self.decode(stored[1])}
+        raise self.mismatch(value, f"{_ESCAPED} requires a key and a value")
+
+    @staticmethod
+    def _convert(convert: Callable[[Any], Any], items: Any) -> Any:
+        if isinstance(items, dict):
+            return {k: v if type(v) in _SCALARS else _at(k, convert, v) for k, v in items.items()}
+        return [v if type(v) in _SCALARS else _at(i, convert, v) for i, v in enumerate(items)]
+
+
+ANY = Untyped()
+
+
+def stored_form(value: Any, other: Callable[[Any], Any] = lambda value: value) -> Any:
     """Encodes a value according to its own class. `other` encodes values of unknown classes."""
     if isinstance(value, Enum):
         return stored_form(value.value, other)
@@ -295,9 +397,7 @@ class Collection(Converter):
         return self._concrete(self._convert(self._item.decode, value))
 
     def _convert(self, convert: Callable[[Any], Any], items: Any) -> list[Any]:
-        if self._item is ANY or (
-            type(self._item) is Native and set(map(type, items)) == {self._item.cls}
-        ):
+        if type(self._item) is Native and set(map(type, items)) == {self._item.cls}:
             return list(items)  # avoids two calls for each element of a long list of ids
         return [_at(index, convert, item) for index, item in enumerate(items)]
 
@@ -426,8 +526,36 @@ class Record(Converter):
             raise self.mismatch(value, f"unknown field {min(map(reprlib.repr, unknown))}")
 
 
+_UNSET = "$py:unset"  # the key that lists the stored fields that were not set explicitly
+
+
+def _model_fields(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, Any, str]]:
+    """Yields (path in the stored form, model, name) for the fields of all models in a value."""
+    items: Iterable[tuple[Any, Any]] = ()
+    if getattr(type(value), "__pydantic_root_model__", False):
+        yield from _model_fields(value.root, path)
+    elif hasattr(type(value), "__pydantic_root_model__"):
+        items = list(value)
+        yield from (((*path, name), value, name) for name, _ in items)
+    elif dataclasses.is_dataclass(type(value)):
+        items = ((field.name, getattr(value, field.name)) for field in dataclasses.fields(value))
+    elif isinstance(value, abc.Mapping):
+        items = ((stored_form(key, str), item) for key, item in value.items())
+    elif isinstance(value, abc.Sequence) and not isinstance(value, (str, bytes)):
+        items = enumerate(value)
+    for key, item in items:
+        yield from _model_fields(item, (*path, key))
+
+
+def _dotted(path: Iterable[Any]) -> str:
+    return ".".join(map(str, path))
+
+
 class Model(Converter):
-    """A pydantic model, stored as a map of its fields and validated by pydantic."""
+    """A pydantic model, stored as a map of its fields and validated by pydantic.
+
+    Unset fields keep their values, because a default factory could give the worker other ones.
+    """
 
     stored = dict
 
@@ -443,6 +571,7 @@ class Model(Converter):
             stored = stored_form(fields, self._core.to_jsonable_python)
         except self._core.PydanticSerializationError as error:
             raise self.mismatch(value, error) from error
+        stored = self._mark_unset(value, stored)
         # Secrets, excluded fields, serializers and validators can all change a value on the way.
         rebuilt = dict(self.decode(stored))
         for name, item in value:
@@ -454,7 +583,32 @@ class Model(Converter):
                 )
         return stored
 
+    def _mark_unset(self, value: Any, stored: Any) -> Any:
+        unset = []
+        for path, model, name in _model_fields(value):
+            if name in model.model_fields_set:
+                continue
+            if getattr(model, name) is None:  # omitted, because `name: str = None` is not valid
+                with contextlib.suppress(LookupError, TypeError):  # a serializer changed the form
+                    del functools.reduce(operator.getitem, path[:-1], stored)[name]
+                    continue
+            unset.append(_dotted(path))
+        if not unset:
+            return stored
+        return {**({"root": stored} if self.cls.__pydantic_root_model__ else stored), _UNSET: unset}
+
     def decode(self, value: Any) -> Any:
+        if not isinstance(value, dict) or not isinstance(value.get(_UNSET), list):
+            return self._validate(value)
+        fields = dict(value)
+        unset = set(map(str, fields.pop(_UNSET)))
+        result = self._validate(fields.get("root") if self.cls.__pydantic_root_model__ else fields)
+        for path, model, name in _model_fields(result):
+            if _dotted(path) in unset:
+                model.model_fields_set.discard(name)
+        return result
+
+    def _validate(self, value: Any) -> Any:
         if value == [] and not self.cls.__pydantic_root_model__:  # an empty PHP array
             value = {}
         try:
@@ -499,7 +653,7 @@ def _once(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
 
 
 class Union(Converter):
-    """One of several types. The payload does not say which, so the first that fits is used."""
+    """One of several types. A stored value belongs to the first that fits, unless it has a tag."""
 
     def __init__(self, name: str, members: list[Converter]) -> None:
         self.name, self._declared = name, members
@@ -524,12 +678,13 @@ class Union(Converter):
                 if isinstance(value, member.cls):
                     failures.append(mismatch)
             else:
-                self._check_unambiguous(member, value, stored)
-                return stored
+                return self._unambiguous(member, value, stored)
         raise failures[0] if len(failures) == 1 else self.mismatch(value)
 
     @_once
     def decode(self, value: Any) -> Any:
+        if member := self._tagged_member(value):
+            return member.decode(*value.values())
         failures = []
         for member in self._decoding_order(value):
             try:
@@ -543,17 +698,30 @@ class Union(Converter):
         """Members that are stored in this form come first, so 1 stays an int in `float | int`."""
         return sorted(self._members, key=lambda member: not isinstance(stored, member.stored))
 
-    def _check_unambiguous(self, chosen: Converter, value: Any, stored: Any) -> None:
-        """Raises Mismatch if decode() would give the stored form to another member."""
+    def _tagged_member(self, stored: Any) -> Converter | None:
+        """Returns the member that a tagged value selects."""
+        tagged = _TAGGED.get(next(iter(stored))) if _is_tagged(stored) else None
+        return tagged if tagged in self._members else None
+
+    def _unambiguous(self, chosen: Converter, value: Any, stored: Any) -> Any:
+        """Adds a tag, or raises Mismatch, if decode() would give `stored` to another member."""
+        other = self._tagged_member(stored) or self._earlier_member(chosen, value, stored)
+        if other is None:
+            return stored
+        if chosen in _TAGGED.values():
+            return _tag(value)
+        raise self.mismatch(
+            value, f"it would arrive as {other.name}, which has the same stored form"
+        )
+
+    def _earlier_member(self, chosen: Converter, value: Any, stored: Any) -> Converter | None:
+        """Returns the member that would decode `stored` to another value before `chosen` does."""
         for member in self._decoding_order(stored):
             if member is chosen:
-                return
+                break
             try:
                 rebuilt = member.decode(stored)
             except Mismatch:
                 continue
-            if type(rebuilt) is type(value) and rebuilt == value:
-                return
-            raise self.mismatch(
-                value, f"it would arrive as {member.name}, which has the same stored form"
-            )
+            return None if type(rebuilt) is type(value) and rebuilt == value else member
+        return None

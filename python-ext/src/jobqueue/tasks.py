@@ -1,42 +1,44 @@
 # SPDX-License-Identifier: MIT
+# Each version of mypy reports other overloads as overlapping.
+# mypy: no-warn-unused-ignores
 """The @task decorator, which turns a function call into a job with the arguments as its payload."""
 from __future__ import annotations
 
 import copy
 import functools
 import inspect
+import sys
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Iterable
 from datetime import UTC, datetime
 from inspect import Parameter
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
+from pathlib import Path
+from types import ModuleType
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, Unpack, overload
 
 from . import _core
 from ._annotations import function_scope, signature
 from ._arguments import Arguments, payload_error
 from ._core import Job
 from ._callbacks import is_async, reject_generator
+from ._task_options import SCHEDULE_OPTIONS, DeclaredPush
 from .errors import PayloadError
+from .handles import JobHandle
+from .options import TaskOptions, UsingOptions
 from .queue import Message, Queue, Value
 
 P = ParamSpec("P")
 R = TypeVar("R")
+F = TypeVar("F")
 
-# These options are fixed when a job is pushed. All others are read when it runs.
-_PUSH_OPTIONS = (
-    "queue",
-    "delay",
-    "priority",
-    "expires",
-    "on_expire",
-    "retry_until",
-    "track",
-    "tags",
-    "unique_scope",
-    "on_duplicate",
-    "max_wait",
-)
-_SCHEDULE_OPTIONS = ("cron", "every", "timezone", "missed", "overlap")
+_CELERY_METHODS = {
+    "apply_async": "using(delay=..., queue=...).delay(...)",
+    "apply": "the task as a function, or jobqueue.testing.JobTester",
+    "AsyncResult": "get_handle(id)",
+    "request": "a first parameter that is annotated as Job",
+    "retry": "`raise RetryAfter(seconds)`",
+    **dict.fromkeys(("s", "si", "signature", "subtask"), "message(...)"),
+}
 _default: Queue | Callable[[], Queue] | None = None
 
 
@@ -78,6 +80,24 @@ def as_handler(handler: Any) -> Callable[..., Any]:
     return function
 
 
+def find_tasks(sources: Iterable[Any]) -> list[Task[..., Any]]:
+    """Replaces each module by its tasks, without repeating one that it only imports or copies."""
+    tasks: list[Task[..., Any]] = []
+    in_modules: dict[tuple[str, int, int], Task[..., Any]] = {}
+    for source in sources:
+        if isinstance(source, Task):
+            tasks.append(source)
+        elif isinstance(source, ModuleType):
+            for value in list(vars(source).values()):
+                if issubclass(type(value), Task):  # isinstance() would evaluate lazy objects
+                    in_modules.setdefault((value.name, value.version, id(value.function)), value)
+        else:
+            raise TypeError(
+                "register(): expected a @task or a module; use handle() for a plain function"
+            )
+    return tasks + [task for task in in_modules.values() if task not in tasks]
+
+
 def split_options(
     name: str, function: Any, options: dict[str, Any]
 ) -> tuple[Callable[..., Any] | None, bool, dict[str, Any]]:
@@ -108,8 +128,6 @@ class Task(Generic[P, R]):
         self,
         function: Callable[..., R],
         name: str,
-        version: int = 1,
-        unique: str | None = None,
         options: dict[str, Any] | None = None,
     ) -> None:
         if not callable(function):
@@ -117,25 +135,20 @@ class Task(Generic[P, R]):
         reject_generator(function, f'the task "{name}"')
         self.function = function
         self.name = name
-        self.version = version
-        self.unique = unique
+        self.options = dict(options or {})  # reduced to the handler options below
+        version = self.options.pop("version", None)
+        self.version: int = 1 if version is None else version
         self._paramstyle: str | None = None
-        options = dict(options or {})
-        self.group: str | None = options.pop("group", None)
         self.schedule_options = {
-            key: value for key in _SCHEDULE_OPTIONS if (value := options.pop(key, None)) is not None
+            key: value
+            for key in SCHEDULE_OPTIONS
+            if (value := self.options.pop(key, None)) is not None
         }
-        self.push_options = {
-            key: options[key] for key in _PUSH_OPTIONS if options.get(key) is not None
-        }
-        self.options = {key: value for key, value in options.items() if key not in _PUSH_OPTIONS}
-        handler_options = split_options(name, function, self.options)[2]
-        _core.validate_task(
-            name,
-            {**self.push_options, "version": version, "unique": unique, "group": self.group},
-            handler_options,
-        )
         self._read_signature()
+        self._declared = DeclaredPush(name, self._signature, self.options)
+        self._overrides: dict[str, Any] = {}  # the options of using()
+        handler_options = split_options(name, function, self.options)[2]
+        _core.validate_task(name, {"version": self.version}, handler_options)
         if self.schedule_options:
             self._check_schedule()
         functools.update_wrapper(self, function)
@@ -160,13 +173,10 @@ class Task(Generic[P, R]):
         self._required = frozenset(p.name for p in named if p.default is Parameter.empty)
         self._signature = inspect.Signature(parameters)
         self._arguments = Arguments(self.name, self.function, parameters)
-        for option, name in (("unique", self.unique), ("group", self.group)):
-            if name is not None and not self._accepts_any_name and name not in self._names:
-                raise ValueError(f'{option}: the task "{self.name}" has no parameter "{name}"')
 
     def _check_schedule(self) -> None:
         _core.preview_schedule(self.schedule_options, datetime.now(UTC), 1)  # validates them
-        if self._required or self.unique is not None or self.group is not None:
+        if self._required or self._declared.uses_arguments:
             raise ValueError(
                 f'a declared schedule passes no arguments, so the task "{self.name}" cannot have '
                 "required parameters, unique or group; use Queue.schedule() instead"
@@ -177,6 +187,12 @@ class Task(Generic[P, R]):
 
     def __repr__(self) -> str:
         return f"<Task {self.name}>"
+
+    if not TYPE_CHECKING:  # type checkers would accept every attribute
+
+        def __getattr__(self, name):
+            hint = f"; use {_CELERY_METHODS[name]}" if name in _CELERY_METHODS else ""
+            raise AttributeError(f'a jobqueue task has no attribute "{name}"{hint}')
 
     # ---- pushing -----------------------------------------------------------------------------
 
@@ -194,38 +210,22 @@ class Task(Generic[P, R]):
                 payload[name] = value
             elif value:
                 raise TypeError(f'the task "{self.name}" cannot be pushed with values for *args')
-        return self._arguments.encode(payload) if self._arguments.annotated else payload
+        return self._arguments.encode(payload)
 
-    def _key_argument(self, option: str, name: str, payload: dict[str, Any]) -> str | int:
-        """Returns the value of the parameter `name`, which the option `unique` or `group` names."""
-        value = payload.get(name)
-        if value is None and name in self._names:
-            value = self._signature.parameters[name].default
-            if value is not None and value is not Parameter.empty:
-                value = self._arguments.encode_one(name, value)
-        if isinstance(value, bool) or not isinstance(value, (str, int)):
-            raise ValueError(
-                f'{option}: the argument "{name}" of the task "{self.name}" must be '
-                "a string or an integer"
-            )
-        return value
+    def _push_options(self, payload: dict[str, Any]) -> dict[str, Any]:
+        options = self._declared.for_call(payload, self._arguments.encode_one, self._overrides)
+        return options if self.version == 1 else {"version": self.version, **options}
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
         """Returns the job as an item for Queue.push_many(), batch(), chain() or graph()."""
         payload = self._payload(args, kwargs)
-        options = dict(self.push_options)
-        if self.version != 1:
-            options.setdefault("version", self.version)
-        if self.unique is not None and "unique" not in options:
-            options["unique"] = f"{self.name}:{self._key_argument('unique', self.unique, payload)}"
-        if self.group is not None and "group" not in options:
-            options["group"] = f"{self.group}:{self._key_argument('group', self.group, payload)}"
-        return (self.name, payload, options)
+        return (self.name, payload, self._push_options(payload))
 
-    def push(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> str:
-        """Pushes a job that will call the function with these arguments; returns its id."""
+    def push(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]:
+        """Pushes a job that will call the function with these arguments; returns its handle."""
         name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
-        return queue.push(name, payload, **options)
+        id = queue.push(name, payload, **options)
+        return JobHandle(id, queue, self, tracked=bool(options.get("track")))
 
     def push_statement(
         self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs
@@ -237,20 +237,21 @@ class Task(Generic[P, R]):
         name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
         return queue.push_statement(name, payload, paramstyle=self._paramstyle, **options)
 
-    async def apush(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> str:
+    async def apush(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]:
         """push() for asyncio."""
         name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
-        return await queue.apush(name, payload, **options)
+        id = await queue.apush(name, payload, **options)
+        return JobHandle(id, queue, self, tracked=bool(options.get("track")))
 
-    def delay(self, *args: P.args, **kwargs: P.kwargs) -> str:
-        """Pushes the job to the default Queue (see set_default) and returns its id."""
+    def delay(self, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]:
+        """Pushes the job to the default Queue (see set_default) and returns its handle."""
         return self.push(default(), *args, **kwargs)
 
-    async def adelay(self, *args: P.args, **kwargs: P.kwargs) -> str:
+    async def adelay(self, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]:
         """delay() for asyncio."""
         return await self.apush(default(), *args, **kwargs)
 
-    def using(self, **options: Any) -> Task[P, R]:
+    def using(self, **options: Unpack[UsingOptions]) -> Task[P, R]:
         """Returns a copy with other push options: using(queue="mail", delay=10).push(...).
 
         `paramstyle` is also accepted. It affects only push_statement(). So is `after`, for a
@@ -258,12 +259,22 @@ class Task(Generic[P, R]):
         """
         other = copy.copy(self)
         other._paramstyle = options.pop("paramstyle", self._paramstyle)
-        other.push_options = {**self.push_options, **options}
+        other._overrides = {**self._overrides, **options}
         validated = {
             key: value for key, value in options.items() if key not in ("context", "guard", "after")
         }
         _core.validate_task(self.name, validated, {})
         return other
+
+    # ---- results -----------------------------------------------------------------------------
+
+    def get_handle(self, id: str, queue: Queue | None = None) -> JobHandle[R]:
+        """Returns the handle for the id of a job of this task. `queue` defaults as in delay()."""
+        return JobHandle(id, queue or default(), self, tracked=True)
+
+    def result_of(self, job: Job, key: str | int | None = None) -> R:
+        """Returns job.result_of(key) as this task's return type, for a member that ran the task."""
+        return typing.cast(R, self._arguments.decode_result(job.result_of(key)))
 
     # ---- running -----------------------------------------------------------------------------
 
@@ -281,29 +292,98 @@ class Task(Generic[P, R]):
             raise _mismatch(f'the task "{self.name}" has no such parameter', f"payload.{unknown}")
         if self._accepts_any_name and not all(isinstance(name, str) for name in names):
             raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
-        if self._arguments.annotated:
-            payload = self._arguments.decode(payload)
+        payload = self._arguments.decode(payload)
         return self.function(job, **payload) if self.wants_job else self.function(**payload)
+
+
+if TYPE_CHECKING:
+
+    class _Declared(Task[P, R], Generic[P, R, F]):
+        """A direct call has the function's own type F, which may take a Job or be async."""
+
+        __call__: F  # type: ignore[assignment]
+
+    _Async = Coroutine[Any, Any, R]
 
 
 class _Decorator(typing.Protocol):
     @overload
-    def __call__(self, function: Callable[Concatenate[Job, P], R], /) -> Task[P, R]:
+    def __call__(  # type: ignore[misc]
+        self, function: Callable[Concatenate[Job, P], _Async[R]], /
+    ) -> _Declared[P, R, Callable[Concatenate[Job, P], _Async[R]]]:
         ...
 
     @overload
-    def __call__(self, function: Callable[P, R], /) -> Task[P, R]:
+    def __call__(
+        self, function: Callable[Concatenate[Job, P], R], /
+    ) -> _Declared[P, R, Callable[Concatenate[Job, P], R]]:
+        ...
+
+    @overload
+    def __call__(  # type: ignore[misc]
+        self, function: Callable[P, _Async[R]], /
+    ) -> _Declared[P, R, Callable[P, _Async[R]]]:
+        ...
+
+    @overload
+    def __call__(self, function: Callable[P, R], /) -> _Declared[P, R, Callable[P, R]]:
         ...
 
 
-def task(name: str, *, version: int = 1, unique: str | None = None, **options: Any) -> _Decorator:
-    """Declares a task: @task("invoice.send", queue="mail", tries=5, timeout=60).
+def _default_name(function: Any) -> str:
+    """Returns MODULE.FUNCTION. A script has the name under which a worker would import it."""
+    name, module = getattr(function, "__qualname__", "<lambda>"), function.__module__
+    if name.endswith("<lambda>"):
+        raise TypeError(f'@task requires a name for {function!r}, as in task("invoice.send")')
+    if module == "__main__" and (file := getattr(sys.modules[module], "__file__", None)):
+        module = getattr(sys.modules[module].__spec__, "name", Path(file).stem)
+    return f"{module}.{name}"
 
-    `unique` names the parameter whose value forms the unique key. `group` names the parameter that
-    puts the job into the group PARAMETER:VALUE, such as "shop:42". These options are fixed when a
-    job is pushed: queue, delay, priority, expires, on_expire, retry_until, track, version, unique,
-    group, unique_scope, on_duplicate and max_wait. Handler options, such as tries, timeout and
-    backoff, are read when it runs.
+
+@overload
+def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
+    ...
+
+
+@overload
+def task(  # type: ignore[misc]
+    name: Callable[Concatenate[Job, P], _Async[R]]
+) -> _Declared[P, R, Callable[Concatenate[Job, P], _Async[R]]]:
+    ...
+
+
+@overload
+def task(
+    name: Callable[Concatenate[Job, P], R]
+) -> _Declared[P, R, Callable[Concatenate[Job, P], R]]:
+    ...
+
+
+@overload
+def task(  # type: ignore[misc]
+    name: Callable[P, _Async[R]]
+) -> _Declared[P, R, Callable[P, _Async[R]]]:
+    ...
+
+
+@overload
+def task(name: Callable[P, R]) -> _Declared[P, R, Callable[P, R]]:
+    ...
+
+
+def task(name: Any = None, **options: Any) -> Any:
+    """Declares a task: @task, or @task("invoice.send", queue="mail", tries=5, timeout=60).
+
+    The name of its jobs defaults to MODULE.FUNCTION. Give a name if the function may be renamed or
+    moved while jobs are queued, or if another language pushes them.
+
+    Handler options, such as tries, timeout and backoff, are read when a job runs. Push options,
+    such as queue, delay, priority and track, are fixed when it is pushed. These use the arguments:
+
+    - `unique` names the parameter whose value forms the unique key. True means all arguments.
+    - `debounce` delays the job by that time, and a push with the same unique key replaces it.
+    - `group` names the parameter that puts the job into the group PARAMETER:VALUE ("shop:42").
+    - `tags` can contain parameters in braces: ["billing", "shop:{shop}"].
 
     `cron` or `every` declares a schedule with the task's name; `timezone`, `missed` and `overlap`
     are as in Queue.schedule(). A worker that has registered the task stores the schedule when it
@@ -313,14 +393,12 @@ def task(name: str, *, version: int = 1, unique: str | None = None, **options: A
     arguments form the payload. An invalid name or option raises ValueError or TypeError when the
     function is decorated.
 
-    An annotated argument arrives as its declared type, such as an Enum, dataclass, UUID or Decimal;
-    register_type() adds other types. Pushing a value of another type raises PayloadError, and
-    pushing a value for an unsupported annotation raises TypeError.
+    An annotated argument or result arrives as its declared type, such as an Enum, dataclass, UUID
+    or Decimal; register_type() adds other types. Pushing a value of another type raises
+    PayloadError, and pushing a value for an unsupported annotation raises TypeError.
     """
     if callable(name):
-        raise TypeError('@task requires a job name, for example @task("invoice.send")')
-
-    def decorate(function: Callable[..., Any], /) -> Task[Any, Any]:
-        return Task(function, name, version, unique, options)
-
-    return decorate
+        return Task(name, _default_name(name), options)
+    return lambda function: Task(
+        function, _default_name(function) if name is None else name, options
+    )

@@ -15,7 +15,8 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import chain
-from typing import Any, NamedTuple, NoReturn
+from types import ModuleType
+from typing import Any, NamedTuple, NoReturn, Unpack
 
 from . import _core, _databases, _process, _signals
 from ._attempt import Attempt, FailureHookAttempt
@@ -26,10 +27,11 @@ from ._reload import watch_loaded_modules
 from ._reporting import log, log_exception, log_killed_attempt
 from ._runner import Runner, is_loop_running
 from ._transactions import Scope, forget_inherited
+from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
 from .records import Event
-from .tasks import Task, as_handler, split_options
+from .tasks import Task, as_handler, find_tasks, split_options
 
 Handler = Callable[..., Any]
 
@@ -42,6 +44,7 @@ class _Handler(NamedTuple):
     failed: Handler | None
     concurrent: bool  # several of its jobs may run at once in a child
     is_async: bool
+    task: Task[..., Any] | None
 
 
 class Worker:
@@ -60,10 +63,14 @@ class Worker:
     _limits_per_child = False  # whether `work --max-jobs` and `--max-time` replace single children
 
     def __init__(
-        self, queue: Queue, *, tasks: Iterable[Task[..., Any]] = (), **options: Any
+        self,
+        queue: Queue,
+        *,
+        tasks: Iterable[Task[..., Any] | ModuleType] = (),
+        **options: Unpack[WorkerOptions],
     ) -> None:
-        self._output, options = _split_output(options)
-        self._core = _core.Worker(queue, options)
+        self._output, library_options = _split_output(dict(options))
+        self._core = _core.Worker(queue, library_options)
         self.queue = queue
         self._runner = Runner(self._core)
         self._handlers: list[_Handler] = []
@@ -85,7 +92,9 @@ class Worker:
 
     # ---- registration ------------------------------------------------------------------------
 
-    def handle(self, name: str, handler: Handler, version: int = 1, **options: Any) -> Worker:
+    def handle(
+        self, name: str, handler: Handler, version: int = 1, **options: Unpack[HandlerOptions]
+    ) -> Worker:
         """Registers handler(job, payload), which may be async, for a job name and version.
 
         Handler options such as tries, timeout and backoff override the worker's. Raises ValueError
@@ -96,20 +105,16 @@ class Worker:
         """
         call = as_handler(handler)
         reject_generator(handler, f'the handler of "{name}"')
-        function = handler
-        if isinstance(handler, Task):
-            function, options = handler.function, {**handler.options, **options}
-        failed, concurrent, options = split_options(name, function, options)
-        self._core.handle(name, version, options)
-        self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function)))
-        if isinstance(handler, Task):
-            self._declare_schedule(handler, name, version)
-        return self
-
-    def _declare_schedule(self, task: Task[..., Any], name: str, version: int) -> None:
-        if task.schedule_options:
-            job: Message = (name, {}, {**task.push_options, "version": version})
+        task = handler if isinstance(handler, Task) else None
+        function = task.function if task else handler
+        given = {**(task.options if task else {}), **options}
+        failed, concurrent, library_options = split_options(name, function, given)
+        self._core.handle(name, version, library_options)
+        self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function), task))
+        if task is not None and task.schedule_options:
+            job: Message = (name, {}, {**task._push_options({}), "version": version})
             self._core.schedule(job, task.schedule_options)
+        return self
 
     def store_schedules(self) -> None:
         """Saves the schedules declared with @task(cron=...) or @task(every=...) in the store.
@@ -118,11 +123,12 @@ class Worker:
         """
         self._core.store_schedules()
 
-    def register(self, *tasks: Task[..., Any]) -> Worker:
-        """Registers functions decorated with @task, and the schedules that they declare."""
-        for task in tasks:
-            if not isinstance(task, Task):
-                raise TypeError("register(): expected a @task; use handle() for a plain function")
+    def register(self, *tasks: Task[..., Any] | ModuleType) -> Worker:
+        """Registers functions decorated with @task, and the schedules that they declare.
+
+        A module stands for all tasks that it defines or imports.
+        """
+        for task in find_tasks(tasks):
             self.handle(task.name, task, task.version)
         return self
 
@@ -208,7 +214,7 @@ class Worker:
 
     # ---- running -----------------------------------------------------------------------------
 
-    def run(self, queues: str | Iterable[str] = (), **options: Any) -> int:
+    def run(self, queues: str | Iterable[str] = (), **options: Unpack[WorkerOptions]) -> int:
         """Processes jobs until the worker is stopped or reaches a limit. Returns the exit code.
 
         `queues` is a name, "high,default" or an iterable, in priority order, and defaults to the
@@ -219,8 +225,8 @@ class Worker:
         for delayed jobs or for retries in backoff. To include retries, set stop_when_empty_for to
         more than the longest backoff.
         """
-        output, options = _split_output(options)
-        return self._run(queues, options, output if output is not None else self._output)
+        output, overrides = _split_output(dict(options))
+        return self._run(queues, overrides, output if output is not None else self._output)
 
     def run_next(self, queues: str | Iterable[str] = ()) -> bool:
         """Runs at most one job in this process, without output. Returns whether there was one.

@@ -64,14 +64,22 @@ static bool set_result(core_job *self, PyObject *value)
     return ok;
 }
 
-/* Records a handler's return value. Returns None, or the exception if the value cannot be stored.
- * The job is still done in that case, and readers of the result get the error. */
-static PyObject *job_set_result(core_job *self, PyObject *value)
+/* _set_result(value, encode): records a handler's return value, converted by `encode` unless that
+ * is None. Returns None, or the exception if the value cannot be stored. The job is still done in
+ * that case, and readers of the result get the error. */
+static PyObject *job_set_result(core_job *self, PyObject *args)
 {
-    if (!core_job_check_not_ended(self)) {
+    PyObject *value, *encode;
+    if (!PyArg_ParseTuple(args, "OO:_set_result", &value, &encode) ||
+        !core_job_check_not_ended(self)) {
         return NULL;
     }
-    if (set_result(self, value)) {
+    PyObject *stored = encode != Py_None && jobq_job_is_kept(self->job)
+                           ? PyObject_CallFunctionObjArgs(encode, value, NULL)
+                           : Py_NewRef(value);
+    const bool ok = stored && set_result(self, stored);
+    Py_XDECREF(stored);
+    if (ok) {
         Py_RETURN_NONE;
     }
     PyObject *error = core_exception_take();
@@ -629,7 +637,7 @@ PyMethodDef core_job_methods[] = {
     {"fingerprint", METHOD(job_fingerprint), METH_NOARGS,
      "fingerprint($self, /)\n--\n\n"
      "Returns the hexadecimal SHA-256 of the name, version and payload, without the id."},
-    {"_set_result", METHOD(job_set_result), METH_O, NULL},
+    {"_set_result", METHOD(job_set_result), METH_VARARGS, NULL},
     {"_set_error", METHOD(job_set_error), METH_O, NULL},
     {"_resolve_outcome", METHOD(job_resolve_outcome), METH_O, NULL},
     {"_set_cooperative", METHOD(job_set_cooperative), METH_NOARGS, NULL},

@@ -10,13 +10,14 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable
 from importlib import import_module
+from types import ModuleType
 from typing import Any
 
 from django.apps import apps
 from django.tasks import Task as DjangoTask
 from django.utils.module_loading import autodiscover_modules
 
-from ..tasks import Task
+from ..tasks import Task, find_tasks
 
 declared: dict[str, Any] = {}  # Django tasks by their module_path, which is the job's name
 
@@ -36,14 +37,13 @@ def discover(imports: Iterable[str]) -> list[Task[..., Any]]:
     autodiscover_modules("tasks")
     roots = [f"{app.name}.tasks." for app in apps.get_app_configs()]
     roots += [import_module(name).__name__ + "." for name in imports]
-    native: dict[tuple[str, int, int], Task[..., Any]] = {}
-    for name, module in list(sys.modules.items()):
-        if not f"{name}.".startswith(tuple(roots)):
-            continue
-        for value in list(getattr(module, "__dict__", {}).values()):
-            # isinstance() would evaluate lazy objects.
-            if issubclass(type(value), DjangoTask):
+    modules = [
+        module
+        for name, module in list(sys.modules.items())
+        if f"{name}.".startswith(tuple(roots)) and isinstance(module, ModuleType)
+    ]
+    for module in modules:
+        for value in list(vars(module).values()):
+            if issubclass(type(value), DjangoTask):  # isinstance() would evaluate lazy objects
                 declare(value)
-            elif issubclass(type(value), Task):
-                native.setdefault((value.name, value.version, id(value.function)), value)
-    return list(native.values())
+    return find_tasks(modules)

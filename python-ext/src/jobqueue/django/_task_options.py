@@ -14,14 +14,14 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured
 
 from .. import _core
-from ..tasks import _SCHEDULE_OPTIONS
+from .._task_options import SCHEDULE_OPTIONS
 
 
 def split_options(task: Any, options: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
     """Returns a task's handler options and schedule options, or raises ImproperlyConfigured."""
     handler = dict(options)
     group = handler.pop("group", None)
-    schedule = {key: handler.pop(key) for key in _SCHEDULE_OPTIONS if key in handler}
+    schedule = {key: handler.pop(key) for key in SCHEDULE_OPTIONS if key in handler}
     subject = f'TASK_OPTIONS["{task.module_path}"]'
     if group is not None and group not in inspect.signature(task.func).parameters:
         raise ImproperlyConfigured(f'{subject}: group: the task has no parameter "{group}"')

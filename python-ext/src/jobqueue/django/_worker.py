@@ -9,6 +9,7 @@ _with_own_connections() closes.
 from __future__ import annotations
 
 from collections.abc import Callable
+from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -52,7 +53,7 @@ class DjangoWorker(Worker):
         native = discover(backend.options.get("IMPORTS", ()))
         # An empty QUEUES setting allows any name.
         named = {task.queue_name for task in declared.values()}
-        named |= {task.push_options.get("queue", DEFAULT_TASK_QUEUE_NAME) for task in native}
+        named |= {task._declared.fixed.get("queue", DEFAULT_TASK_QUEUE_NAME) for task in native}
         self._queues = backend.queue_order or sorted({DEFAULT_TASK_QUEUE_NAME, *named})
         overrides = backend.options.get("TASK_OPTIONS", {})
         names = declared.keys() | {task.name for task in native}
@@ -65,14 +66,13 @@ class DjangoWorker(Worker):
         successes: dict[Job, Any] = {}
         self.on("job.processed", partial(_report_success, type(backend), successes))
         for task in native:
-            handler = task.run
-            if is_async(task.function):
-                handler = _with_own_connections(task.run)
             options = {**task.options, **overrides.get(task.name, {})}
             if is_async(options.get("failed")):
                 options["failed"] = _with_own_connections(options["failed"])
-            self.handle(task.name, handler, task.version, **options)
-            self._declare_schedule(task, task.name, task.version)
+            if is_async(task.function):
+                task = copy(task)
+                task.function = _with_own_connections(task.function)
+            self.handle(task.name, task, task.version, **options)
         for name, django_task in declared.items():
             runner = _TaskRunner(django_task, backend, self._core.id, successes)
             handler = runner.run
@@ -111,10 +111,10 @@ def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
 def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
     """Gives each call its own thread for the ORM, as Django gives one to each ASGI request."""
 
-    async def call(*args: Any) -> Any:
+    async def call(*args: Any, **kwargs: Any) -> Any:
         async with ThreadSensitiveContext():
             try:
-                return await function(*args)
+                return await function(*args, **kwargs)
             finally:
                 await sync_to_async(_close_after_job)()
 

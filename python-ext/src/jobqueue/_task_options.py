@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: MIT
+"""Computes push options from a task's declaration and arguments, for native and Django tasks."""
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable
+from inspect import Parameter, Signature
+from typing import Any
+
+from . import _core
+
+SCHEDULE_OPTIONS = ("cron", "every", "timezone", "missed", "overlap")
+# The declared options that every push receives unchanged.
+_FIXED = (
+    "queue",
+    "delay",
+    "priority",
+    "expires",
+    "on_expire",
+    "retry_until",
+    "track",
+    "unique_scope",
+    "on_duplicate",
+    "max_wait",
+)
+_PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
+
+
+class DeclaredPush:
+    """The push options of a task. Raises ValueError or TypeError if one is invalid.
+
+    The constructor removes them from `options`.
+    """
+
+    def __init__(self, task: str, signature: Signature, options: dict[str, Any]) -> None:
+        self._task, self._parameters = task, signature.parameters
+        self.fixed = {k: value for k in _FIXED if (value := options.pop(k, None)) is not None}
+        self._unique: str | bool | None = options.pop("unique", None)
+        self._group: str | None = options.pop("group", None)
+        tags = options.pop("tags", None)
+        if (debounce := options.pop("debounce", None)) is not None:
+            self._debounce(debounce)
+        unique = None if isinstance(self._unique, bool) else self._unique
+        checked = {**self.fixed, "unique": unique, "group": self._group}
+        _core.validate_task(task, checked | ({"tags": tags} if tags else {}), {})
+        self._tags: list[str] = tags.split(",") if isinstance(tags, str) else list(tags or ())
+        used = [("unique", unique), ("group", self._group)]
+        used += [("tags", name) for tag in self._tags for name in _PLACEHOLDER.findall(tag)]
+        self.uses_arguments = any(name is not None for _, name in used)
+        if not any(p.kind is Parameter.VAR_KEYWORD for p in self._parameters.values()):
+            for option, name in used:
+                if name is not None and name not in self._parameters:
+                    raise ValueError(
+                        f'{option}: the task "{task}" has no parameter "{name}"; its parameters '
+                        f"are {', '.join(self._parameters) or 'none'}"
+                    )
+
+    def _debounce(self, delay: Any) -> None:
+        if other := self.fixed.keys() & {"delay", "on_duplicate"}:
+            raise ValueError(f"debounce: cannot be combined with {min(other)}, which it sets")
+        try:
+            _core.validate_task(self._task, {"delay": delay}, {})
+        except (TypeError, ValueError) as error:
+            raise type(error)(str(error).replace("delay", "debounce", 1)) from None
+        self.fixed |= {"delay": delay, "on_duplicate": "replace"}
+        self._unique = self._unique or True
+
+    def for_call(
+        self,
+        arguments: dict[str, Any],
+        encode_default: Callable[[str, Any], Any],
+        overrides: dict[str, Any],
+    ) -> dict[str, Any]:
+        """Returns the options for a call with these stored arguments. `overrides` come first."""
+
+        def value_of(name: str) -> Any:
+            parameter = self._parameters.get(name)
+            if name in arguments or parameter is None or parameter.default is Parameter.empty:
+                return arguments.get(name)
+            return None if parameter.default is None else encode_default(name, parameter.default)
+
+        def key(option: str, name: str) -> Any:
+            value = value_of(name)
+            if isinstance(value, bool) or not isinstance(value, (str, int)):
+                raise ValueError(
+                    f'{option}: the argument "{name}" of the task "{self._task}" must be '
+                    f"a string or an integer, got {value!r:.100}"
+                )
+            return value
+
+        options = {**self.fixed, **overrides}
+        if "at" in overrides and "delay" not in overrides:
+            options.pop("delay", None)
+        if self._unique and "unique" not in options:
+            value = _digest(arguments) if self._unique is True else key("unique", self._unique)
+            options["unique"] = f"{self._task}:{value}"
+        if self._group is not None and "group" not in options:
+            options["group"] = f"{self._group}:{key('group', self._group)}"
+        if self._tags and "tags" not in options:
+            options["tags"] = [
+                _PLACEHOLDER.sub(lambda match: str(value_of(match[1])), tag) for tag in self._tags
+            ]
+        return options
+
+
+def _digest(arguments: dict[str, Any]) -> str:
+    return hashlib.sha256(_core.encode(_in_key_order(arguments))).hexdigest()[:32]
+
+
+def _in_key_order(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _in_key_order(value[key]) for key in sorted(value, key=str)}
+    return [_in_key_order(item) for item in value] if isinstance(value, list) else value
