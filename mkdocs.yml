@@ -48,6 +48,7 @@ nav:
       - Concepts: getting-started/concepts.md
       - Guarantees: getting-started/guarantees.md
       - Coming from another queue: getting-started/coming-from.md
+      - Switching from Celery: getting-started/from-celery.md
       - Building from source: getting-started/building.md
       - Building the PHP extension: install-php.md
       - Building the Python package: install-python.md
