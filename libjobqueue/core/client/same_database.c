@@ -38,6 +38,14 @@ static long port_of(const jobq__store *store)
     return store->config.port ? store->config.port : store->driver->tx_dialect->default_port;
 }
 
+/* The path keeps its slash if the DSN has no host. */
+static const char *name_of(const jobq__store *store)
+{
+    const char *name = option_or(store, "dbname", store->config.path);
+
+    return name + (name[0] == '/');
+}
+
 static bool is_same_file(const char *a, const char *b)
 {
     struct stat x, y;
@@ -53,8 +61,7 @@ static bool is_same_database(const jobq__store *a, const jobq__store *b)
     if (a->file || b->file)
         return a->file && b->file && is_same_file(a->file, b->file);
     return strcasecmp(host_of(a), host_of(b)) == 0 && port_of(a) == port_of(b) &&
-           strcmp(option_or(a, "dbname", a->config.path), option_or(b, "dbname", b->config.path)) ==
-               0;
+           strcmp(name_of(a), name_of(b)) == 0;
 }
 
 int jobq_queue_uses_database(const jobq_queue *queue, const char *dsn)

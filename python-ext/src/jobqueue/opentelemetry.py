@@ -36,19 +36,26 @@ _push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPA
 def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None) -> Queue:
     """Traces the queue's push(), push_many(), push_statement() and flows, and returns the queue.
 
-    This includes their asyncio variants and pushes through a task. Each push, flow or chunk of a
+    This includes their asyncio variants, tasks and using(). Each push, flow or chunk of a
     bulk push creates a producer span. Its trace context is stored with each job unless the job's
     context has a traceparent. `tracer_provider` defaults to the global one. Call this once for each
     Queue.
     """
     tracer = trace.get_tracer("jobqueue", version, tracer_provider)
     vars(queue).update(
-        push=_traced_push(tracer, "send", queue.push),
         push_statement=_traced_push(tracer, "create", queue.push_statement),
+        _instrument=functools.partial(_trace_pushes, tracer),
+    )
+    return _trace_pushes(tracer, queue).on("job.pushed", _describe_pushed_job)
+
+
+def _trace_pushes(tracer: Tracer, queue: Queue) -> Queue:
+    vars(queue).update(
+        push=_traced_push(tracer, "send", queue.push),
         _push_chunk=functools.partial(_traced_chunk, tracer, queue._push_chunk),
         _create_flow=functools.partial(_traced_flow, tracer, queue._create_flow),
     )
-    return queue.on("job.pushed", _describe_pushed_job)
+    return queue
 
 
 def instrument_worker(worker: Worker, tracer_provider: TracerProvider | None = None) -> Worker:

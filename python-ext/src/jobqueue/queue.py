@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any, Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar, Union
+from typing import Any, Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar, Union, cast
 
 from . import _core
 from ._call_thread import CallThread
@@ -185,6 +185,26 @@ class Queue(_core.Queue):
 
     async def __aexit__(self, *exc_info: object) -> None:
         await self.aclose()
+
+    def using(self, connection: Any) -> Queue:
+        """Returns a view that pushes through your connection: using(session).push("a").
+
+        Its jobs and flows commit or roll back with your open transaction. The store must be in that
+        database. `connection` is a connection of sqlite3, psycopg, asyncpg, PyMySQL, mysqlclient or
+        Django, or a Session, AsyncSession, Connection or AsyncConnection of SQLAlchemy.
+
+        push(), push_many(), batch(), chain() and graph() return, raise and fire events as usual. An
+        async connection requires their asyncio variants. A rejected push leaves the transaction
+        usable, and a push cannot have a guard. If a statement fails, the connection's own exception
+        is raised. All other methods act on this Queue.
+        """
+        from ._view import View
+
+        return self._instrument(cast(Queue, View(self, connection)))
+
+    def _instrument(self, view: Queue) -> Queue:
+        """The tracing replaces this method."""
+        return view
 
     # ---- listeners ---------------------------------------------------------------------------
 

@@ -9,6 +9,8 @@
 #include "classes/worker.h"
 #include "codec/codec.h"
 
+#include <jobqueue/sys/view.h>
+
 /* Locks the handle if `lock` is set, then checks that the job has not ended. */
 static bool begin_call(core_job *self, bool lock)
 {
@@ -377,8 +379,19 @@ static void add_items(core_job *self, PyObject *items, jobq_message **messages, 
             return;
         }
     }
+    PyObject *get_view = self->queue->current_view;
+    PyObject *found = get_view ? PyObject_CallNoArgs(get_view) : Py_NewRef(Py_None);
+    core_queue *view = (core_queue *)found;
     self->used_store = true;
-    JOB_CALL(self, /* always_lock */ true, rc, jobq_job_add_members(self->job, messages, count));
+    if (found == Py_None) {
+        JOB_CALL(self, /* always_lock */ true, rc,
+                 jobq_job_add_members(self->job, messages, count));
+    } else if (found && core_queue_lock(view)) {
+        JOB_CALL(self, /* always_lock */ false, rc,
+                 jobq_view_add_members(view->queue, self->job, messages, count));
+        core_queue_unlock(view);
+    }
+    Py_XDECREF(found);
     core_check(self->state, rc);
 }
 

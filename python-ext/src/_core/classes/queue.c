@@ -11,6 +11,8 @@
 #include "classes/queue_doc.h"
 #include "classes/schedules.h"
 
+#include <jobqueue/sys/view.h>
+
 /* ---- locking --------------------------------------------------------------------------------- */
 
 bool core_queue_check_initialized(core_queue *self)
@@ -44,6 +46,7 @@ static void set_lock_owner(core_queue *self)
 
 bool core_queue_lock(core_queue *self)
 {
+    self = self->parent ? self->parent : self;
     if (!core_queue_check_initialized(self) ||
         (self->fork_generation != core_fork_generation() && !recreate_lock(self))) {
         return false;
@@ -63,6 +66,7 @@ bool core_queue_lock(core_queue *self)
 /* Does nothing in a child that was forked while the lock was held. */
 void core_queue_unlock(core_queue *self)
 {
+    self = self->parent ? self->parent : self;
     if (self->fork_generation != core_fork_generation() ||
         self->owner != PyThread_get_thread_ident() || --self->depth > 0) {
         return;
@@ -94,7 +98,8 @@ void core_queue_relock(core_queue *self)
 void core_queues_disconnect(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
-        if (queue->queue && strcmp(jobq_queue_driver(queue->queue), "memory") != 0 &&
+        if (queue->queue && !queue->parent &&
+            strcmp(jobq_queue_driver(queue->queue), "memory") != 0 &&
             PyThread_acquire_lock(queue->lock, NOWAIT_LOCK)) {
             jobq_queue_disconnect(queue->queue);
             PyThread_release_lock(queue->lock);
@@ -126,6 +131,11 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
     return (PyObject *)self;
 }
 
+core_queue *core_queue_alloc(core_state *state)
+{
+    return (core_queue *)queue_new(state->queue_type, NULL, NULL);
+}
+
 static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     core_str_arg dsn = {.name = "dsn", .optional = true};
@@ -146,12 +156,17 @@ static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));
     Py_VISIT(self->on_pushed);
+    Py_VISIT(self->current_view);
+    Py_VISIT((PyObject *)self->parent);
+    Py_VISIT(self->execute);
     return 0;
 }
 
 static int queue_clear(core_queue *self)
 {
     Py_CLEAR(self->on_pushed);
+    Py_CLEAR(self->current_view);
+    Py_CLEAR(self->execute);
     return 0;
 }
 
@@ -167,7 +182,10 @@ static void queue_dealloc(core_queue *self)
     }
     queue_clear(self);
     jobq_message_free(self->message);
-    if (self->queue) {
+    if (self->parent) {
+        jobq_view_free(self->queue);
+        Py_DECREF((PyObject *)self->parent);
+    } else if (self->queue) {
         Py_BEGIN_ALLOW_THREADS jobq_queue_free(self->queue);
         Py_END_ALLOW_THREADS
     }
@@ -225,7 +243,10 @@ core_queue *core_queue_clone(core_queue *self)
     if (!core_queue_check_initialized(self)) {
         return NULL;
     }
-    core_queue *copy = (core_queue *)queue_new(self->state->queue_type, NULL, NULL);
+    core_queue *copy = core_queue_alloc(self->state);
+    if (copy) {
+        copy->current_view = Py_XNewRef(self->current_view);
+    }
     if (copy && jobq_queue_clone(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);
         Py_CLEAR(copy);
@@ -288,6 +309,9 @@ static PyGetSetDef getters[] = {
 static PyMethodDef methods[] = {
     {"push", METHOD(core_queue_push), KEYWORDS, DOC_PUSH},
     {"push_statement", METHOD(core_queue_push_statement), KEYWORDS, DOC_PUSH_STATEMENT},
+    {"uses_database", METHOD(core_queue_uses_database), METH_O, DOC_USES_DATABASE},
+    {"_view", METHOD(core_queue_view), METH_VARARGS, NULL},
+    {"_join_with", METHOD(core_queue_join_with), METH_O, NULL},
     {"_push_chunk", METHOD(core_queue_push_chunk), METH_O, NULL},
     {"_on_pushed", METHOD(queue_on_pushed), METH_O, NULL},
     {"reserve", METHOD(core_queue_reserve), KEYWORDS, DOC_RESERVE},

@@ -20,6 +20,12 @@ struct core_queue {
     unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
     jobq_worker *idle_worker;    /* inline worker to wake after the handle is used, or NULL */
     PyObject *on_pushed;         /* callable (id, name, queue[, info]), or NULL */
+    /* A callable that returns the view of the caller's open transaction or None, or NULL. It is
+     * used by Job.add_members(). */
+    PyObject *current_view;
+    /* Set in a view (view.c): */
+    core_queue *parent;
+    PyObject *execute;
 };
 
 PyTypeObject *core_queue_type(PyObject *module);
@@ -32,6 +38,8 @@ void core_queue_unlock(core_queue *self);
  * between wakes that worker. */
 void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker);
 void core_queue_relock(core_queue *self);
+/* Creates an object without a handle. */
+core_queue *core_queue_alloc(core_state *state);
 /* Creates another handle for the same store. Fails for a memory store. */
 core_queue *core_queue_clone(core_queue *self);
 /* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
@@ -66,6 +74,9 @@ PyObject *core_queue_limits(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
 PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *options);
+PyObject *core_queue_view(core_queue *self, PyObject *args);
+PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
+PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items);
 PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *kwargs);

@@ -41,6 +41,10 @@
     "ValueError or TypeError for an invalid option; the job is then not stored.\n"             \
     "OutcomeUnknown means that the reply was lost and the job may have been stored."
 
+#define DOC_USES_DATABASE                                                                    \
+    "uses_database($self, dsn, /)\n--\n\n"                                                   \
+    "Returns whether the store is in the SQL database that the DSN names. It compares the\n" \
+    "driver, host, port and database name, or the SQLite file, and does not connect."
 #define DOC_PUSH_STATEMENT                                                                     \
     "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"      \
     "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n" \

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: MIT
+"""Executes statements on the connections that Queue.using() accepts. Imports no client library."""
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import closing
+from functools import partial
+from typing import Any, NamedTuple
+
+Parameters = tuple[Any, ...]
+
+
+class Client(NamedTuple):
+    """How to use one connection of the application."""
+
+    driver: str  # as in Queue.driver
+    paramstyle: str
+    execute: Callable[[str, Parameters], Any]  # returns the rows, or an awaitable of them
+    is_async: bool = False
+
+
+def _is(value: Any, module: str, *names: str) -> bool:
+    loaded = sys.modules.get(module)
+    return any(isinstance(value, getattr(loaded, name, ())) for name in names)
+
+
+def client_of(connection: Any) -> Client:
+    """Raises TypeError for an unsupported connection."""
+    if _is(connection, "sqlalchemy.orm", "scoped_session") or _is(
+        connection, "sqlalchemy.ext.asyncio", "async_scoped_session"
+    ):
+        connection = connection()
+    if _is(connection, "sqlalchemy.ext.asyncio", "AsyncSession", "AsyncConnection"):
+        inner = getattr(connection, "sync_session", None) or connection.sync_connection
+        run = partial(connection.run_sync, _execute_sqlalchemy)
+        return client_of(inner)._replace(execute=run, is_async=True)
+    if _is(connection, "sqlalchemy.orm", "Session"):
+        return _sqlalchemy_client(connection, connection.get_bind().dialect)
+    if _is(connection, "sqlalchemy.engine", "Connection"):
+        return _sqlalchemy_client(connection, connection.dialect)
+    if _is(connection, "django.db.backends.base.base", "BaseDatabaseWrapper") or _is(
+        connection, "django.utils.connection", "ConnectionProxy"
+    ):
+        return Client(connection.vendor, "format", partial(_execute_django, connection))
+    return _driver_client(connection)
+
+
+def _driver_client(connection: Any) -> Client:
+    if _is(connection, "sqlite3", "Connection"):
+        return Client("sqlite", "qmark", partial(_execute_sqlite, connection))
+    if _is(connection, "asyncpg", "Connection"):  # also true for a pool's proxy
+        return Client("postgresql", "numeric", partial(_execute_asyncpg, connection), True)
+    if _is(connection, "psycopg", "AsyncConnection"):
+        return Client("postgresql", "format", partial(_execute_async_psycopg, connection), True)
+    if _is(connection, "psycopg", "Connection"):
+        cursor = partial(connection.cursor, row_factory=sys.modules["psycopg.rows"].tuple_row)
+        return Client("postgresql", "format", partial(_execute, cursor))
+    for driver, module, name in (
+        ("postgresql", "psycopg2.extensions", "connection"),
+        ("mysql", "pymysql.connections", "Connection"),
+        ("mysql", "MySQLdb.connections", "Connection"),
+    ):
+        if _is(connection, module, name):
+            return Client(driver, "format", partial(_execute, connection.cursor))
+    kind = type(connection)
+    raise TypeError(
+        "using(): expected a connection of sqlite3, psycopg, asyncpg, PyMySQL, mysqlclient or "
+        f"Django, or a session or connection of SQLAlchemy, got {kind.__module__}.{kind.__name__}"
+    )
+
+
+def values_of(rows: Iterable[Any]) -> list[bytes | None]:
+    """Flattens the rows into the form that a native view expects."""
+    return [
+        value if value is None or isinstance(value, bytes) else str(value).encode()
+        for row in rows
+        for value in (row.values() if isinstance(row, Mapping) else row)
+    ]
+
+
+def _execute(make_cursor: Callable[[], Any], sql: str, parameters: Parameters) -> Any:
+    with closing(make_cursor()) as cursor:
+        cursor.execute(sql, parameters)
+        return cursor.fetchall() if cursor.description else []
+
+
+def _needs_begin(db: Any) -> bool:
+    """Whether sqlite3 would begin a transaction for an INSERT. It does not for a SAVEPOINT, and
+    releasing that savepoint would commit the push."""
+    commits_at_once = db.isolation_level is None or getattr(db, "autocommit", None) is True
+    return not commits_at_once and not db.in_transaction
+
+
+def _execute_sqlite(db: Any, sql: str, parameters: Parameters) -> Any:
+    with closing(db.cursor()) as cursor:
+        cursor.row_factory = None
+        if _needs_begin(db):
+            cursor.execute("BEGIN IMMEDIATE")
+        return cursor.execute(sql, parameters).fetchall()
+
+
+def _execute_django(wrapper: Any, sql: str, parameters: Parameters) -> Any:
+    wrapper.ensure_connection()
+    if wrapper.vendor == "sqlite" and _needs_begin(wrapper.connection):
+        _execute(wrapper.cursor, "BEGIN IMMEDIATE", ())
+    return _execute(wrapper.cursor, sql, parameters)
+
+
+async def _execute_asyncpg(connection: Any, sql: str, parameters: Parameters) -> Any:
+    return [tuple(row) for row in await connection.fetch(sql, *parameters)]
+
+
+async def _execute_async_psycopg(connection: Any, sql: str, parameters: Parameters) -> Any:
+    async with connection.cursor(row_factory=sys.modules["psycopg.rows"].tuple_row) as cursor:
+        await cursor.execute(sql, parameters)
+        return await cursor.fetchall() if cursor.description else []
+
+
+def _sqlalchemy_client(target: Any, dialect: Any) -> Client:
+    styles = {"pyformat": "format", "numeric_dollar": "numeric"}
+    return Client(
+        "mysql" if dialect.name == "mariadb" else dialect.name,
+        styles.get(dialect.paramstyle, dialect.paramstyle),
+        partial(_execute_sqlalchemy, target),
+    )
+
+
+def _execute_sqlalchemy(target: Any, sql: str, parameters: Parameters) -> Any:
+    connection = target.connection() if _is(target, "sqlalchemy.orm", "Session") else target
+    if connection.dialect.name == "sqlite" and _needs_begin(
+        connection.connection.driver_connection
+    ):
+        connection.exec_driver_sql("BEGIN IMMEDIATE")
+    result = connection.exec_driver_sql(sql, parameters)
+    return [tuple(row) for row in result] if result.returns_rows else []

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: MIT
+"""The result of Queue.using(): a view whose pushes run on the application's connection."""
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import threading
+from collections.abc import Callable
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from . import _core
+from ._connections import Parameters, client_of, values_of
+from .queue import Message, PushResult, Queue, _Flow
+
+R = TypeVar("R")
+
+# In the thread of an async call: passes a statement to the task that awaits the call.
+_forward: contextvars.ContextVar[Callable[[str, Parameters], Any]] = contextvars.ContextVar(
+    "forward"
+)
+
+
+class View:
+    """Has the push methods of a Queue. All other attributes are those of the Queue itself."""
+
+    def __init__(self, queue: Queue, connection: Any) -> None:
+        self._queue = queue
+        self._client = client_of(connection)
+        self.native()  # rejects a store that is not an SQL database
+        if self._client.driver != queue.driver:
+            raise ValueError(
+                f"using(): expected a connection to the store's database, {queue.dsn}, "
+                f"got a {self._client.driver} connection"
+            )
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._queue, name)
+
+    def __repr__(self) -> str:
+        return f"<view of {self._queue!r}>"
+
+    def native(self) -> _core.Queue:
+        """Returns a new native view. Each call needs its own, because calls can overlap."""
+        return self._queue._view(self._execute, self._client.paramstyle)
+
+    def _execute(self, sql: str, parameters: Parameters) -> list[bytes | None]:
+        execute = _forward.get(None) if self._client.is_async else self._client.execute
+        if execute is None:
+            raise TypeError(
+                "cannot push synchronously through an async connection; await apush(), "
+                "apush_many(), abatch(), achain() or agraph()"
+            )
+        return values_of(execute(sql, parameters))
+
+    def push(self, /, *args: Any, **options: Any) -> str:
+        return self.native().push(*args, **options)
+
+    def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
+        return self.native()._push_chunk(items)
+
+    def _create_flow(self, flow: _Flow) -> str:
+        return self.native()._store_flow(*flow, None, False)
+
+    # These methods of Queue rely only on those above, and on _thread().call().
+    push_many: Any = Queue.push_many
+    batch: Any = Queue.batch
+    chain: Any = Queue.chain
+    graph: Any = Queue.graph
+    apush: Any = Queue.apush
+    apush_many: Any = Queue.apush_many
+    abatch: Any = Queue.abatch
+    achain: Any = Queue.achain
+    agraph: Any = Queue.agraph
+
+    def _thread(self, purpose: str) -> View:
+        return self
+
+    async def call(self, function: Callable[[], R], undo: None = None) -> R:
+        """Runs the function in a new thread, and its statements in the current task.
+
+        No statement can therefore follow a cancellation. A shared thread could be occupied by a
+        push that waits for the transaction of this task.
+        """
+        if not self._client.is_async:  # such a connection may be tied to this thread
+            return function()
+        loop = asyncio.get_running_loop()
+        requests: asyncio.Queue[tuple[str, Parameters, Future[Any]] | None] = asyncio.Queue()
+        outcome: Future[R] = Future()
+        ended: Future[None] = Future()
+
+        def forward(sql: str, parameters: Parameters) -> Any:
+            reply: Future[Any] = Future()
+            loop.call_soon_threadsafe(requests.put_nowait, (sql, parameters, reply))
+            wait([reply, ended], return_when=FIRST_COMPLETED)
+            return reply.result(0)
+
+        def run() -> None:
+            _forward.set(forward)
+            try:
+                outcome.set_result(function())
+            except BaseException as error:
+                outcome.set_exception(error)
+            with suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(requests.put_nowait, None)
+
+        context = contextvars.copy_context()
+        threading.Thread(target=context.run, args=(run,), name="jobqueue-view", daemon=True).start()
+        try:
+            while request := await requests.get():
+                sql, parameters, reply = request
+                try:
+                    reply.set_result(await self._client.execute(sql, parameters))
+                except Exception as error:
+                    reply.set_exception(error)
+        finally:
+            ended.set_result(None)
+        return outcome.result()
