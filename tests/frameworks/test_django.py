@@ -11,7 +11,7 @@ import sys
 import textwrap
 import uuid
 from pathlib import Path
-from urllib.parse import unquote, urlparse
+from urllib.parse import quote, unquote, urlparse
 
 import psycopg
 import pytest
@@ -234,6 +234,49 @@ def test_a_flow_starts_after_the_commit(project, options):
         assert [queue.find_flow(id).done for id in ids] == [1, 1, 1, 0] and len(queue.flows()) == 4
         """
     )
+
+
+@pytest.mark.parametrize("options", [{}, {"DSN": "sqlite:queue.db"}], ids=["own", "dsn"])
+def test_every_push_method_follows_the_transaction(project, options):
+    project.options = options
+    project.run(
+        """
+        queue, pushed = backend.queue, []
+        queue.on("job.pushed", lambda event: pushed.append(event.data["id"]))
+        for text in "rolled back", "committed":
+            pushed.clear()
+            with transaction.atomic():
+                note.func("data")
+                ids = [
+                    note.enqueue(text).id,
+                    native_note.delay(text),
+                    async_to_sync(native_note.adelay)(text),
+                    queue.push("note.native", {"text": text}),
+                    *queue.push_many([native_note.message(text)]),
+                    *async_to_sync(queue.apush_many)([native_note.message(text)]),
+                ]
+                transaction.set_rollback(text == "rolled back")
+        assert pushed == ids
+        work()
+        assert notes() == ["data"] + ["committed"] * 6, notes()
+        """
+    )
+
+
+def test_added_members_follow_the_transaction(project):
+    project.run(
+        """
+        backend.queue.batch([add_notes])
+        work()
+        assert notes() == ["committed"], notes()
+        """
+    )
+
+
+@on_sqlite
+def test_a_dsn_of_the_database_joins_its_transactions(project):
+    project.options = {"DSN": "sqlite:" + quote(project.database["NAME"])}
+    project.run("assert backend.in_transaction")
 
 
 @on_sqlite

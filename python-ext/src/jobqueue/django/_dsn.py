@@ -9,6 +9,8 @@ from urllib.parse import quote, urlencode
 
 from django.core.exceptions import ImproperlyConfigured
 
+from ..queue import Queue
+
 # The OPTIONS of a PostgreSQL database that Django or psycopg interprets. The others are libpq's.
 _CLIENT_OPTIONS = {
     "assume_role",
@@ -40,6 +42,19 @@ def dsn_of(connection: Any) -> str:
             "of the task backend"
         )
     return "sqlite:" + quote(os.path.abspath(name))
+
+
+def is_database_of(queue: Queue, connection: Any) -> bool:
+    """Whether the queue's store is in the database of a Django connection."""
+    settings = connection.settings_dict
+    if connection.vendor == "mysql":
+        host = settings["HOST"] if settings["HOST"][:1] not in ("", "/") else "localhost"
+        name = quote(settings["NAME"], safe="")
+        return queue.uses_database(f"mysql://{host}:{settings['PORT'] or 3306}/{name}")
+    try:
+        return queue.uses_database(dsn_of(connection))
+    except ImproperlyConfigured:
+        return False
 
 
 def _postgresql_dsn(settings: dict[str, Any]) -> str:

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Postpones pushes and flows until a transaction of Django's ORM is committed."""
+"""Makes every push follow the transaction that is open on a connection of Django's ORM."""
 from __future__ import annotations
 
+import uuid
+from collections.abc import Callable
 from copy import deepcopy
 from typing import Any
 
@@ -11,7 +13,11 @@ from django.db import connections, transaction
 
 from .. import _core
 from .._databases import in_manual_django_transaction
-from ..queue import Queue, _Flow
+from .._view import View
+from ..queue import Message, PushResult, Queue, _Flow
+from ._dsn import is_database_of
+
+_NOT_OPTIONS = ("context", "guard")  # arguments of push() that validate_task() does not know
 
 
 def must_wait_for_commit(database: str) -> bool:
@@ -30,16 +36,105 @@ def must_wait_for_commit(database: str) -> bool:
     return False
 
 
-class TransactionAwareQueue(Queue):
-    """Inside atomic(), validates a flow and returns its id at once, but stores it on commit."""
+def _in_atomic(connection: Any) -> bool:
+    """Ignores the blocks that TestCase puts around a test, so that the test can run its jobs."""
+    return any(not getattr(block, "_from_testcase", False) for block in connection.atomic_blocks)
 
-    def __init__(self, dsn: str, database: str) -> None:
+
+def _in_transaction(connection: Any) -> bool:
+    if connection.vendor == "sqlite" and connection.in_atomic_block:
+        return True  # even TestCase's block may hold the write lock
+    if connection.in_atomic_block:
+        return _in_atomic(connection)
+    # get_autocommit() would connect, which Django forbids in async code.
+    is_open = connection.connection is not None
+    return not (connection.autocommit if is_open else connection.settings_dict["AUTOCOMMIT"])
+
+
+def _in_django_thread(name: str) -> Any:
+    async def method(self: Queue, /, *args: Any, **options: Any) -> Any:
+        return await sync_to_async(getattr(self, name))(*args, **options)
+
+    return method
+
+
+class TransactionAwareQueue(Queue):
+    """A Queue whose pushes and flows follow the open transaction on the database `database`.
+
+    With `joins`, they are written through Django's connection. Otherwise they are validated and
+    get their ids at once, but are stored after the commit.
+    """
+
+    def __init__(self, dsn: str, database: str, joins: bool) -> None:
         super().__init__(dsn)
         self._database = database
+        self._joins = joins
+        self._join_with(self._current_view)
+
+    def _current_view(self) -> _core.Queue | None:
+        """Outside a transaction the Queue's own connection is used, which also works in async code.
+
+        The exception is a DSN that names another database, as it may under the test runner.
+        """
+        if not self._joins or self.driver == "memory":
+            return None
+        connection = connections[self._database]
+        if _in_transaction(connection) or not is_database_of(self, connection):
+            return View(self, connection).native()
+        return None
+
+    def _must_wait(self) -> bool:
+        """A memory store has no SQL, so it waits for the commit instead of joining."""
+        if self._joins and (self.driver != "memory" or not _in_atomic(connections[self._database])):
+            return False
+        return must_wait_for_commit(self._database)
+
+    def _target(self) -> Any:
+        return self._current_view() or super()
+
+    def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
+        return self.push_then(name, payload, options, lambda id: None)
+
+    def push_then(
+        self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[str], None]
+    ) -> str:
+        """push() that calls stored(id) once the job has been written."""
+
+        def push() -> str:
+            id: str = self._target().push(name, payload, **options)
+            stored(id)
+            return id
+
+        if not self._must_wait():
+            return push()
+        name, payload, options = _prepare_for_later(name, payload, options)
+        transaction.on_commit(push, using=self._database)
+        return str(options["id"])
+
+    def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
+        results: list[PushResult] = []
+        if not self._must_wait():
+            results += self._target()._push_chunk(items)
+            return results
+        later: list[Message] = []
+        for item in items:
+            try:
+                later.append(job := _prepare_for_later(*item))
+                results.append(job[2]["id"])
+            except Exception as error:
+                results.append(error)
+
+        def push() -> None:
+            for result in self._target()._push_chunk(later):
+                if isinstance(result, Exception):
+                    raise result
+
+        transaction.on_commit(push, using=self._database)
+        return results
 
     def _create_flow(self, flow: _Flow) -> str:
-        if not must_wait_for_commit(self._database):
-            return super()._create_flow(flow)
+        if not self._must_wait():
+            return str(self._target()._store_flow(*flow, None, False))
         flow = flow.map_jobs(_copy_of)
         flow = flow._replace(members=list(flow.members))
         id = self._store_flow(*flow, None, True)
@@ -48,9 +143,21 @@ class TransactionAwareQueue(Queue):
 
     # Django's transactions belong to a thread. sync_to_async() runs these methods in the thread
     # that called async_to_sync(), whereas Queue's async methods would use a thread of their own.
-    abatch: Any = sync_to_async(Queue.batch)
-    achain: Any = sync_to_async(Queue.chain)
-    agraph: Any = sync_to_async(Queue.graph)
+    apush: Any = _in_django_thread("push")
+    apush_many: Any = _in_django_thread("push_many")
+    abatch: Any = _in_django_thread("batch")
+    achain: Any = _in_django_thread("chain")
+    agraph: Any = _in_django_thread("graph")
+
+
+def _prepare_for_later(
+    name: str, payload: Any = None, options: dict[str, Any] | None = None
+) -> tuple[str, Any, dict[str, Any]]:
+    """Validates and copies a job, and gives it an id."""
+    options = deepcopy(options or {})
+    options["id"] = options.get("id") or str(uuid.uuid4())
+    _core.validate_task(name, {k: v for k, v in options.items() if k not in _NOT_OPTIONS}, {})
+    return name, _core.decode(_core.encode(payload)), options
 
 
 def _copy_of(job: Any) -> Any:

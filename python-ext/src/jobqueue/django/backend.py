@@ -11,30 +11,28 @@ from typing import Any
 from django.apps import apps
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
-from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from django.db import DEFAULT_DB_ALIAS, connections
 from django.tasks import DEFAULT_TASK_QUEUE_NAME
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
 
-from .. import _core
-from ..errors import DuplicateJob, QueueFull
 from ..queue import Queue
 from ..worker import Worker
 from ._discovery import declare, declared, discover
-from ._dsn import dsn_of
+from ._dsn import dsn_of, is_database_of
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
 from ._task_options import group_of
 from ._testing import empty_after_test
-from ._transactions import TransactionAwareQueue, must_wait_for_commit
+from ._transactions import TransactionAwareQueue
 from ._worker import DjangoWorker
 
 _OPTIONS = ("DATABASE", "DSN", "ENQUEUE", "IMPORTS", "TASK_OPTIONS", "WORKER")
 _ENQUEUE_MODES = ("in_transaction", "on_commit", "immediately")
 
-# By DSN and by the database whose transactions it follows. Django creates a backend per thread and
-# per async context, but a process needs one Queue.
-_queues: dict[tuple[str, str | None], Queue] = {}
+# By DSN, database and ENQUEUE. Django creates a backend per thread and per async context, but a
+# process needs one Queue.
+_queues: dict[tuple[str, str, str], Queue] = {}
 
 
 class Backend(BaseTaskBackend):
@@ -44,9 +42,9 @@ class Backend(BaseTaskBackend):
 
     - DSN: the connection string of the store. By default, jobs are stored in DATABASE.
     - DATABASE: the alias of the database whose transactions enqueue() follows ("default").
-    - ENQUEUE: "in_transaction" writes the job through Django's connection (the default without a
-      DSN), "on_commit" pushes it after the commit (the default with a DSN), and "immediately"
-      ignores transactions.
+    - ENQUEUE: "in_transaction" writes jobs through Django's connection (the default if the store is
+      in DATABASE), "on_commit" pushes them after the commit (the default otherwise), and
+      "immediately" ignores transactions.
     - WORKER: worker options, such as {"processes": 4}.
     - TASK_OPTIONS: handler options by task name, such as {"shop.tasks.charge": {"tries": 1}}.
       A Django task also accepts group, cron, every, timezone, missed and overlap, which have the
@@ -69,9 +67,8 @@ class Backend(BaseTaskBackend):
             )
         self.queue_order: list[str] = list(params.get("QUEUES", [DEFAULT_TASK_QUEUE_NAME]))
         self.database: str = self.options.get("DATABASE", DEFAULT_DB_ALIAS)
-        default_mode = "on_commit" if self.options.get("DSN") else "in_transaction"
-        self._mode: str = self.options.get("ENQUEUE", default_mode)
-        if self._mode not in _ENQUEUE_MODES:
+        self._mode: str | None = self.options.get("ENQUEUE")
+        if self._mode is not None and self._mode not in _ENQUEUE_MODES:
             raise ImproperlyConfigured(
                 f'TASKS["{alias}"]: ENQUEUE must be one of {", ".join(_ENQUEUE_MODES)}, '
                 f"got {self._mode!r}"
@@ -81,22 +78,32 @@ class Backend(BaseTaskBackend):
     def queue(self) -> Queue:
         """The Queue that holds this backend's jobs. It connects on first use.
 
-        Unless ENQUEUE is "immediately", a flow that is created inside atomic() is stored after the
-        commit. The Queue's other methods take effect at once.
+        Its pushes and flows follow transactions as ENQUEUE specifies. Its other methods take effect
+        at once.
         """
         dsn = self.options.get("DSN") or dsn_of(connections[self.database])
-        database = None if self._mode == "immediately" else self.database
-        if (queue := _queues.get((dsn, database))) is None:
-            queue = Queue(dsn) if database is None else TransactionAwareQueue(dsn, database)
-            queue = _queues.setdefault((dsn, database), queue)
+        key = (dsn, self.database, mode := self._mode or self._default_mode())
+        if (queue := _queues.get(key)) is None:
+            if mode == "immediately":
+                queue = Queue(dsn)
+            else:
+                queue = TransactionAwareQueue(dsn, self.database, joins=mode == "in_transaction")
+            queue = _queues.setdefault(key, queue)
         if not self.options.get("DSN") or queue.driver == "memory":
             empty_after_test(queue, self.database)
         return queue
 
+    def _default_mode(self) -> str:
+        """Not cached, because the test runner switches to another database."""
+        dsn = self.options.get("DSN")
+        is_shared = not dsn or is_database_of(Queue(dsn), connections[self.database])
+        return "in_transaction" if is_shared else "on_commit"
+
     @property
     def in_transaction(self) -> bool:
         """Whether jobs are written through Django's connection. A memory store has no SQL."""
-        return self._mode == "in_transaction" and self.queue.driver != "memory"
+        mode = self._mode or self._default_mode()
+        return mode == "in_transaction" and self.queue.driver != "memory"
 
     def create_worker(self) -> Worker:
         """Returns a worker with the project's tasks. Override it to add middleware or listeners."""
@@ -120,7 +127,7 @@ class Backend(BaseTaskBackend):
         # The store's own timestamp is not known here, so get_result() reads this one.
         enqueued_ms = time.time_ns() // 1_000_000
 
-        def stored() -> None:
+        def stored(id: str) -> None:
             update(result, enqueued_at=time_of_ms(enqueued_ms))
             task_enqueued.send(type(self), task_result=result)
 
@@ -150,41 +157,15 @@ class Backend(BaseTaskBackend):
         DatabaseError. With "on_commit", the store's errors are raised when the transaction ends,
         and a transaction without autocommit raises TransactionManagementError.
         """
-        self._push(name, payload, options or {}, lambda: None)
+        self._push(name, payload, options or {}, lambda id: None)
 
     def _push(
-        self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[], None]
+        self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[str], None]
     ) -> None:
-        if self.in_transaction:
-            self._insert(name, payload, options)
-            stored()
-            return
-        # Encoding now rejects a bad payload before the commit, and ignores later changes to it.
-        body = _core.encode(payload)
-
-        def push() -> None:
-            self.queue.push(name, _core.decode(body), **options)
-            stored()
-
-        if self._mode != "immediately" and must_wait_for_commit(self.database):
-            transaction.on_commit(push, using=self.database)
+        if isinstance(queue := self.queue, TransactionAwareQueue):
+            queue.push_then(name, payload, options, stored)
         else:
-            push()
-
-    def _insert(self, name: str, payload: Any, options: dict[str, Any]) -> None:
-        """Pushes through Django's connection, and raises what Queue.push() would raise."""
-        sql, parameters = self.queue.push_statement(name, payload, paramstyle="format", **options)
-        with connections[self.database].cursor() as cursor:
-            cursor.execute(sql, parameters)
-            ((id, outcome),) = cursor.fetchall()
-        if outcome == "full":
-            full = QueueFull(f'cannot push "{name}": its queue is full')
-            full.error_code, full.queue = "queue_full", options.get("queue", "")
-            raise full
-        if outcome == "duplicate":
-            duplicate = DuplicateJob(f'cannot push "{name}": job "{id}" has the same id or key')
-            duplicate.error_code, duplicate.id = "duplicate", id
-            raise duplicate
+            stored(queue.push(name, payload, **options))
 
     # ---- results -----------------------------------------------------------------------------
 

@@ -176,6 +176,14 @@ def native_note(text: str):
     Note.objects.create(text=text)
 
 
+@jobqueue.task("add_notes")
+def add_notes(job: jobqueue.Job):
+    for text in "rolled back", "committed":
+        with transaction.atomic():
+            job.add_members([native_note.message(text)])
+            transaction.set_rollback(text == "rolled back")
+
+
 @jobqueue.task("note.concurrent", async_concurrency=3)
 async def concurrent_note(text: str):
     """Ends only if three of its jobs run at once."""
