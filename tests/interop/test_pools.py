@@ -62,19 +62,19 @@ def named(*names, **options):
 
 
 class PoolSite(Site):
-    def deploy(self, pools=named("a", "b")):
+    def deploy(self, pools=None):
         release = super().deploy()
         for name, text in {"app.php": PHP_APP, "app.py": PYTHON_APP}.items():
             (release / name).write_text(text.replace("@N@", str(self.releases)))
-        (release / "pools.json").write_text(json.dumps(pools))
+        (release / "pools.json").write_text(json.dumps(pools or named("a", "b")))
 
-    def launch(self, *arguments, program=PROGRAMS["python"], env={}, **popen):
+    def launch(self, *arguments, program=PROGRAMS["python"], env=None, **popen):
         variables = {"SITE": str(self.root), "JOBQUEUE_DSN": self.dsn, "PWD": str(self.current)}
         with open(self.root / "log", "w") as log:
             self.process = subprocess.Popen(
                 [*program, *(arguments or ["work"])],
                 cwd=self.current,
-                env={**os.environ, **variables, **env},
+                env={**os.environ, **variables, **(env or {})},
                 **{"stdout": log, "stderr": log, **popen},
             )
 
@@ -175,10 +175,21 @@ def test_pool_that_cannot_start_stops_the_others(site):
 
 
 @slow
+def test_pool_whose_children_cannot_start_stops_the_others(site):
+    site.deploy({**named("a"), **named("b", preload=False)})
+    app = site.current / "app.py"
+    app.write_text("import os\nassert 'JOBQUEUE_CHILD' not in os.environ\n" + app.read_text())
+    site.launch()
+    assert site.process.wait(20) == 1
+    assert 'pool "b" cannot start' in site.log()
+
+
+@slow
 def test_killed_pool_and_pool_at_its_limit_start_again(site):
     site.deploy({**named("a", max_jobs=1), **named("b")})
     site.start()
     site.run("a")
+    site.wait_for_log("Processed", 3)
     os.kill(site.master("b"), signal.SIGKILL)
     site.wait_for_log("exited with code 137; starting it again in 1 s")
     site.wait_for_log("(b) watching", 2)

@@ -35,6 +35,7 @@ typedef struct {
     /* Counted apart, because a service manager may signal the first master and its successors. */
     int stop_signals, passed_stop_signals;
     int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
+    bool had_child;                               /* a child has completed its startup */
     /* Consecutive children that died during startup. */
     int failed_starts;
     unsigned early_exits; /* consecutive children that started but died before a job */

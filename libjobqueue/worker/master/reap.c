@@ -146,7 +146,7 @@ static void record_successful_start(jobq__master *master, uint32_t i)
 {
     if (master->children[i].seen_started || !atomic_load(&jobq__master_slot(master, i)->started))
         return;
-    master->children[i].seen_started = true;
+    master->children[i].seen_started = master->had_child = true;
     master->failed_starts = 0;
     master->fork_backoff_ms = 0;
 }

@@ -26,7 +26,8 @@ enum {
     JOBQ__REPORT_STOPPED = 8,    /* by a signal or jobq_worker_stop */
     JOBQ__REPORT_ROLLING = 16,   /* it has the option rolling_restart */
     JOBQ__REPORT_FINITE = 32,    /* it has an option to stop when it runs out of jobs */
-    JOBQ__REPORT_POOLS = 64      /* not a report: a jobq__pool_list follows */
+    JOBQ__REPORT_HAD_CHILD = 64, /* one of its children has started */
+    JOBQ__REPORT_POOLS = 128     /* not a report: a jobq__pool_list follows */
 };
 /* Sent on each change, and once a second as a sign of life. */
 typedef struct {

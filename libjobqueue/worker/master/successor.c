@@ -132,6 +132,7 @@ jobq__report jobq__master_report(jobq__master *master)
     report.flags |= atomic_load(&control_block->registered) ? JOBQ__REPORT_REGISTERED : 0;
     report.flags |= atomic_load(&control_block->replaced) ? JOBQ__REPORT_REPLACED : 0;
     report.flags |= atomic_load(&control_block->stop_requested) ? JOBQ__REPORT_STOPPED : 0;
+    report.flags |= master->had_child ? JOBQ__REPORT_HAD_CHILD : 0;
     report.seen = jobq__shared_mark_get(&control_block->seen_mark);
     if (master->first_master)
         send_report(master, &report);

@@ -41,7 +41,7 @@ typedef struct pool {
     int64_t start_at_ms; /* of the next process, 0 = none */
     int64_t retry_ms;    /* the latest backoff */
     jobq_restart_mark seen;
-    bool starting; /* part of the start-up, and it has not reached the store yet */
+    bool starting; /* part of the start-up, and it has not been able to run jobs yet */
 } pool;
 
 typedef struct {
@@ -71,6 +71,7 @@ static void replace(pool *p, int64_t at_ms)
 static void read_reports(supervisor *s, process *proc)
 {
     const int64_t rolled = JOBQ__REPORT_REPLACED | JOBQ__REPORT_ROLLING;
+    const int64_t working = JOBQ__REPORT_REGISTERED | JOBQ__REPORT_HAD_CHILD;
     const int fd = proc->child.fd;
     jobq__report report;
 
@@ -86,7 +87,7 @@ static void read_reports(supervisor *s, process *proc)
         if (!proc->pool)
             continue;
         proc->pool->seen = report.seen;
-        if (report.flags & JOBQ__REPORT_REGISTERED)
+        if ((report.flags & working) == working)
             proc->pool->starting = false;
         if ((report.flags & rolled) == rolled)
             replace(proc->pool, s->now_ms);
