@@ -26,6 +26,9 @@ final class TracedQueue
     /** The span of the push() that is in progress. */
     private ?SpanInterface $pushSpan = null;
 
+    /** The Queue, or the view of it that using() has created. */
+    private Queue $target;
+
     /**
      * Create one TracedQueue for each Queue and reuse it, because it adds a listener to the Queue.
      *
@@ -33,6 +36,7 @@ final class TracedQueue
      */
     public function __construct(public readonly Queue $queue, private readonly ?TracerProviderInterface $tracerProvider = null)
     {
+        $this->target = $queue;
         // The id, and a queue name that comes from a default, are known only after the push.
         $queue->on('job.pushed', function (Event $event): void {
             if ($this->pushSpan) {
@@ -43,6 +47,20 @@ final class TracedQueue
         });
     }
 
+    /**
+     * Queue::using(), with the same spans.
+     *
+     * @param \PDO|callable(string, list<int|float|string|null>): array<array<mixed>> $connection
+     */
+    public function using(\PDO|callable $connection): self
+    {
+        $view = clone $this;
+        $view->target = $this->queue->using($connection);
+        $view->pushSpan = &$this->pushSpan; // The listener reads this object's property.
+
+        return $view;
+    }
+
     /** Queue::push() in a "send" span. */
     public function push(string|object $job, mixed $payload = null, mixed ...$options): string
     {
@@ -50,7 +68,7 @@ final class TracedQueue
             $this->pushSpan = $span;
             try {
                 // @phpstan-ignore argument.type (the extension validates the options)
-                return $this->queue->push($job, $payload, ...self::withTraceContext($options));
+                return $this->target->push($job, $payload, ...self::withTraceContext($options));
             } finally {
                 $this->pushSpan = null;
             }
@@ -76,7 +94,7 @@ final class TracedQueue
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array
     {
-        return $this->inSpan('send', fn(SpanInterface $span) => $this->queue->pushMany(self::tracedJobs($span, $jobs), $onChunk));
+        return $this->inSpan('send', fn(SpanInterface $span) => $this->target->pushMany(self::tracedJobs($span, $jobs), $onChunk));
     }
 
     /**
@@ -86,7 +104,7 @@ final class TracedQueue
      */
     public function chain(iterable $jobs, mixed ...$options): string
     {
-        return $this->createFlow($this->queue->chain(...), $jobs, $options);
+        return $this->createFlow($this->target->chain(...), $jobs, $options);
     }
 
     /**
@@ -96,7 +114,7 @@ final class TracedQueue
      */
     public function batch(iterable $jobs, mixed ...$options): string
     {
-        return $this->createFlow($this->queue->batch(...), $jobs, $options);
+        return $this->createFlow($this->target->batch(...), $jobs, $options);
     }
 
     /**
@@ -106,7 +124,7 @@ final class TracedQueue
      */
     public function graph(iterable $jobs, mixed ...$options): string
     {
-        return $this->createFlow($this->queue->graph(...), $jobs, $options);
+        return $this->createFlow($this->target->graph(...), $jobs, $options);
     }
 
     /**
