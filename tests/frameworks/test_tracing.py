@@ -172,16 +172,20 @@ IN_REQUEST = f"$span = {SPAN.format('request')}; $scope = $span->activate(); %s;
 QUERY = f"{SPAN.format('query')}->end();"
 
 
-@pytest.mark.parametrize("worker, method", [("driver", "push"), ("pool", "bulk")])
+@pytest.mark.parametrize("worker, method", [("driver", "transaction"), ("pool", "bulk")])
 def test_laravel(php, peers, tmp_path, worker, method):
     application, project = load_adapter_suite("laravel", "application.py")
     job = f"job('a', function ($job) {{ throw_if($job->attempts() == 1, new DomainException); {QUERY} }})"
     with application(project, tmp_path / "app", worker) as app:
         app.configure({"queue.connections.tested.tracing": True})
         app.on_boot(start_sdk(php, peers))
-        app.php(IN_REQUEST % (f"dispatch({job})" if method == "push" else f"Queue::bulk([{job}])"))
+        if method == "transaction":
+            app.use_database("sqlite")
+            app.php(IN_REQUEST % f"[DB::beginTransaction(), Queue::push({job}), DB::commit()]")
+        else:
+            app.php(IN_REQUEST % f"Queue::bulk([{job}])")
         app.work("--tries=2")
-        send = f"send {app.queue}" if method == "push" else "send"
+        send = f"send {app.queue}" if method == "transaction" else "send"
         assert_two_attempts_continue_the_trace(peers, send, f"process {app.queue}")
 
 

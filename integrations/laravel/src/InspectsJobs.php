@@ -12,57 +12,57 @@ use JobQueue\State;
 
 /**
  * The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13.
- * $this->native is the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
+ * native() returns the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
  */
 trait InspectsJobs
 {
     public function size($queue = null): int
     {
-        return $this->native->stats($this->getQueue($queue), minutes: 0)->backlog;
+        return $this->native()->stats($this->getQueue($queue), minutes: 0)->backlog;
     }
 
     public function pendingSize($queue = null): int
     {
-        $stats = $this->native->stats($this->getQueue($queue), minutes: 0);
+        $stats = $this->native()->stats($this->getQueue($queue), minutes: 0);
 
         return $stats->ready + $stats->blocked;
     }
 
     public function delayedSize($queue = null): int
     {
-        return $this->native->stats($this->getQueue($queue), minutes: 0)->delayed;
+        return $this->native()->stats($this->getQueue($queue), minutes: 0)->delayed;
     }
 
     public function reservedSize($queue = null): int
     {
-        return $this->native->stats($this->getQueue($queue), minutes: 0)->reserved;
+        return $this->native()->stats($this->getQueue($queue), minutes: 0)->reserved;
     }
 
     public function creationTimeOfOldestPendingJob($queue = null): ?int
     {
-        $age = $this->native->stats($this->getQueue($queue), minutes: 0)->oldestReadyAge;
+        $age = $this->native()->stats($this->getQueue($queue), minutes: 0)->oldestReadyAge;
 
         return $age === null ? null : $this->currentTime() - (int) $age;
     }
 
     public function totalSize(): int
     {
-        return collect($this->native->allStats())->sum('backlog');
+        return collect($this->native()->allStats())->sum('backlog');
     }
 
     public function totalPendingSize(): int
     {
-        return collect($this->native->allStats())->sum(static fn($stats) => $stats->ready + $stats->blocked);
+        return collect($this->native()->allStats())->sum(static fn($stats) => $stats->ready + $stats->blocked);
     }
 
     public function totalDelayedSize(): int
     {
-        return collect($this->native->allStats())->sum('delayed');
+        return collect($this->native()->allStats())->sum('delayed');
     }
 
     public function totalReservedSize(): int
     {
-        return collect($this->native->allStats())->sum('reserved');
+        return collect($this->native()->allStats())->sum('reserved');
     }
 
     public function pendingJobs($queue = null): Collection
@@ -83,17 +83,17 @@ trait InspectsJobs
 
     public function allPendingJobs(): Collection
     {
-        return $this->inspect($queues = $this->native->queues(), State::Ready)->concat($this->inspect($queues, State::Blocked));
+        return $this->inspect($queues = $this->native()->queues(), State::Ready)->concat($this->inspect($queues, State::Blocked));
     }
 
     public function allDelayedJobs(): Collection
     {
-        return $this->inspect($this->native->queues(), State::Delayed);
+        return $this->inspect($this->native()->queues(), State::Delayed);
     }
 
     public function allReservedJobs(): Collection
     {
-        return $this->inspect($this->native->queues(), State::Reserved);
+        return $this->inspect($this->native()->queues(), State::Reserved);
     }
 
     /**
@@ -105,7 +105,7 @@ trait InspectsJobs
     public function deadJobs(?string $queue, int|float|null $olderThan = null): LazyCollection
     {
         return LazyCollection::make(function () use ($queue, $olderThan) {
-            for ($after = null; $page = $this->native->dead($queue, olderThan: $olderThan, after: $after); $after = last($page)->cursor) {
+            for ($after = null; $page = $this->native()->dead($queue, olderThan: $olderThan, after: $after); $after = last($page)->cursor) {
                 yield from $page;
             }
         })->filter(static fn($info) => str_starts_with($info->name, self::PREFIX))->values();
@@ -119,7 +119,7 @@ trait InspectsJobs
     {
         $jobs = new Collection();
         foreach ($queues as $queue) {
-            for ($after = null; $page = $this->native->jobs($queue, $state, limit: 1000, after: $after); $after = last($page)->cursor) {
+            for ($after = null; $page = $this->native()->jobs($queue, $state, limit: 1000, after: $after); $after = last($page)->cursor) {
                 foreach ($page as $info) {
                     if (str_starts_with($info->name, self::PREFIX)) { // skips jobs that Laravel did not push
                         $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);

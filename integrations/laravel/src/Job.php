@@ -25,6 +25,9 @@ final class Job extends Base implements JobContract
     /** @internal Whether this object stands for the job's previous attempt, whose timeout is being reported late. */
     public bool $previousAttempt = false;
 
+    /** @internal The exception of this attempt. When Laravel releases the job for a retry, the store records it as a failure. */
+    public ?\Throwable $thrown = null;
+
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
     private bool $running = false;
@@ -81,7 +84,9 @@ final class Job extends Base implements JobContract
     public function release($delay = 0)
     {
         parent::release($delay);
-        $release = fn() => $this->settle(fn() => $this->native->release(max(0, $this->secondsUntil($delay))));
+        // A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already.
+        $error = fn() => $this->thrown && ! $this->native->isCancelled() ? $this->thrown : null;
+        $release = fn() => $this->settle(fn() => $this->native->release(max(0, $this->secondsUntil($delay)), $error()));
         $this->isInTransaction() ? $this->postponed ??= $release : $release();
     }
 

@@ -12,9 +12,12 @@ use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
 use Illuminate\Queue\WorkerStopReason;
+use Illuminate\Support\Arr;
+use Illuminate\Support\Str;
 use JobQueue\Event;
 use JobQueue\Job as NativeJob;
 use JobQueue\JobInfo;
+use JobQueue\Laravel\Events\LongWaitDetected;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\State;
 use JobQueue\Worker as NativeWorker;
@@ -96,6 +99,7 @@ final class PoolWorker extends Worker
             ->on('looping', fn() => $this->betweenJobs($this->prepareForJob(...)))
             ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->reportCrash(...))
+            ->on('queue.long_wait', $this->raiseLongWait(...))
             ->on('child.stopping', fn() => $this->betweenJobs($this->stopChild(...)));
         if ($this->driver->tracing) {
             WorkerTracing::flushWith($this->pool);
@@ -159,7 +163,9 @@ final class PoolWorker extends Worker
     {
         $options = $this->workerOptions;
 
-        return array_filter($poolOptions + [
+        $settings = Arr::mapWithKeys($this->driver->workerOptions(), fn($value, $name) => [Str::camel($name) => $value]);
+
+        return array_filter($poolOptions + $settings + [
             'name' => $this->driver->poolName($options->name),
             'timeout' => max($options->timeout, 0),
             'sleep' => $options->sleep,
@@ -310,9 +316,10 @@ final class PoolWorker extends Worker
     /** Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks are updated. */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
+        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has a trace here.
         $last = last($info->history);
-        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Other attempts store no exception.
-        $failedByLaravel = $info->reason === 'failed_by_handler' || ($info->failures > 0 && ($last['outcome'] ?? null) === 'failed' && $last['class']);
+        $failedByLaravel = $info->reason === 'failed_by_handler'
+            || ($info->failures > 0 && ($last['outcome'] ?? null) === 'failed' && $last['class'] && ! isset($last['trace']));
         if ($info->state !== State::Dead || $failedByLaravel || ! is_string($info->payload)) {
             return;
         }
@@ -325,6 +332,11 @@ final class PoolWorker extends Worker
     private function reportCrash(Event $event): void
     {
         $this->app['log']->error("The process running job {$event->job->name} ({$event->job->id}) crashed.", $event->data);
+    }
+
+    private function raiseLongWait(Event $event): void
+    {
+        rescue(fn() => $this->events->dispatch(new LongWaitDetected($this->connectionName, $event->queue, $event->data['wait'])));
     }
 
     /** @return array{int, ?string}|null */

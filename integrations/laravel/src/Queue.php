@@ -10,6 +10,7 @@ use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Queue as Base;
+use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\DuplicateJob;
 use JobQueue\OpenTelemetry\TracedQueue;
@@ -26,21 +27,30 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
-    private readonly Native|TracedQueue $producer;
+    /** Seconds from the start of a job until it is delivered again, unless it was deleted or released. */
+    public readonly float $retryAfter;
+
+    /** Whether dispatches and attempts create OpenTelemetry spans. */
+    public readonly bool $tracing;
+
+    private ?TracedQueue $traced = null;
+    private bool $limitsStored = false;
 
     /**
-     * @param float $retryAfter seconds from the start of a job until it is delivered again, unless it was deleted or released
-     * @param bool $tracing whether dispatches and attempts create OpenTelemetry spans
+     * @param array<string, mixed> $settings the connection's configuration, which Settings has checked
+     * @param string|null $database the database connection that the store was taken from
+     * @param bool $emulatesDatabase whether a store in memory stands for that database, as it does in tests
      */
     public function __construct(
-        private readonly Native $native,
-        private readonly string $default,
-        public readonly float $retryAfter,
-        bool $afterCommit,
-        public readonly bool $tracing = false,
+        private Native $native,
+        #[\SensitiveParameter]
+        private readonly array $settings,
+        private readonly ?string $database,
+        private bool $emulatesDatabase,
     ) {
-        $this->producer = $tracing ? new TracedQueue($native) : $native;
-        $this->dispatchAfterCommit = $afterCommit;
+        $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
+        $this->tracing = (bool) ($settings['tracing'] ?? false);
+        $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
     }
 
     /**
@@ -70,6 +80,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The extension's connection to the store. */
     public function native(): Native
     {
+        // Jobs that joined a test's transaction would be invisible to the test's worker, which has a connection of its own.
+        if (! $this->emulatesDatabase && $this->container->make(SharedDatabase::class)->isInTestTransaction($this->native, $this->database)) {
+            $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
+            [$this->emulatesDatabase, $this->traced, $this->limitsStored] = [true, null, false];
+        }
+
         return $this->native;
     }
 
@@ -77,7 +93,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function getQueue($queue = null): string
     {
         $name = (string) ($queue instanceof \UnitEnum ? $queue->value ?? $queue->name : $queue);
-        $name = trim($name) ?: $this->default;
+        $name = trim($name) ?: $this->settings['queue'] ?? 'default';
 
         return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
     }
@@ -89,13 +105,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->createPayload($job, $this->getQueue($queue), $data),
             $queue,
             null,
-            fn($payload, $queue) => $this->pushRaw($payload, $queue),
+            fn($payload, $queue) => $this->store($this->message($payload, $queue, delay: 0)),
         );
     }
 
+    /** queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. */
     public function pushRaw($payload, $queue = null, array $options = [])
     {
-        return $this->store($payload, $queue, delay: 0);
+        return $this->store(Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'onDuplicate', 'maxWait']));
     }
 
     public function later($delay, $job, $data = '', $queue = null)
@@ -105,7 +122,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->createPayload($job, $this->getQueue($queue), $data, $delay),
             $queue,
             $delay,
-            fn($payload, $queue, $delay) => $this->store($payload, $queue, $this->secondsUntil($delay)),
+            fn($payload, $queue, $delay) => $this->store($this->message($payload, $queue, $this->secondsUntil($delay))),
         );
     }
 
@@ -124,9 +141,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $immediate[] = [$job, $payload];
             }
         }
-        foreach ($this->producer->pushMany($this->items($immediate, $queue)) as $i => $id) {
+        foreach ($this->producer()->pushMany($this->items($immediate, $queue)) as $i => $id) {
             if ($id instanceof DuplicateJob) {
-                $id = $this->pushRaw($immediate[$i][1], $queue);
+                $id = $this->store($this->message($immediate[$i][1], $queue, delay: 0));
             } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
@@ -137,7 +154,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function pop($queue = null)
     {
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
-        $job = $this->native->reserve($this->getQueue($queue), $this->retryAfter);
+        $this->limitsStored || $this->storeLimits();
+        $job = $this->native()->reserve($this->getQueue($queue), $this->retryAfter);
         $job?->keepAlive();
 
         return $job ? new Job($this->container, $this, $job) : null;
@@ -145,7 +163,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function clear($queue = null): int
     {
-        return $this->native->clear($this->getQueue($queue));
+        return $this->native()->clear($this->getQueue($queue));
     }
 
     /** @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause */
@@ -153,7 +171,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $seconds = $ttl === null ? null : $this->secondsUntil($ttl);
         if ($seconds === null || $seconds > 0) {
-            $this->native->pause($queue, $seconds ?? 0);
+            $this->native()->pause($queue, $seconds ?? 0);
         } else {
             $this->resumeInStore($queue);
         }
@@ -161,7 +179,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function resumeInStore(string $queue): void
     {
-        $this->native->resume($queue);
+        $this->native()->resume($queue);
     }
 
     /**
@@ -171,8 +189,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function restartPools(): void
     {
-        foreach (array_unique(array_column($this->native->workers(), 'name')) as $name) {
-            str_starts_with((string) $name, $this->poolName('')) && $this->native->restartWorkers(name: $name);
+        foreach (array_unique(array_column($this->native()->workers(), 'name')) as $name) {
+            str_starts_with((string) $name, $this->poolName('')) && $this->native()->restartWorkers(name: $name);
         }
     }
 
@@ -186,24 +204,71 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return self::PREFIX . Str::slug((string) $this->container['config']['app.name'], language: null) . ":$name";
     }
 
-    /** Adds the group that onGroup() or messageGroup() sets. It is part of the payload so that queue:retry keeps it. */
+    /**
+     * Stores the limits of the configuration. An entry without options removes its limit.
+     *
+     * @internal
+     */
+    public function storeLimits(?Native $store = null): void
+    {
+        foreach ($this->settings['limits'] ?? [] as $i => $limit) {
+            $options = Arr::whereNotNull(Arr::except($limit, ['queue', 'group']));
+            try {
+                ($store ?? $this->native())->{$options ? 'limit' : 'removeLimit'}($limit['queue'], $limit['group'] ?? null, ...$options);
+            } catch (\ValueError|\TypeError $e) {
+                throw new \InvalidArgumentException("Invalid configuration: jobqueue.limits.$i: {$e->getMessage()}", previous: $e);
+            }
+        }
+        $this->limitsStored = ! $store;
+    }
+
+    /** @internal */
+    public function checkLimits(): void
+    {
+        $this->storeLimits(new Native('memory:'));
+    }
+
+    /**
+     * @internal
+     * @return array<string, mixed> the settings that are options of JobQueue\Worker
+     */
+    public function workerOptions(): array
+    {
+        return Arr::whereNotNull(Arr::only($this->settings, ['keep_done', 'long_wait']));
+    }
+
     protected function createObjectPayload($job, $queue)
     {
-        $payload = parent::createObjectPayload($job, $queue);
-        $group = $job->messageGroup ?? (method_exists($job, 'messageGroup') ? $job->messageGroup() : null);
-        $group = (string) ($group instanceof \UnitEnum ? $group->value ?? $group->name : $group);
+        return parent::createObjectPayload($job, $queue) + (new JobOptions($job))->payloadFields();
+    }
 
-        return $group === '' ? $payload : $payload + ['messageGroup' => $group];
+    /** A store in memory cannot join a transaction. Waiting for the commit has the same result. */
+    protected function shouldDispatchAfterCommit($job)
+    {
+        if ($this->database !== null && $this->container->runningUnitTests()) {
+            $this->container['db']->connection($this->database)->select('SELECT 1'); // LazilyRefreshDatabase begins with a query.
+        }
+        $this->native();
+
+        return $this->emulatesDatabase || parent::shouldDispatchAfterCommit($job);
+    }
+
+    private function producer(): Native|TracedQueue
+    {
+        $native = $this->native();
+        $producer = $this->tracing ? $this->traced ??= new TracedQueue($native) : $native;
+        $transaction = $this->emulatesDatabase ? null : $this->container->make(SharedDatabase::class)->transaction($native, $this->database);
+
+        return $transaction ? $producer->using($transaction) : $producer;
     }
 
     /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */
-    private function store(string $payload, mixed $queue, int|float $delay): string
+    private function store(array $message): string
     {
-        $message = $this->message($payload, $queue, $delay);
         try {
-            return $this->producer->push(...$message);
+            return $this->producer()->push(...$message);
         } catch (DuplicateJob) {
-            return $this->producer->push(...['id' => null] + $message);
+            return $this->producer()->push(...['id' => null] + $message);
         }
     }
 
@@ -229,17 +294,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $fields = json_decode($payload, true);
         $timeout = $fields['timeout'] ?? null;
+        $options = $fields['jobqueue'] ?? [];
 
         return [
             'job' => self::name($fields['displayName'] ?? null),
             'payload' => $payload,
             'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null, // A batch knows its failed jobs by this UUID.
             'queue' => $this->getQueue($queue),
-            'group' => $fields['messageGroup'] ?? null,
-            'delay' => $delay > 0 ? $delay : null,
+            'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
             'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
-        ];
+        ] + $options + array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
     }
 
     /** Cuts the name at the first control character, because the name of an anonymous class contains a NUL byte. */

@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Console\RetryCommand as Base;
 use Illuminate\Queue\Events\JobRetryRequested;
+use JobQueue\DuplicateJob;
 use JobQueue\NotFound;
 use Symfony\Component\Console\Attribute\AsCommand;
 
@@ -25,10 +26,14 @@ final class RetryCommand extends Base
         $ids = $this->getJobIds();
         $this->components->info($ids ? 'Pushing failed queue jobs back onto the queue.' : 'No retryable jobs found.');
         foreach ($ids as $id) {
-            if (! ($row = $failer->find($id)) || ! $this->retry($row)) {
-                $this->components->error("Unable to find failed job with ID [$id].");
-            } else {
-                $this->components->task((string) $id);
+            try {
+                if (! ($row = $failer->find($id)) || ! $this->retry($row)) {
+                    $this->components->error("Unable to find failed job with ID [$id].");
+                } else {
+                    $this->components->task((string) $id);
+                }
+            } catch (DuplicateJob $e) {
+                $this->components->warn("The failed job [$id] was not retried, because the queued job [$e->id] has the same unique key.");
             }
         }
     }

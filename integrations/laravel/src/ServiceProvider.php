@@ -9,19 +9,29 @@ use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
+use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\ServiceProvider as Base;
 
-/** Registers the `jobqueue` queue driver and failed-job driver, and the jobqueue:work and jobqueue:serve commands. */
+/** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
 {
+    private const WORKER_COMMANDS = ['jobqueue:start', 'jobqueue:work'];
+
     public function register(): void
     {
-        $this->callAfterResolving('queue', static function (QueueManager $manager): void {
-            $manager->addConnector('jobqueue', static fn(): Connector => new Connector());
+        $this->app->singleton(Store::class);
+        $this->app->singleton(SharedDatabase::class);
+        $this->app->booting(function (): void {
+            $this->app->make(SharedDatabase::class)->listen();
+            $this->app->make(Settings::class)->registerConnection();
+        });
+        $this->callAfterResolving('queue', static function (QueueManager $manager, $app): void {
+            $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
         });
         $this->app->singleton(WorkCommand::class, static fn($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
         $this->app->extend('queue.failer', static fn($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock);
@@ -29,6 +39,11 @@ final class ServiceProvider extends Base
         $this->app->extend(StockWipeCommand::class, static fn($stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock);
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
+        $this->app['events']->listen(function (JobExceptionOccurred $event): void {
+            if ($event->job instanceof Job) {
+                $event->job->thrown = $event->exception;
+            }
+        });
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
         }
@@ -53,17 +68,38 @@ final class ServiceProvider extends Base
             }
         });
 
+        // A job that failed while a replaced connection was drained must not return to it.
+        $this->app['events']->listen(function (JobRetryRequested $event): void {
+            foreach ($this->app->make(Settings::class)->replaced() as $name) {
+                if ($event->job->connection === $name . Settings::OLD) {
+                    $event->job->connection = $name;
+                }
+            }
+        });
+        $this->addDashboardRoute();
+
         if ($this->app->runningInConsole()) {
-            $this->commands([WorkCommand::class, ServeCommand::class]);
+            $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ServeCommand::class]);
+        }
+    }
+
+    private function addDashboardRoute(): void
+    {
+        $dashboard = $this->app['config']['jobqueue.dashboard'];
+        if (is_string($dashboard['path'] ?? null) && ! $this->app->routesAreCached()) {
+            $this->app['router']->group(
+                ['prefix' => $dashboard['path'], 'domain' => $dashboard['domain'] ?? null, 'middleware' => ['web', ...(array) ($dashboard['middleware'] ?? [])]],
+                static fn($router) => $router->match(['GET', 'POST'], '{path?}', DashboardController::class)->where('path', '.*')->name('jobqueue'),
+            );
         }
     }
 
     /** Telescope recognises a worker by a list in its configuration, and Nightwatch by the name in these events. */
     private function passForQueueWork(): void
     {
-        $this->app->booting(fn() => $this->app['config']->push('telescope.ignore_commands', 'jobqueue:work'));
+        $this->app->booting(fn() => array_map(fn($name) => $this->app['config']->push('telescope.ignore_commands', $name), self::WORKER_COMMANDS));
         $this->app['events']->listen([CommandStarting::class, CommandFinished::class], static function (object $event): void {
-            if ($event->command === 'jobqueue:work') {
+            if (in_array($event->command, self::WORKER_COMMANDS, true)) {
                 $event->command = 'queue:work';
             }
         });

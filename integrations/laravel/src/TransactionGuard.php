@@ -192,7 +192,7 @@ final class TransactionGuard
     }
 
     /** False inside DB::beginTransaction(), because the transaction is then an explicit one. */
-    private static function lacksAutocommit(?Connection $connection): bool
+    public static function lacksAutocommit(?Connection $connection): bool
     {
         return $connection instanceof MySqlConnection && $connection->transactionLevel() === 0
             && rescue(fn() => ! $connection->scalar('SELECT @@autocommit', useReadPdo: false), false, report: false);

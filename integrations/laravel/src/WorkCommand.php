@@ -39,7 +39,9 @@ final class WorkCommand extends Base
     protected function runWorker($connection, $queue)
     {
         try {
+            $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel['queue']->connection($connection);
+            $driver instanceof Queue && $driver->storeLimits();
         } catch (\InvalidArgumentException|\ValueError $e) {
             // Status 2 tells a process supervisor that a restart will not help.
             $this->components->error($e->getMessage());

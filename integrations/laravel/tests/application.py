@@ -141,6 +141,9 @@ class Application:
         (self.storage / "boot.php").write_text(f"<?php {RECORD_EVENTS}{code}")
 
     def start(self, *arguments):
+        return self.start_php("artisan", *arguments, name=arguments[0])
+
+    def start_php(self, *arguments, name):
         settings = [
             f"extension={os.environ['JOBQUEUE_EXTENSION']}",
             "opcache.enable_cli=1",
@@ -149,9 +152,9 @@ class Application:
         ]
         php = [os.environ.get("TEST_PHP_EXECUTABLE", "php"), *(f"-d{s}" for s in settings)]
         env = {"LARAVEL_STORAGE_PATH": str(self.storage), "DB_DATABASE": f"{self.storage}/app.db"}
-        log = self.storage / f"{len(self.commands)}-{arguments[0]}.log"
+        log = self.storage / f"{len(self.commands)}-{name}.log"
         self.commands.append(
-            Command([*php, "artisan", *arguments], log, cwd=self.skeleton, env=os.environ | env)
+            Command([*php, *arguments], log, cwd=self.skeleton, env=os.environ | env)
         )
         return self.commands[-1]
 

@@ -1,0 +1,61 @@
+<?php
+
+// The settings of the "jobqueue" queue connection, its workers and its dashboard. Durations are in seconds.
+
+return [
+    // Where jobs are kept. "database" and "redis" use the default connection in config/database.php, and
+    // "database:NAME" and "redis:NAME" another one. "sqlite" is the file database/jobqueue.sqlite.
+    'store' => env('JOBQUEUE_STORE', 'database'),
+
+    // A connection string, such as redis://host:6379/2. If set, it is used instead of "store".
+    'dsn' => env('JOBQUEUE_DSN'),
+
+    // The queue of jobs that name none.
+    'queue' => 'default',
+
+    // A dispatch is part of the open transaction if the store is that transaction's database.
+    // With any other store, set this to true to dispatch after the commit.
+    'after_commit' => false,
+
+    // Connections of config/queue.php whose new and retried jobs go here instead, such as ['redis'].
+    // Run their remaining jobs with: php artisan queue:work redis-old
+    'replaces' => [],
+
+    // The pools of processes that "php artisan jobqueue:start" runs.
+    'pools' => [
+        'default' => [
+            'queues' => ['default'],
+            'processes' => 1,
+            'max_processes' => 3,
+            'tries' => 1,
+            'timeout' => 60,
+        ],
+    ],
+
+    // Changes to the pools in one environment. An entry may also add a pool, or turn one off with false.
+    'environments' => [
+        'production' => [
+            'default' => ['max_processes' => 10],
+        ],
+    ],
+
+    // Limits across all workers. They are stored when a worker starts.
+    'limits' => [
+        // ['queue' => 'default', 'group' => 'shop:*', 'concurrency' => 2, 'rate' => 100, 'per' => 60],
+    ],
+
+    // How long every completed job is kept. The dashboard lists recent jobs without this.
+    'keep_done' => 0,
+
+    // A wait of this length raises JobQueue\Laravel\Events\LongWaitDetected. 0 turns the event off.
+    'long_wait' => 60,
+
+    // Outside the local environment, users need the gates "viewJobQueue" and "changeJobQueue".
+    'dashboard' => [
+        'path' => 'jobqueue', // null removes the route
+        'domain' => null,
+        'middleware' => [], // runs after the "web" group, such as ['auth']
+        'hide_payloads' => false,
+        'log_channel' => null, // receives a line for each change; null is the default channel
+    ],
+];

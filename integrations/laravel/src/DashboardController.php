@@ -1,0 +1,63 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Contracts\Auth\Access\Gate;
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Http\Request;
+use Illuminate\Http\Response;
+use JobQueue\Dashboard;
+
+/**
+ * Serves the dashboard's pages and API behind the application's login.
+ *
+ * @internal
+ */
+final class DashboardController
+{
+    private const CSRF_HEADER = 'X-CSRF-TOKEN';
+
+    public function __construct(private readonly Application $app, private readonly Gate $gate, private readonly Settings $settings) {}
+
+    public function __invoke(Request $request): Response
+    {
+        $isChange = $request->getRealMethod() === 'POST';
+        abort_unless($this->allows('viewJobQueue'), 403);
+        $mayChange = $this->allows('changeJobQueue');
+        $token = $request->session()->token();
+        // The application may have turned off the check in its `web` group.
+        abort_if($isChange && ! hash_equals($token, (string) $request->header(self::CSRF_HEADER)), 419);
+
+        $settings = $this->settings->dashboard();
+        $dashboard = new Dashboard(
+            $this->app['queue']->connection(Settings::CONNECTION)->native(),
+            readOnly: ! $mayChange,
+            hidePayloads: (bool) ($settings['hide_payloads'] ?? false),
+        );
+        // The route's parameter is decoded, which would lose an encoded slash in a queue's name.
+        $segments = explode('/', $request->getPathInfo());
+        $depth = substr_count($request->route()->uri(), '/') + 1;
+        $basePath = $request->getBaseUrl() . implode('/', array_slice($segments, 0, $depth));
+        $target = rtrim('/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'), '?');
+        [$status, $headers, $body] = $dashboard->handle($request->getRealMethod(), $target, $basePath, self::CSRF_HEADER, $token);
+        $request->headers->set('X-Requested-With', 'XMLHttpRequest'); // Otherwise back() in another tab would lead to the API.
+        if ($isChange) {
+            $this->app['log']->channel($settings['log_channel'] ?? null)->notice("jobqueue dashboard: POST $target", [
+                'user' => $request->user()?->getAuthIdentifier(),
+                'ip' => $request->ip(),
+                'status' => $status,
+            ]);
+        }
+
+        return new Response($body, $status, $headers);
+    }
+
+    /** A gate that is not defined is open only in the local environment. Gate::before() applies in either case. */
+    private function allows(string $ability): bool
+    {
+        return ($this->app->environment('local') && ! $this->gate->has($ability)) || $this->gate->allows($ability);
+    }
+}

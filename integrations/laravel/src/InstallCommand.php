@@ -1,0 +1,89 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Console\Command;
+use Symfony\Component\Console\Attribute\AsCommand;
+
+/** Creates config/jobqueue.php, prepares the store and selects the drivers in .env. Running it again keeps the existing file. */
+#[AsCommand(name: 'jobqueue:install')]
+final class InstallCommand extends Command
+{
+    private const ENVIRONMENT = ['QUEUE_CONNECTION' => Settings::CONNECTION, 'QUEUE_FAILED_DRIVER' => 'jobqueue'];
+
+    protected $signature = 'jobqueue:install
+        {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, where the current queue connection keeps its jobs)}';
+
+    protected $description = 'Create config/jobqueue.php and make jobqueue the default queue connection';
+
+    public function handle(Store $store, Settings $settings): int
+    {
+        $path = $this->laravel->configPath('jobqueue.php');
+        $isNew = ! is_file($path);
+        if (! $isNew && $this->option('store')) {
+            $this->components->error('config/jobqueue.php exists already. Change "store" in that file.');
+
+            return self::INVALID;
+        }
+        $name = $this->option('store') ?? $this->currentStore();
+        $config = $isNew ? ['store' => $name] + require __DIR__ . '/../config/jobqueue.php' : require $path;
+        try {
+            $this->laravel['config']['jobqueue'] = $config;
+            $settings->registerConnection();
+            $settings->check();
+            if (preg_match('/^sqlite:([^?]+)/', $store->dsn($config), $match)) {
+                $this->prepareSqlite(rawurldecode($match[1]));
+            }
+            $this->laravel['queue']->connection(Settings::CONNECTION)->native()->migrate();
+        } catch (\InvalidArgumentException|\ValueError|\JobQueue\QueueException $e) {
+            $this->components->error($e->getMessage());
+
+            return self::INVALID;
+        }
+        if ($isNew) {
+            $template = file_get_contents(__DIR__ . '/../config/jobqueue.php');
+            file_put_contents($path, str_replace("'JOBQUEUE_STORE', 'database'", "'JOBQUEUE_STORE', " . var_export($name, true), $template));
+            $this->components->info("Created config/jobqueue.php with the store [$name].");
+        }
+        array_map($this->selectDrivers(...), array_filter([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')], is_file(...)));
+        if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
+            $this->components->warn('The configuration or the routes are cached. Run "php artisan optimize" again.');
+        }
+        $this->components->info('Run the workers with "php artisan jobqueue:start". The dashboard is at /jobqueue.');
+
+        return self::SUCCESS;
+    }
+
+    private function currentStore(): string
+    {
+        $current = $this->laravel['config']['queue.connections'][$this->laravel['config']['queue.default']] ?? [];
+        $driver = $current['driver'] ?? null;
+
+        return in_array($driver, ['redis', 'database'], true) ? rtrim("$driver:" . ($current['connection'] ?? ''), ':') : 'database';
+    }
+
+    /** The pattern also covers the -wal, -shm and -reserve files. */
+    private function prepareSqlite(string $file): void
+    {
+        $ignore = dirname($file) . '/.gitignore';
+        $patterns = is_file($ignore) ? file($ignore, FILE_IGNORE_NEW_LINES) : [];
+        $isIgnored = array_filter($patterns, fn($pattern) => fnmatch($pattern, basename($file)) && fnmatch($pattern, basename($file) . '-wal'));
+        if (! $isIgnored && str_starts_with($file, $this->laravel->basePath() . '/') && is_dir(dirname($file))) {
+            file_put_contents($ignore, implode("\n", [...$patterns, basename($file) . '*']) . "\n");
+        }
+    }
+
+    private function selectDrivers(string $file): void
+    {
+        $text = file_get_contents($file);
+        foreach (self::ENVIRONMENT as $name => $value) {
+            $text = preg_replace("/^$name=[^\r\n]*/m", "$name=$value", $text, count: $count);
+            $text = $count ? $text : rtrim($text, "\n") . "\n$name=$value\n";
+        }
+        file_put_contents($file, $text);
+        $this->components->info('Set QUEUE_CONNECTION and QUEUE_FAILED_DRIVER in ' . basename($file) . '.');
+    }
+}

@@ -1,0 +1,181 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Broadcasting\BroadcastEvent;
+use Illuminate\Database\Eloquent\Collection as Models;
+use Illuminate\Database\Eloquent\Model;
+use Illuminate\Events\CallQueuedListener;
+use Illuminate\Mail\SendQueuedMailable;
+use Illuminate\Notifications\AnonymousNotifiable;
+use Illuminate\Notifications\SendQueuedNotifications;
+use Illuminate\Support\Arr;
+use JobQueue\Laravel\Attributes\Debounce;
+use JobQueue\Laravel\Attributes\Priority;
+use JobQueue\Laravel\Attributes\Unique;
+
+/**
+ * Reads the push options that an application declares on a job, listener, mailable, notification or broadcast event.
+ *
+ * @internal
+ */
+final class JobOptions
+{
+    private const MAX_TAGS = 16;
+    private const MAX_TAG_BYTES = 128;
+
+    /** The application's object. Laravel wraps anything but a job in a job of its own. */
+    private readonly object $subject;
+
+    /** @var list<mixed> the arguments of the subject's methods: a listener's event */
+    private readonly array $arguments;
+
+    public function __construct(private readonly object $job)
+    {
+        $this->subject = match (true) {
+            $job instanceof CallQueuedListener => (new \ReflectionClass($job->class))->newInstanceWithoutConstructor(),
+            $job instanceof SendQueuedMailable => $job->mailable,
+            $job instanceof SendQueuedNotifications => $job->notification,
+            $job instanceof BroadcastEvent => $job->event,
+            default => $job,
+        };
+        $this->arguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
+    }
+
+    /**
+     * The fields to add to Laravel's payload, in which they survive a row in failed_jobs. Horizon also stores tags as `tags`.
+     *
+     * @return array{tags?: list<string>, jobqueue?: array<string, mixed>} `jobqueue` holds arguments of JobQueue\Queue::push()
+     */
+    public function payloadFields(): array
+    {
+        $group = self::text($this->job->messageGroup ?? $this->declared('messageGroup'));
+        $options = ['group' => $group === '' ? null : $group, 'priority' => $this->priority(), ...$this->deduplication()];
+
+        return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
+    }
+
+    private function priority(): ?int
+    {
+        $priority = $this->declared('queuePriority') ?? $this->attribute(Priority::class)?->priority;
+        if ($priority !== null && ! in_array($priority, range(0, 9), true)) {
+            throw Settings::invalid('the priority of ' . $this->subject::class, $priority, 'an integer from 0 to 9');
+        }
+
+        return $priority;
+    }
+
+    /** A job for which a batch, the rest of a chain or a chain's catch() waits is never dropped or replaced. */
+    private function deduplication(): array
+    {
+        if (! empty($this->job->batchId) || ! empty($this->job->chained) || ! empty($this->job->chainCatchCallbacks)) {
+            return [];
+        }
+        if ($debounce = $this->attribute(Debounce::class)) {
+            return ['unique' => $this->uniqueKey(), 'onDuplicate' => 'replace', 'delay' => $debounce->seconds, 'maxWait' => $debounce->maxWait ?: null];
+        }
+        $unique = $this->attribute(Unique::class);
+
+        return $unique ? ['unique' => $this->uniqueKey(), 'uniqueScope' => $unique->untilProcessing ? 'until_started' : null] : [];
+    }
+
+    /** Laravel queues a job for each recipient and channel, and these are not duplicates of each other. */
+    private function uniqueKey(): string
+    {
+        $job = $this->job;
+        $target = match (true) {
+            $job instanceof CallQueuedListener => $job->method,
+            $job instanceof SendQueuedMailable => [$job->mailable->to ?? null, $job->mailable->cc ?? null, $job->mailable->bcc ?? null],
+            $job instanceof SendQueuedNotifications => [$job->channels, $job->notifiables->map(self::identify(...))->all()],
+            default => null,
+        };
+
+        return hash('sha256', serialize([$this->subject::class, self::text($this->declared('uniqueId')), $target]));
+    }
+
+    private static function identify(mixed $notifiable): mixed
+    {
+        return match (true) {
+            $notifiable instanceof AnonymousNotifiable => $notifiable->routes,
+            method_exists($notifiable, 'getKey') => [$notifiable::class, self::text($notifiable->getKey())],
+            default => $notifiable,
+        };
+    }
+
+    /** @return list<string> the result of tags(), or else the models that the subject or its event holds */
+    private function tags(): array
+    {
+        $events = array_filter($this->arguments, is_object(...));
+        $tags = collect($this->hasMethod($this->subject, 'tags', $this->arguments) ? $this->subject->tags(...$this->arguments) : [])
+            ->concat(collect($events)->flatMap(fn($event) => $this->hasMethod($event, 'tags', []) && ! $event instanceof Model ? $event->tags() : []));
+        if ($tags->isEmpty()) {
+            $tags = collect([$this->subject, ...$events])
+                ->flatMap(fn($holder) => $holder instanceof Model ? [$holder] : array_values(get_mangled_object_vars($holder)))
+                ->flatMap(fn($value) => $value instanceof Models ? $value->values()->all() : [$value])
+                ->whereInstanceOf(Model::class);
+        }
+
+        return self::storableTags($tags->all());
+    }
+
+    /**
+     * Cuts tags to what the store accepts, because a label is not worth a failed dispatch.
+     *
+     * @return list<string>
+     */
+    public static function storableTags(array $tags): array
+    {
+        $storable = [];
+        foreach ($tags as $tag) {
+            $text = is_scalar($tag) || $tag instanceof \Stringable || $tag instanceof \UnitEnum ? mb_scrub(self::text($tag), 'UTF-8') : '';
+            $text = trim(mb_strcut(preg_replace('/[\p{Cc},]/u', ' ', $text), 0, self::MAX_TAG_BYTES, 'UTF-8'));
+            if ($text !== '' && ! in_array($text, $storable, true) && array_push($storable, $text) === self::MAX_TAGS) {
+                break;
+            }
+        }
+
+        return $storable;
+    }
+
+    /** The application may have a method of this name for another purpose. */
+    private function hasMethod(object $object, string $name, array $arguments): bool
+    {
+        return method_exists($object, $name) && ($method = new \ReflectionMethod($object, $name))->isPublic()
+            && $method->getNumberOfRequiredParameters() <= count($arguments);
+    }
+
+    /** The value of a public property, or else of a method, as Laravel reads `backoff`. */
+    private function declared(string $name): mixed
+    {
+        return $this->subject->$name ?? (method_exists($this->subject, $name) ? $this->subject->$name(...$this->arguments) : null);
+    }
+
+    /**
+     * @template T of object
+     * @param class-string<T> $name
+     * @return T|null the attribute of the subject's class or its nearest ancestor
+     */
+    private function attribute(string $name): ?object
+    {
+        for ($class = new \ReflectionClass($this->subject); $class; $class = $class->getParentClass()) {
+            if ($attributes = $class->getAttributes($name)) {
+                return $attributes[0]->newInstance();
+            }
+        }
+
+        return null;
+    }
+
+    private static function text(mixed $value): string
+    {
+        return match (true) {
+            $value instanceof Model => $value::class . ':' . self::text($value->getKey()),
+            $value instanceof \UnitEnum => (string) ($value->value ?? $value->name),
+            is_array($value) => json_encode($value, JSON_THROW_ON_ERROR),
+            default => (string) $value,
+        };
+    }
+}

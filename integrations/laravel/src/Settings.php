@@ -1,0 +1,150 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Support\Arr;
+use Illuminate\Support\Str;
+
+/**
+ * Reads and checks config/jobqueue.php. The file's comments and the README describe the keys. The ranges of values that are passed
+ * on to the extension are checked there.
+ *
+ * @internal
+ */
+final class Settings
+{
+    /** The name of the queue connection that the file defines. */
+    public const CONNECTION = 'jobqueue';
+
+    /** The suffix under which a connection in `replaces` remains available. */
+    public const OLD = '-old';
+
+    private const CONNECTION_KEYS = [
+        'driver' => 'a string', 'store' => 'a string', 'dsn' => 'a string', 'queue' => 'a string', 'retry_after' => 'a number',
+        'after_commit' => 'a boolean', 'tracing' => 'a boolean', 'options' => 'an array', 'limits' => 'an array',
+        'keep_done' => 'a number', 'long_wait' => 'a number',
+    ];
+    private const APPLICATION_KEYS = ['replaces' => 'an array', 'pools' => 'an array', 'environments' => 'an array', 'dashboard' => 'an array'];
+    private const DASHBOARD_KEYS = [
+        'path' => 'a string', 'domain' => 'a string', 'middleware' => 'an array', 'hide_payloads' => 'a boolean', 'log_channel' => 'a string',
+    ];
+    private const LIMIT_KEYS = [
+        'queue' => 'a string', 'group' => 'a string', 'concurrency' => 'a number', 'rate' => 'a number', 'per' => 'a number',
+        'weight' => 'a number', 'ordered' => 'a boolean',
+    ];
+
+    /** Except for `queues`, these are options of jobqueue:work. */
+    private const POOL_KEYS = [
+        'connection' => 'a string', 'queues' => 'an array', 'weights' => 'an array', 'processes' => 'a number', 'max_processes' => 'a number',
+        'scale_down_after' => 'a number', 'tries' => 'a number', 'timeout' => 'a number', 'backoff' => 'a number or a list',
+        'memory' => 'a number', 'max_jobs' => 'a number', 'max_time' => 'a number', 'sleep' => 'a number', 'rest' => 'a number',
+        'force' => 'a boolean', 'preload' => 'a boolean', 'grace' => 'a number', 'drain' => 'a number', 'rolling_restart' => 'a boolean',
+        'ready_file' => 'a string',
+    ];
+
+    public function __construct(private readonly Application $app) {}
+
+    /** Adds the file's connection to those of config/queue.php. It may run again on a cached configuration, and never throws. */
+    public function registerConnection(): void
+    {
+        if (! is_array($file = $this->app['config']['jobqueue'])) {
+            return;
+        }
+        $own = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
+        $connections = [self::CONNECTION => $own] + $this->app['config']['queue.connections'];
+        foreach ($this->replaced() as $name) {
+            $connections[$name . self::OLD] ??= $connections[$name];
+            $connections[$name] = array_filter(Arr::only($connections[$name], ['queue', 'after_commit'])) + $own;
+        }
+        $this->app['config']['queue.connections'] = $connections;
+    }
+
+    /** @return list<string> the existing connections that `replaces` names */
+    public function replaced(): array
+    {
+        $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
+
+        return array_values(array_filter((array) $this->app['config']['jobqueue.replaces'], fn($name) => in_array($name, $others, true)));
+    }
+
+    /** Checks the whole file, including the pools of other environments, so that a mistake shows before it is deployed. */
+    public function check(): void
+    {
+        $file = $this->app['config']['jobqueue'] ?? [];
+        self::checkKeys('jobqueue', $file, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
+        $this->dashboard();
+        foreach ($file['replaces'] ?? [] as $name) {
+            in_array($name, $this->replaced(), true) || throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
+        }
+        foreach (['pools' => $file['pools'] ?? [], ...Arr::prependKeysWith($file['environments'] ?? [], 'environments.')] as $path => $pools) {
+            foreach (is_array($pools) ? $pools : throw self::invalid("jobqueue.$path", $pools, 'an array of pools') as $name => $pool) {
+                is_string($name) || throw self::invalid("a key of jobqueue.$path", $name, 'the name of a pool');
+                $pool === false || self::checkKeys("jobqueue.$path.$name", $pool, self::POOL_KEYS);
+            }
+        }
+    }
+
+    public static function checkConnection(#[\SensitiveParameter] array $config): void
+    {
+        self::checkKeys('jobqueue', $config, self::CONNECTION_KEYS);
+        if (($config['retry_after'] ?? 1) < 1) {
+            throw self::invalid('jobqueue.retry_after', $config['retry_after'], 'at least 1 second');
+        }
+        foreach ($config['limits'] ?? [] as $i => $limit) {
+            self::checkKeys("jobqueue.limits.$i", $limit, self::LIMIT_KEYS);
+            isset($limit['queue']) || throw self::invalid("jobqueue.limits.$i.queue", null, 'the name of a queue');
+        }
+    }
+
+    /** @return array<string, mixed> */
+    public function dashboard(): array
+    {
+        self::checkKeys('jobqueue.dashboard', $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [], self::DASHBOARD_KEYS);
+
+        return $dashboard;
+    }
+
+    /** @return array<string, array<string, mixed>> the pools after the changes of the first matching environment */
+    public function pools(): array
+    {
+        $pools = $this->app['config']['jobqueue.pools'] ?? [];
+        $environments = $this->app['config']['jobqueue.environments'] ?? [];
+        foreach (Arr::first($environments, fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment()), []) as $name => $changes) {
+            $pools[$name] = $changes === false ? false : $changes + (($pools[$name] ?? null) ?: []);
+        }
+
+        return array_map(Arr::whereNotNull(...), array_filter($pools, is_array(...)))
+            ?: throw self::invalid('jobqueue.pools', [], "at least one pool for the environment [{$this->app->environment()}] (jobqueue:install creates the file)");
+    }
+
+    public static function invalid(string $key, mixed $value, string $allowed): \InvalidArgumentException
+    {
+        $shown = json_encode($value, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_PARTIAL_OUTPUT_ON_ERROR);
+
+        return new \InvalidArgumentException("Invalid configuration: $key must be $allowed, got $shown");
+    }
+
+    /** @param array<string, string> $types what each key accepts besides null. env() returns numbers as strings. */
+    private static function checkKeys(string $path, #[\SensitiveParameter] mixed $values, array $types): void
+    {
+        foreach (is_array($values) ? $values : throw self::invalid($path, $values, 'an array') as $key => $value) {
+            $isValid = match ($types[$key] ?? null) {
+                'a string' => is_string($value),
+                'a number' => is_numeric($value) && $value >= 0,
+                'a number or a list' => is_numeric($value) || is_array($value),
+                'a boolean' => in_array($value, [true, false, 0, 1, '0', '1'], true),
+                'an array' => is_array($value),
+                null => throw new \InvalidArgumentException(
+                    "Invalid configuration: $path has the unknown key \"$key\" (allowed: " . implode(', ', array_keys($types)) . ')',
+                ),
+            };
+            if (! $isValid && $value !== null) {
+                throw self::invalid("$path.$key", $value, $types[$key] === 'a number' ? 'a number of at least 0' : $types[$key]);
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Connection;
+use Illuminate\Database\Events\MigrationsEnded;
+use Illuminate\Database\Events\NoPendingMigrations;
+use Illuminate\Database\Events\TransactionBeginning;
+use Illuminate\Database\SQLiteConnection;
+use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
+use JobQueue\Queue as Native;
+
+/**
+ * Handles a database of the application that also holds a store.
+ *
+ * @internal
+ */
+final class SharedDatabase
+{
+    public function __construct(private readonly Application $app, private readonly Store $store) {}
+
+    public function listen(): void
+    {
+        $this->app['events']->listen([MigrationsEnded::class, NoPendingMigrations::class], $this->migrate(...));
+        $this->app['events']->listen(TransactionBeginning::class, $this->beginImmediately(...));
+    }
+
+    /**
+     * Returns the client of the open transaction on the store's database, if there is one.
+     *
+     * @param string|null $database the connection that the store was taken from, or null to compare addresses
+     */
+    public function transaction(Native $native, ?string $database): ?\PDO
+    {
+        foreach ($this->app->resolved('db') ? $this->app['db']->getConnections() : [] as $connection) {
+            if (($pdo = $connection->getRawPdo()) instanceof \PDO && $pdo->inTransaction()
+                && ($database === null ? $this->holds($connection, $native) : $connection->getName() === $database)
+                && ! TransactionGuard::lacksAutocommit($connection)) { // Any SELECT begins such a transaction, and nobody may commit it.
+                return $pdo;
+            }
+        }
+
+        return null;
+    }
+
+    /** Whether the store's database is in the transaction of RefreshDatabase or DatabaseTransactions, which never commits. */
+    public function isInTestTransaction(Native $native, ?string $database): bool
+    {
+        return $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions
+            && ($database !== null || $this->transaction($native, null));
+    }
+
+    private function holds(Connection $connection, Native $native): bool
+    {
+        $dsn = $this->store->databaseDsn($connection->getConfig());
+
+        return $dsn !== null && $native->usesDatabase($dsn);
+    }
+
+    /** The first dispatch may be inside a transaction, and MySQL cannot use tables that are newer than the transaction. */
+    private function migrate(object $event): void
+    {
+        if (empty($event->options['pretend']) && extension_loaded('jobqueue')) {
+            foreach ($this->queueConnectionsOf($this->app['db']->getDefaultConnection()) as $name) {
+                Queue::of($this->app, $name)?->native()->migrate();
+            }
+        }
+    }
+
+    /**
+     * Takes SQLite's write lock when a transaction begins. A transaction that reads first fails with "database is locked" if a worker
+     * writes in between, as Laravel's update of a batch does. Before PHP 8.4, PDO offers only deferred transactions.
+     */
+    private function beginImmediately(TransactionBeginning $event): void
+    {
+        $connection = $event->connection;
+        if ($connection instanceof SQLiteConnection && $connection->transactionLevel() === 1 && $this->queueConnectionsOf($connection->getName())) {
+            $connection->getPdo()->exec('COMMIT');
+            try {
+                $connection->getPdo()->exec('BEGIN IMMEDIATE');
+            } catch (\PDOException) {
+                $connection->getPdo()->exec('BEGIN'); // Laravel counts the transaction as open. Its first write reports the error.
+            }
+        }
+    }
+
+    /** @return list<string> */
+    private function queueConnectionsOf(?string $database): array
+    {
+        return array_keys(array_filter(
+            $this->app['config']['queue.connections'],
+            fn($config) => ($config['driver'] ?? null) === 'jobqueue' && $database !== null && $this->store->databaseOf($config) === $database,
+        ));
+    }
+}

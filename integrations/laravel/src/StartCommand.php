@@ -1,0 +1,65 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Console\Command;
+use Illuminate\Support\Arr;
+use JobQueue\Pools;
+use Symfony\Component\Console\Attribute\AsCommand;
+
+/** Runs jobqueue:work once for each pool in config/jobqueue.php. The extension supervises them. */
+#[AsCommand(name: 'jobqueue:start')]
+final class StartCommand extends Command
+{
+    protected $signature = 'jobqueue:start {--json : Output the queue worker information as JSON}';
+
+    protected $description = 'Run the pools that config/jobqueue.php defines for this environment';
+
+    public function handle(Settings $settings): int
+    {
+        try {
+            $settings->check();
+            $pools = collect($settings->pools())->map($this->withDefaults(...));
+
+            return Pools::run($pools->map($this->workerOptions(...))->all(), fn(string $name) => $this->work($name, $pools[$name]));
+        } catch (\InvalidArgumentException|\ValueError|\TypeError $e) {
+            $this->components->error($e->getMessage());
+
+            return self::INVALID;
+        }
+    }
+
+    private function withDefaults(array $pool, string $name): array
+    {
+        $connection = $pool['connection'] ?? Settings::CONNECTION;
+        $driver = Queue::of($this->laravel, $connection)
+            ?? throw Settings::invalid("the connection of the pool [$name]", $connection, 'a connection with the jobqueue driver');
+        $driver->checkLimits();
+
+        return $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
+    }
+
+    /** The pool under the extension's option names, so that it checks all ranges before any pool starts. */
+    private function workerOptions(array $pool): array
+    {
+        return Arr::except($pool, ['connection', 'grace'])
+            + Arr::whereNotNull(['timeout_grace' => $pool['grace'] ?? null])
+            + Queue::of($this->laravel, $pool['connection'])->workerOptions();
+    }
+
+    private function work(string $name, array $pool): int
+    {
+        if (! FailedJobs::isConfigured($this->laravel) && ! $this->option('json')) {
+            $this->components->warn('The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".');
+        }
+        $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => implode(',', $pool['queues'])];
+        foreach (Arr::except($pool, ['connection', 'queues']) as $key => $value) {
+            $arguments['--' . strtr($key, '_', '-')] = is_array($value) ? implode(',', $value) : $value;
+        }
+
+        return $this->call(WorkCommand::class, $arguments + array_filter(['--json' => $this->option('json')]));
+    }
+}

@@ -1,0 +1,183 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Support\Arr;
+use Illuminate\Support\ConfigurationUrlParser;
+
+/**
+ * Turns the settings `store` and `dsn` of a queue connection into a DSN, using the connections in config/database.php.
+ *
+ * @internal
+ */
+final class Store
+{
+    private const ALLOWED = 'database, database:NAME, redis, redis:NAME or sqlite (a connection string belongs in "dsn")';
+
+    /** The default database at boot. Tenancy packages change it later, and the store must not follow them. */
+    private readonly string $defaultDatabase;
+
+    public function __construct(private readonly Application $app)
+    {
+        $this->defaultDatabase = (string) $app['config']['database.default'];
+    }
+
+    /** The name of the database connection that a queue connection takes its store from, if any. */
+    public function databaseOf(#[\SensitiveParameter] array $config): ?string
+    {
+        $store = $config['store'] ?? 'database';
+
+        return empty($config['dsn']) && is_string($store) && preg_match('/^database(?::(.+))?$/', $store, $match)
+            ? $match[1] ?? $this->defaultDatabase
+            : null;
+    }
+
+    public function dsn(#[\SensitiveParameter] array $config): string
+    {
+        $store = $config['store'] ?? null;
+
+        return match (true) {
+            // The web server and the worker have different working directories.
+            ! empty($config['dsn']) => preg_replace_callback('~^sqlite:(?![/:])~', fn() => self::sqlite($this->app->basePath() . '/'), $config['dsn']),
+            ($name = $this->databaseOf($config)) !== null => $this->database($name),
+            $store === 'sqlite' => self::sqlite($this->app->databasePath('jobqueue.sqlite')),
+            is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match) === 1 => $this->redis($match[1] ?? 'default'),
+            default => throw Settings::invalid('store', is_string($store) ? preg_replace('~://.*~s', '://…', $store) : $store, self::ALLOWED),
+        };
+    }
+
+    private function database(string $name): string
+    {
+        $connections = $this->app['config']['database.connections'];
+        $config = self::parse($connections[$name] ?? throw self::unknown('database', $name, $connections));
+
+        return $this->databaseDsn($config)
+            ?? throw Settings::invalid("the driver of the store's connection [$name]", $config['driver'] ?? null, 'sqlite, pgsql, mysql or mariadb');
+    }
+
+    /** Returns null if the connection's driver cannot hold a store. */
+    public function databaseDsn(#[\SensitiveParameter] array $config): ?string
+    {
+        $write = $config['write'] ?? [];
+        $config = array_merge($config, $write[0] ?? $write);
+        $host = (string) Arr::first((array) ($config['host'] ?? null));
+
+        return match ($config['driver'] ?? null) {
+            'sqlite' => $this->sqliteDatabase($config['database']),
+            'pgsql' => self::postgresql($config, $host),
+            'mysql', 'mariadb' => self::mysql($config, $host),
+            default => null,
+        };
+    }
+
+    private function sqliteDatabase(string $path): string
+    {
+        if ($path === ':memory:' || str_contains($path, 'mode=memory')) {
+            return 'memory:';
+        }
+
+        return self::sqlite(str_starts_with($path, '/') ? $path : $this->app->basePath($path));
+    }
+
+    private static function sqlite(string $path): string
+    {
+        return 'sqlite:' . strtr($path, ['%' => '%25', '?' => '%3F', '#' => '%23']);
+    }
+
+    private static function postgresql(#[\SensitiveParameter] array $config, string $host): string
+    {
+        $port = $config['connect_via_port'] ?? $config['port'] ?? null;
+        $isSocket = $host === '' || $host[0] === '/';
+        $addresses = $isSocket ? [] : array_map(fn($one) => self::address($one, $port), explode(',', $host));
+        $parameters = Arr::only($config, ['sslmode', 'sslcert', 'sslkey', 'sslrootcert']) + ($isSocket ? ['host' => $host, 'port' => $port] : []);
+
+        return self::url('postgresql', $config, $addresses, [$config['connect_via_database'] ?? $config['database']], $parameters);
+    }
+
+    private static function mysql(#[\SensitiveParameter] array $config, string $host): string
+    {
+        $option = static function (string $name) use ($config): mixed {
+            $constant = Arr::first(["Pdo\\Mysql::ATTR_SSL_$name", "PDO::MYSQL_ATTR_SSL_$name"], fn($constant) => defined($constant));
+
+            return $constant ? $config['options'][constant($constant)] ?? null : null;
+        };
+        // For PDO, "localhost" means the default socket.
+        $socket = ($config['unix_socket'] ?? '') ?: ($host === 'localhost' ? ini_get('pdo_mysql.default_socket') : '');
+        $usesTls = array_filter(array_map($option, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
+        $tls = $usesTls ? ['tls' => 'true'] + self::tls($option('VERIFY_SERVER_CERT') ?? true, $option('CA'), $option('CERT'), $option('KEY')) : [];
+
+        return self::url('mysql', $config, $socket ? [] : [self::address($host, $config['port'] ?? null)], [$config['database']], ['socket' => $socket ?: null] + $tls);
+    }
+
+    private function redis(string $name): string
+    {
+        $all = $this->app['config']['database.redis'] ?? [];
+        $isCluster = ! isset($all[$name]);
+        $entry = $all[$name] ?? $all['clusters'][$name]
+            ?? throw self::unknown('redis', $name, Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']));
+        $nodes = array_map(self::parse(...), isset($entry[0]) ? Arr::except($entry, 'options') : [$entry]);
+        // The order in which Laravel's connectors merge the settings.
+        $options = array_merge($all['options'] ?? [], $isCluster ? $all['clusters']['options'] ?? [] : [], $entry['options'] ?? []);
+        $config = array_merge($options['parameters'] ?? [], Arr::whereNotNull($nodes[0]), $options, Arr::only($nodes[0], 'prefix'));
+        if (is_array($config['password'] ?? null)) {
+            [$config['username'], $config['password']] = array_pad(array_values($config['password']), -2, null);
+        }
+        $host = $config['host'] ?? '127.0.0.1';
+        $parameters = ['prefix' => ($config['prefix'] ?? '') . 'jobqueue'];
+        if (($config['scheme'] ?? null) === 'unix' || preg_match('~^(unix://)?/~', $host)) {
+            $path = explode('/', ltrim($config['path'] ?? str_replace('unix://', '', $host), '/'));
+
+            return self::url('redis+unix', $config, [], $path, $parameters + ['db' => $config['database'] ?? null]);
+        }
+        if (array_intersect([$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', true)], ['tls', 'ssl', 'rediss'])) {
+            $ssl = $config['ssl'] ?? $config['context']['stream'] ?? $config['context']['ssl'] ?? $config['context'] ?? [];
+            $parameters += ['tls' => 'true']
+                + self::tls($ssl['verify_peer'] ?? true, $ssl['cafile'] ?? null, $ssl['local_cert'] ?? null, $ssl['local_pk'] ?? null);
+        }
+        $addresses = array_map(fn($node) => self::address(preg_replace('~^\w+://~', '', $node['host'] ?? $host), $node['port'] ?? null), $nodes);
+
+        return match (true) {
+            ($config['replication'] ?? null) === 'sentinel'
+                => self::url('redis-sentinel', $config, $addresses, [$config['service'] ?? 'mymaster', $config['database'] ?? 0], $parameters),
+            $isCluster => self::url('redis-cluster', $config, $addresses, [], $parameters),
+            default => self::url('redis', $config, [$addresses[0]], [$config['database'] ?? 0], $parameters),
+        };
+    }
+
+    private static function tls(mixed $verify, ?string $ca, ?string $cert, ?string $key): array
+    {
+        return ($verify ? ['ca' => $ca] : ['verify' => 'false']) + ['cert' => $cert, 'key' => $key];
+    }
+
+    private static function address(string $host, mixed $port): string
+    {
+        $host = filter_var($host, FILTER_VALIDATE_IP, FILTER_FLAG_IPV6) ? "[$host]" : $host;
+
+        return $port && ! preg_match('/:\d+$/', $host) ? "$host:$port" : $host;
+    }
+
+    private static function url(string $scheme, #[\SensitiveParameter] array $config, array $addresses, array $path, array $parameters): string
+    {
+        $encode = static fn($value) => rawurlencode((string) $value);
+        [$user, $password] = [$encode($config['username'] ?? ''), $encode($config['password'] ?? '')];
+        // Before a lone name, Redis URLs need the colon that tells a user from a password.
+        $login = $password !== '' || ($user !== '' && str_starts_with($scheme, 'redis')) ? "$user:$password@" : ($user === '' ? '' : "$user@");
+        $query = http_build_query(array_filter($parameters, fn($value) => (string) $value !== ''), '', '&', PHP_QUERY_RFC3986);
+
+        return "$scheme://$login" . implode('/', [implode(',', $addresses), ...array_map($encode, $path)]) . ($query ? "?$query" : '');
+    }
+
+    private static function parse(#[\SensitiveParameter] array|string $config): array
+    {
+        return (new ConfigurationUrlParser())->parseConfiguration($config);
+    }
+
+    private static function unknown(string $kind, string $name, #[\SensitiveParameter] array $connections): \InvalidArgumentException
+    {
+        return Settings::invalid('store', "$kind:$name", 'a connection in config/database.php: ' . implode(', ', array_keys($connections)));
+    }
+}

@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: MIT
+"""config/jobqueue.php: stores taken from Laravel's connections, replaced connections, pools and errors."""
+import json
+import os
+import re
+from urllib.parse import urlsplit
+
+import pytest
+from application import wait_until
+
+PDO_MYSQL_SSL_CA, PDO_MYSQL_SSL_VERIFY = "1009", "1014"
+SERVER = {"host": "db", "port": 5, "database": "shop", "username": "app", "password": "p@ss/word"}
+LOGIN = "app:p%40ss%2Fword@"
+
+# An entry of config/database.php, and its DSN.
+DATABASES = [
+    ({"driver": "sqlite", "database": "/srv/a?b.sqlite"}, "sqlite:/srv/a%3Fb.sqlite"),
+    ({"driver": "sqlite", "database": ":memory:"}, "memory:"),
+    (
+        {"driver": "pgsql", **SERVER, "sslmode": "verify-full", "sslrootcert": "/ca"},
+        f"postgresql://{LOGIN}db:5/shop?sslmode=verify-full&sslrootcert=%2Fca",
+    ),
+    (
+        {"driver": "pgsql", **SERVER, "host": "/run/pg"},
+        f"postgresql://{LOGIN}/shop?host=%2Frun%2Fpg&port=5",
+    ),
+    (
+        {"driver": "mysql", **SERVER, "url": "postgres://u:p@other:6/own?sslmode=require"},
+        "postgresql://u:p@other:6/own?sslmode=require",
+    ),
+    (
+        {"driver": "mysql", **SERVER, "read": {"host": ["r"]}, "write": {"host": ["::1"]}},
+        f"mysql://{LOGIN}[::1]:5/shop",
+    ),
+    (
+        {"driver": "mariadb", **SERVER, "unix_socket": "/my.sock"},
+        f"mysql://{LOGIN}/shop?socket=%2Fmy.sock",
+    ),
+    (
+        {"driver": "mysql", **SERVER, "options": {PDO_MYSQL_SSL_CA: "/ca"}},
+        f"mysql://{LOGIN}db:5/shop?tls=true&ca=%2Fca",
+    ),
+    (
+        {
+            "driver": "mysql",
+            **SERVER,
+            "options": {PDO_MYSQL_SSL_CA: "/ca", PDO_MYSQL_SSL_VERIFY: False},
+        },
+        f"mysql://{LOGIN}db:5/shop?tls=true&verify=false",
+    ),
+]
+REDIS = [
+    (
+        {"options": {"prefix": "shop-"}, "own": {"host": "r", "password": "s", "database": "2"}},
+        "redis://:s@r/2?prefix=shop-jobqueue",
+    ),
+    (
+        {"own": {"url": "rediss://u:s@r:6380/3", "context": {"stream": {"cafile": "/ca"}}}},
+        "redis://u:s@r:6380/3?prefix=jobqueue&tls=true&ca=%2Fca",
+    ),
+    (
+        {"own": {"host": "tls://r", "port": 1, "ssl": {"verify_peer": False}}},
+        "redis://r:1/0?prefix=jobqueue&tls=true&verify=false",
+    ),
+    (
+        {"own": {"host": "/run/r.sock", "port": 0, "database": 4, "prefix": "a:"}},
+        "redis+unix:///run/r.sock?prefix=a%3Ajobqueue&db=4",
+    ),
+    (
+        {"clusters": {"own": [{"host": "a", "port": 1}, {"host": "b", "port": 2}]}},
+        "redis-cluster://a:1,b:2?prefix=jobqueue",
+    ),
+    (
+        {
+            "own": {
+                "0": "tcp://a:1",
+                "1": "tcp://b:2",
+                "options": {
+                    "replication": "sentinel",
+                    "service": "main",
+                    "parameters": {"password": "s", "database": 1},
+                },
+            }
+        },
+        "redis-sentinel://:s@a:1,b:2/main/1?prefix=jobqueue",
+    ),
+]
+
+
+def use_file(app, **settings):
+    """Configures the application as config/jobqueue.php would."""
+    del app.config["queue.connections.tested"]
+    app.configure({"queue.default": "jobqueue", "jobqueue": {"queue": app.queue, **settings}})
+
+
+def test_connections_become_dsns_that_the_extension_accepts(pool):
+    cases = [("database:own", {"database.connections.own": entry}) for entry, _ in DATABASES]
+    cases += [("redis:own", {"database.redis": entry}) for entry, _ in REDIS]
+    pool.php(
+        f"""foreach (json_decode('{json.dumps(cases)}', true) as [$store, $config]) {{
+            config($config);
+            record($dsn = app(JobQueue\\Laravel\\Store::class)->dsn(['store' => $store]));
+            new JobQueue\\Queue($dsn);
+        }}"""
+    )
+    assert pool.notes() == [dsn for _, dsn in DATABASES + REDIS]
+
+
+def test_the_store_does_not_follow_a_tenant_or_the_working_directory(pool):
+    use_file(pool)
+    pool.php(
+        r"""DB::setDefaultConnection('stock');
+        dispatch(job('a'));
+        record(app(JobQueue\Laravel\Store::class)->dsn(['dsn' => 'sqlite:queue.db']));"""
+    )
+    assert pool.query("SELECT count(*) FROM jobqueue_jobs") == [1]
+    assert pool.notes() == [f"sqlite:{pool.skeleton}/queue.db"]
+
+
+@pytest.mark.skipif("JOBQUEUE_TEST_REDIS" not in os.environ, reason="needs a Redis server")
+def test_a_replaced_redis_connection_is_drained_and_its_failures_run_on_jobqueue(pool):
+    server = urlsplit(os.environ["JOBQUEUE_TEST_REDIS"])
+    flaky = "fn () => throw_unless(is_file(storage_path('gate')), new DomainException)"
+    pool.configure(
+        {
+            "queue.default": "redis",
+            "database.redis.default": {"host": server.hostname, "port": server.port},
+            "database.redis.options.prefix": f"{pool.queue}:",
+        }
+    )
+    pool.php(
+        f"""dispatch(job('old failure', {flaky}));
+        Artisan::call('queue:work --once');
+        dispatch(job('fails while draining', {flaky}));
+        Bus::chain([job('backlog'), job('rest of the chain')])->onConnection('redis')->dispatch();"""
+    )
+    use_file(pool, store="redis", replaces=["redis"], queue="default")
+    pool.configure({"queue.failed.driver": "jobqueue"})
+    pool.artisan("queue:work", "redis-old", "--stop-when-empty", "--sleep=0")
+    pool.open_gate()
+    pool.artisan("queue:retry", "all")
+    pool.php("dispatch(job('names the connection'))->onConnection('redis');")
+    before = len(pool.notes())
+    pool.work()
+    assert sorted(pool.notes()[before:]) == [
+        "fails while draining 1",
+        "names the connection 1",
+        "old failure 1",
+        "rest of the chain 1",
+    ]
+    assert (pool.failed_jobs(), pool.php("echo Queue::connection('redis-old')->size();")) == (
+        [],
+        "0",
+    )
+
+
+def test_a_batch_completes_in_the_applications_sqlite_file(pool):
+    """Laravel reads and then updates the batch in one transaction, while the worker writes to the same file."""
+    use_file(pool)
+    pool.php(
+        """Bus::batch(array_map(fn () => job('a'), range(1, 60)))
+            ->then(fn () => record('done'))->dispatch();"""
+    )
+    pool.work("--processes=3")
+    assert (pool.notes(), pool.failed_jobs()) == (["a 1"] * 60 + ["done"], [])
+
+
+def test_keep_done_retains_completed_jobs(pool):
+    use_file(pool, keep_done=3600)
+    pool.php("dispatch(job('a'));")
+    pool.work()
+    assert pool.query("SELECT state FROM jobqueue_jobs") == ["done"]
+
+
+def test_the_pools_of_the_environment_run_and_report_a_long_wait(pool):
+    use_file(
+        pool,
+        long_wait=1,
+        pools={"main": {"queues": ["a"], "tries": 2}, "off": {"queues": ["c"]}},
+        environments={"loc*": {"mail": {"queues": ["b"]}, "off": False}},
+    )
+    pool.on_boot(
+        r"""Event::listen(fn (JobQueue\Laravel\Events\LongWaitDetected $event) =>
+            $event->seconds >= 1 && DB::table('entries')->count() === 0 && record("$event->connection $event->queue waits"));"""
+    )
+    pool.php(
+        """Queue::pushOn('a', job('retried', fn () => throw new DomainException));
+        Queue::pushOn('b', job('blocks', fn () => wait_for_gate()));
+        Queue::pushOn('b', job('waits'));"""
+    )
+    supervisor = pool.start("jobqueue:start")
+    pool.wait_for("retried 2")
+    pool.wait_for("jobqueue b waits")
+    names = "echo collect(Queue::connection()->native()->workers())->pluck('name')->sort()->implode(' ');"
+    assert pool.php(names) == "laravel:laravel:mail laravel:laravel:main"
+    pool.open_gate()
+    pool.wait_for("waits 1")
+    started = pool.events().count("WorkerStarting")
+    pool.artisan("queue:restart")
+    pool.php("Queue::pushOn('b', job('after the restart'));")
+    pool.wait_for("after the restart 1")
+    wait_until(lambda: not started or pool.events().count("WorkerStarting") >= started + 2, "both")
+    supervisor.terminate()
+    assert supervisor.status() == 0
+
+
+@pytest.mark.parametrize(
+    "settings, message",
+    [
+        ({"store": "mongo"}, 'store must be database, database:NAME, redis, .*, got "mongo"'),
+        ({"store": "redis://:secret@host"}, 'belongs in "dsn"., got "redis://…"'),
+        ({"store": "redis:none"}, 'config/database.php: default, cache, got "redis:none"'),
+        ({"keep_done": "long"}, 'keep_done must be a number of at least 0, got "long"'),
+        ({"dashboard": {"pth": ""}}, 'dashboard has the unknown key "pth" .allowed: path,'),
+        ({"replaces": ["horizon"]}, 'replaces must be a list of other .*, got "horizon"'),
+        ({"limits": [{"queue": "a", "rate": 0}]}, r"limits\.0: .*rate.*1 to "),
+        ({"pools": {"main": {"processes": 5000}}}, "main.*processes.*1024"),
+        ({"environments": {"other": {"a": {"maxProcesses": 2}}}}, "other.a has the unknown key"),
+    ],
+)
+def test_bad_configuration_stops_the_start(pool, settings, message):
+    use_file(pool, **{"pools": {"main": {}}} | settings)
+    assert re.search(message, pool.start("jobqueue:start").output(status=2))

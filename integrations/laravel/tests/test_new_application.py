@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: MIT
+"""jobqueue:install and the dashboard's route, in a copy of the skeleton whose files the test may change."""
+import http.client
+import json
+import re
+import shutil
+import socket
+import subprocess
+from contextlib import closing
+from http.cookies import SimpleCookie
+
+import pytest
+from application import POOL, Application, wait_until
+
+USERS = r"""
+Auth::viaRequest('test', fn ($request) => ($id = $request->header('X-User')) ? new Illuminate\Auth\GenericUser(['id' => $id]) : null);
+config(['auth.guards.web.driver' => 'test']);
+"""
+GATES = """
+Gate::define('viewJobQueue', fn ($user) => in_array($user->id, ['admin', 'support']));
+Gate::define('changeJobQueue', fn ($user) => $user->id === 'admin');
+"""
+
+
+@pytest.fixture
+def app(project, tmp_path):
+    copy = tmp_path / "application"
+    shutil.copytree(project, copy, ignore=shutil.ignore_patterns("vendor", "opcache"))
+    for shared in "vendor", "opcache":
+        (copy / shared).symlink_to(project / shared)
+    (project / "opcache").mkdir(exist_ok=True)
+    with Application(copy, tmp_path / "storage", POOL) as app:
+        app.config = {}
+        app.configure({})
+        yield app
+
+
+class Site:
+    """The application under PHP's web server."""
+
+    def __init__(self, app):
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            self.port = probe.getsockname()[1]
+        options = ["-dvariables_order=EGPCS", "-S", f"127.0.0.1:{self.port}", "-t", "public"]
+        server = app.start_php(*options, name="server")
+        wait_until(lambda: "started" in server.log.read_text(), "the server")
+        self.cookies = SimpleCookie()
+
+    def request(self, user, path, method="GET", **headers):
+        headers["Cookie"] = "; ".join(f"{k}={v.value}" for k, v in self.cookies.items())
+        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)) as client:
+            client.request(method, f"/jobqueue{path}", headers={"X-User": user, **headers})
+            response = client.getresponse()
+            for cookie in response.headers.get_all("Set-Cookie", []):
+                self.cookies.load(cookie)
+            return response.status, response.read().decode()
+
+
+def test_install_keeps_an_sqlite_store_out_of_git(app):
+    (app.skeleton / "database/.gitignore").write_text("database.sqlite")
+    assert "must be database" in app.start("jobqueue:install", "--store=mongo").output(2)
+    app.artisan("jobqueue:install", "--store=sqlite")
+    app.artisan("jobqueue:install")
+    app.php("dispatch(job('a'));")
+    app.work()
+    assert app.notes() == ["a 1"]
+    files = [f"database/jobqueue.sqlite{suffix}" for suffix in ("", "-wal", "-shm", "-reserve")]
+    assert (app.skeleton / files[0]).exists()
+    subprocess.run(["git", "init", "-q"], cwd=app.skeleton, check=True)
+    ignored = subprocess.check_output(["git", "check-ignore", *files], cwd=app.skeleton, text=True)
+    assert ignored.split() == files
+
+
+def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(app):
+    app.artisan("jobqueue:install")
+    (app.skeleton / "routes/web.php").write_text(
+        "<?php Route::get('jobqueue-token', fn () => csrf_token());"
+    )
+    app.on_boot(USERS)
+    site = Site(app)
+    assert site.request("", "/api/info")[0] == 200  # the local environment
+
+    environment = app.skeleton / ".env"
+    environment.write_text(environment.read_text().replace("APP_ENV=local", "APP_ENV=production"))
+    app.artisan("config:cache")
+    app.artisan("route:cache")
+    assert site.request("admin", "")[0] == 403
+
+    app.on_boot(USERS + GATES)
+    job_id = app.php("echo Queue::push(job('a', fn () => throw new DomainException));")
+    supervisor = app.start("jobqueue:start")
+    app.wait_for("a failed: DomainException")
+    supervisor.terminate()
+    assert supervisor.status() == 0
+    job = f"/api/jobs/{job_id}"
+    assert [site.request(user, job)[0] for user in ("", "other", "support")] == [403, 403, 200]
+    assert json.loads(site.request("support", "/api/info")[1])["read_only"]
+
+    token = {"X-CSRF-TOKEN": site.request("admin", "-token")[1]}
+    assert site.request("admin", f"{job}/retry", "POST")[0] == 419
+    assert site.request("support", f"{job}/retry", "POST", **token)[0] == 403
+    assert site.request("admin", f"{job}/retry", "POST", **token)[0] == 200
+    assert re.search(f'POST {job}/retry {{"user":"admin",.*"status":200', app.log())
