@@ -606,7 +606,11 @@ def test_command_line(project):
         ({"DNS": "memory:"}, 'unknown option "DNS"'),
         ({"ENQUEUE": "later"}, "ENQUEUE must be one of"),
         ({"DATABASE": "other"}, "jobqueue.E002"),
-        ({"DSN": "nosql://host"}, "jobqueue.E003"),
+        ({"DSN": "nosql://host"}, 'DSN: unknown store "nosql"'),
+        ({"IMPORTS": "shop.jobs"}, "IMPORTS must be a list of strings, got 'shop.jobs'"),
+        ({"POOLS": {"a": {"processes": -1}}}, 'POOLS: pool "a": option "processes"'),
+        ({"LIMITS": [{"queue": "mail", "rate": 0}]}, 'LIMITS[0]: option "rate"'),
+        ({"TASK_OPTIONS": {"shop.tasks.note": {"max_retries": 1}}}, 'note"]: unknown option'),
         ({"WORKER": {"proceses": 2}}, "processes"),
         ({"TASK_OPTIONS": {"shop.tasks.nope": {}}}, 'no task "shop.tasks.nope"'),
         ({"DSN": "redis://host", "ENQUEUE": "in_transaction"}, "jobqueue.E004"),
@@ -623,8 +627,61 @@ def test_checks_pass_for_valid_settings(project):
 
 @on_sqlite
 def test_deferred_sqlite_transactions_get_a_warning(project):
+    project.database["OPTIONS"] = {"transaction_mode": "DEFERRED"}
+    project.options["POOLS"] = {"only": {"queues": ["default"]}}
+    output = project.manage("check")
+    assert "jobqueue.W001" in output and 'no worker serves the queue "mail"' in output
+
+
+@on_sqlite
+def test_sqlite_defaults_do_not_depend_on_the_process(project):
     project.database["OPTIONS"] = {}
-    assert "jobqueue.W001" in project.manage("check")
+    project.run(
+        """
+        from django.conf import settings
+        assert connection.transaction_mode == "IMMEDIATE"
+        settings.BASE_DIR = "/srv/shop"
+        other = jobqueue.django.Backend("default", {"OPTIONS": {"DSN": "sqlite:queue.db"}})
+        assert "/srv/shop/queue.db" in other.queue.dsn
+        """
+    )
+
+
+def test_decorator_options_limits_and_pools(project):
+    project.options["POOLS"] = {"mail": {"queues": ["mail"]}, "rest": {"queues": ["default"]}}
+    project.options["LIMITS"] = [{"queue": "default", "group": "shop:*", "concurrency": 2}]
+    project.run(
+        """
+        queue = backend.queue
+        first, same, other = bill.enqueue(1), bill.enqueue(shop=1), bill.enqueue(2)
+        assert first.id == same.id != other.id
+        job = queue.find(first.id)
+        assert (job.priority, job.group, job.options["tags"]) == (7, "shop:1", ["shop:1"])
+        edits = [index.enqueue(1, text) for text in ("old", "new")]
+        mail = echo.enqueue()
+        work()
+        assert [refreshed(edit).return_value for edit in edits] == ["new", "new"]
+        assert [(e["outcome"], e["class"]) for e in queue.find(first.id).history] == [
+            ("failed", "KeyError")] * 2
+        assert sum(minute["failed"] for minute in queue.stats("default").per_minute) >= 2
+        assert refreshed(mail).worker_ids != refreshed(edits[0]).worker_ids
+        assert [limit["concurrency"] for limit in queue.limits()] == [2]
+        assert index.using(backend="reference").enqueue(1, "a").return_value == "a"
+        """
+    )
+
+
+@on_sqlite
+def test_a_long_wait_sends_a_signal(project):
+    project.options["WORKER"] = {"long_wait": 1, "prefetch": 0}
+    project.run(
+        """
+        waiting = wait_for_note.enqueue("long wait in default/default")
+        note.enqueue("behind")
+        work()
+        assert refreshed(waiting).status == "SUCCESSFUL"
+        """
+    )
 
 
 def test_importing_jobqueue_does_not_import_django():
@@ -689,7 +746,7 @@ def test_groups_schedules_and_flows(project):
         queue.limit("default", "shop:*", rate=1, per=3600)
         first, second, other = sync_shop.enqueue(1), sync_shop.enqueue(shop=1), sync_shop.enqueue()
         assert [queue.find(r.id).group for r in (second, other)] == ["shop:1", "shop:0"]
-        with pytest.raises(TypeError, match='argument "shop"'):
+        with pytest.raises(ValueError, match='argument "shop"'):
             sync_shop.enqueue(None)
         flow = queue.chain([backend.message(sync_shop, 2), backend.message(sync_shop, shop=3)])
         queue.schedule("four", backend.message(sync_shop, 4), cron="@yearly")

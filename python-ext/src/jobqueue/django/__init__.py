@@ -6,6 +6,7 @@
 
 Requires Django 6.0 or later. See doc/guides/django.md.
 """
+from ._task_options import task
 from .backend import Backend
 
-__all__ = ["Backend"]
+__all__ = ["Backend", "task"]

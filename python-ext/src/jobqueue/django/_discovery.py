@@ -14,6 +14,7 @@ from types import ModuleType
 from typing import Any
 
 from django.apps import apps
+from django.core.exceptions import ImproperlyConfigured
 from django.tasks import Task as DjangoTask
 from django.utils.module_loading import autodiscover_modules
 
@@ -36,7 +37,11 @@ def discover(imports: Iterable[str]) -> list[Task[..., Any]]:
     """
     autodiscover_modules("tasks")
     roots = [f"{app.name}.tasks." for app in apps.get_app_configs()]
-    roots += [import_module(name).__name__ + "." for name in imports]
+    for name in imports:
+        try:
+            roots.append(import_module(name).__name__ + ".")
+        except ModuleNotFoundError as error:
+            raise ImproperlyConfigured(f'IMPORTS: cannot import "{name}": {error}') from error
     modules = [
         module
         for name, module in list(sys.modules.items())

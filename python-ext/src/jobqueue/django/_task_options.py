@@ -1,52 +1,89 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Interprets the entries of TASK_OPTIONS that @django.tasks.task has no parameters for.
-
-`group` names the parameter whose value selects the job's group, which limits apply to. `cron` and
-`every` declare a schedule, which pushes the task periodically.
-"""
+"""The options of a Django task that @django.tasks.task has no parameters for."""
 from __future__ import annotations
 
 import inspect
+from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, Unpack
 
-from django.core.exceptions import ImproperlyConfigured
+from django import tasks
 
 from .. import _core
-from .._task_options import SCHEDULE_OPTIONS
+from .._task_options import SCHEDULE_OPTIONS, DeclaredPush
+from ..options import CommonTaskOptions
+
+# Options of native tasks for which Django has its own way.
+_DJANGO_WAY = {
+    "queue": "use Django's queue_name",
+    "priority": "pass it to the decorator or to using()",
+    "track": "the results of Django tasks are always kept",
+    "failed": "use the signal task_finished",
+}
 
 
-def split_options(task: Any, options: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Returns a task's handler options and schedule options, or raises ImproperlyConfigured."""
-    handler = dict(options)
-    group = handler.pop("group", None)
-    schedule = {key: handler.pop(key) for key in SCHEDULE_OPTIONS if key in handler}
-    subject = f'TASK_OPTIONS["{task.module_path}"]'
-    if group is not None and group not in inspect.signature(task.func).parameters:
-        raise ImproperlyConfigured(f'{subject}: group: the task has no parameter "{group}"')
-    if schedule:
-        try:
-            _core.preview_schedule(schedule, datetime.now(UTC), 1)  # validates the options
-            _bind(task, (), {})
-        except (TypeError, ValueError) as error:
-            raise ImproperlyConfigured(f"{subject}: cannot schedule the task: {error}") from None
-    return handler, schedule
+def task(
+    function: Callable[..., Any] | None = None,
+    *,
+    priority: int = 0,
+    queue_name: str = tasks.DEFAULT_TASK_QUEUE_NAME,
+    backend: str = tasks.DEFAULT_TASK_BACKEND_ALIAS,
+    takes_context: bool = False,
+    **options: Unpack[CommonTaskOptions],
+) -> Any:
+    """Django's @task with the options of @jobqueue.task: @task(priority=5, tries=5, group="shop").
 
+    The result is an ordinary Django task, and other backends ignore the additional options. An
+    invalid one raises ValueError or TypeError.
+    """
 
-def group_of(result: Any, parameter: str) -> str:
-    """Returns PARAMETER:VALUE for a TaskResult. Raises TypeError for unsuitable arguments."""
-    value = _bind(result.task, result.args, result.kwargs).get(parameter)
-    if isinstance(value, bool) or not isinstance(value, str | int):
-        raise TypeError(
-            f'group: the argument "{parameter}" of "{result.task.module_path}" must be a string '
-            f"or an integer, got {value!r}"
+    def decorate(function: Any) -> Any:
+        function._jobqueue_options = options
+        declared = tasks.task(
+            function,
+            priority=priority,
+            queue_name=queue_name,
+            backend=backend,
+            takes_context=takes_context,
         )
-    return f"{parameter}:{value}"
+        TaskOptions(declared, {})  # validates them
+        return declared
+
+    return decorate if function is None else decorate(function)
 
 
-def _bind(task: Any, args: Any, kwargs: Any) -> dict[str, Any]:
-    context = [None] if task.takes_context else []
-    bound = inspect.signature(task.func).bind(*context, *args, **kwargs)
-    bound.apply_defaults()
-    return bound.arguments
+def has_options(task: Any) -> bool:
+    return bool(getattr(task.func, "_jobqueue_options", None))
+
+
+class TaskOptions:
+    """The decorator's options, overridden by the task's entry in TASK_OPTIONS.
+
+    Raises ValueError or TypeError if one is invalid.
+    """
+
+    def __init__(self, task: Any, overrides: dict[str, Any]) -> None:
+        given = {**getattr(task.func, "_jobqueue_options", {}), **overrides}
+        for key in given.keys() & _DJANGO_WAY:
+            raise ValueError(f'unknown option "{key}"; {_DJANGO_WAY[key]}')
+        parameters = list(inspect.signature(task.func).parameters.values())
+        self._signature = inspect.Signature(parameters[1:] if task.takes_context else parameters)
+        self.schedule = {key: given.pop(key) for key in SCHEDULE_OPTIONS if key in given}
+        self._push = DeclaredPush(task.module_path, self._signature, given)
+        self.handler = given
+        _core.validate_task(task.module_path, {}, self.handler)
+        if self.schedule:
+            _core.preview_schedule(self.schedule, datetime.now(UTC), 1)  # validates the options
+            try:
+                self._signature.bind()
+            except TypeError as error:
+                raise TypeError(f"cannot schedule the task: {error}") from None
+
+    def for_call(self, args: Any, kwargs: Any, own: dict[str, Any]) -> dict[str, Any]:
+        """Returns the push options for a call, including `own`, which Django has determined."""
+        arguments = dict(self._signature.bind(*args, **kwargs).arguments)
+        for name, parameter in self._signature.parameters.items():
+            if parameter.kind is parameter.VAR_KEYWORD:
+                arguments.update(arguments.pop(name, {}))
+        return self._push.for_call(arguments, lambda name, default: default, own)

@@ -9,13 +9,14 @@ _with_own_connections() closes.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from copy import copy
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
-from django.core.exceptions import ImproperlyConfigured
-from django.db import Error, connections
+from django.db import Error, close_old_connections, connections
 from django.db.backends.signals import connection_created
 from django.tasks import DEFAULT_TASK_QUEUE_NAME, TaskContext, TaskResultStatus
 from django.tasks.signals import task_finished, task_started
@@ -26,11 +27,16 @@ from .._callbacks import is_async
 from .._core import Job
 from .._runner import is_loop_running
 from .._transactions import current_scope
+from ..pools import _read as read_pools
+from ..queue import Queue
 from ..records import Event, JobInfo
+from ..tasks import Task
 from ..worker import Worker
 from ._discovery import declared, discover
 from ._results import result_of_info, result_of_job, update
-from ._task_options import split_options
+from ._settings import setting, store_limits
+from ._task_options import TaskOptions
+from .signals import long_wait
 
 if TYPE_CHECKING:
     from .backend import Backend
@@ -44,51 +50,96 @@ _ENABLE_CONNECTION_CHECK = """
 
 
 class DjangoWorker(Worker):
-    """A Worker with all of the project's tasks. By default, it serves the backend's QUEUES."""
+    """A Worker with all of the project's tasks. By default, it starts the backend's POOLS or, if
+    there are none, serves its QUEUES. Raises ImproperlyConfigured for an invalid setting.
+    """
 
     _limits_per_child = True
 
     def __init__(self, backend: Backend) -> None:
-        super().__init__(backend.queue, **backend.options.get("WORKER", {}))
+        with setting("DSN"):
+            queue = backend.queue
+        with setting("WORKER"):
+            super().__init__(queue, **backend.options.get("WORKER", {}))
         native = discover(backend.options.get("IMPORTS", ()))
-        # An empty QUEUES setting allows any name.
-        named = {task.queue_name for task in declared.values()}
+        named = {task.queue_name for task in declared.values() if task.backend == backend.alias}
         named |= {task._declared.fixed.get("queue", DEFAULT_TASK_QUEUE_NAME) for task in native}
+        # An empty QUEUES setting allows any name.
         self._queues = backend.queue_order or sorted({DEFAULT_TASK_QUEUE_NAME, *named})
+        served = self._set_pools(backend.options.get("POOLS", {})) or set(self._queues)
+        self.unserved_queues = sorted({*backend.queue_order, *named} - served)
+        self._limits = backend.options.get("LIMITS", ())
+        with Queue("memory:") as scratch:
+            store_limits(scratch, self._limits)  # validates them
+        self._register_tasks(backend, native)
+        self.on("queue.long_wait", partial(_report_long_wait, type(backend), backend.alias))
+
+    def _set_pools(self, pools: dict[str, Any]) -> set[str]:
+        """Returns the queues that the pools serve. A pool without queues serves all of them."""
+        if not pools:
+            return set()
+        with setting("POOLS"):
+            queues = {name: names or self._queues for name, names, _ in read_pools(pools)}
+        self.pools({name: {**pool, "queues": queues[name]} for name, pool in pools.items()})
+        return set(chain.from_iterable(queues.values()))
+
+    def _register_tasks(self, backend: Backend, native: list[Task[..., Any]]) -> None:
         overrides = backend.options.get("TASK_OPTIONS", {})
         names = declared.keys() | {task.name for task in native}
-        if unknown := overrides.keys() - names:
-            raise ImproperlyConfigured(
-                f'TASK_OPTIONS: there is no task "{min(unknown)}"; the tasks are '
-                f"{', '.join(sorted(names))}"
-            )
-        handler: Callable[..., Any]
+        for name, options in overrides.items():
+            with setting("TASK_OPTIONS", name):
+                if name not in names:
+                    known = ", ".join(sorted(names))
+                    raise ValueError(f'there is no task "{name}"; the tasks are {known}')
+                if not isinstance(options, dict):
+                    raise TypeError(f"expected a dict of options, got {options!r}")
+        for task in native:
+            with _subject(task.name, overrides):
+                self._register_native(task, {**task.options, **overrides.get(task.name, {})})
         successes: dict[Job, Any] = {}
         self.on("job.processed", partial(_report_success, type(backend), successes))
-        for task in native:
-            options = {**task.options, **overrides.get(task.name, {})}
-            if is_async(options.get("failed")):
-                options["failed"] = _with_own_connections(options["failed"])
-            if is_async(task.function):
-                task = copy(task)
-                task.function = _with_own_connections(task.function)
-            self.handle(task.name, task, task.version, **options)
         for name, django_task in declared.items():
             runner = _TaskRunner(django_task, backend, self._core.id, successes)
-            handler = runner.run
+            handler: Callable[..., Any] = runner.run
             if is_async(django_task.func):
                 handler = _with_own_connections(runner.arun)
-            options, schedule = split_options(django_task, overrides.get(name, {}))
-            self.handle(name, handler, failed=runner.failed, **options)
-            if schedule:
-                self._core.schedule(backend.message(django_task), schedule)
+            with _subject(name, overrides):
+                options = TaskOptions(django_task, overrides.get(name, {}))
+                self.handle(name, handler, failed=runner.failed, **options.handler)
+                if options.schedule:
+                    self._core.schedule(backend.message(django_task), options.schedule)
 
-    def _run(self, queues: Any, overrides: Any, output: Any) -> int:
+    def _register_native(self, task: Task[..., Any], options: dict[str, Any]) -> None:
+        if is_async(options.get("failed")):
+            options["failed"] = _with_own_connections(options["failed"])
+        if is_async(task.function):
+            task = copy(task)
+            task.function = _with_own_connections(task.function)
+        self.handle(task.name, task, task.version, **options)
+
+    def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
+        store_limits(self.queue, self._limits)
         connection_created.connect(_enable_connection_check)
         for connection in connections.all(initialized_only=True):  # opened during an import
             if connection.connection is not None and connection.get_autocommit():
                 _enable_connection_check(connection)
-        return super()._run(queues or self._queues, overrides, output)
+        return super()._run_worker(queues or self._queues, overrides, output)
+
+
+def _subject(task: str, overrides: dict[str, Any]) -> AbstractContextManager[None]:
+    return setting("TASK_OPTIONS", task) if task in overrides else setting(f'the task "{task}"')
+
+
+def _report_long_wait(sender: type, alias: str, event: Event) -> Any:
+    details = {"queue_name": event.queue, "wait": event.data["wait"], "backend": alias}
+    if is_loop_running():  # a receiver may use the ORM, which refuses to run on an event loop
+        return sync_to_async(_send_long_wait)(sender, details)
+    return _send_long_wait(sender, details)
+
+
+def _send_long_wait(sender: type, details: dict[str, Any]) -> None:
+    close_old_connections()  # the child may have been idle for longer than CONN_MAX_AGE
+    long_wait.send_robust(sender, **details)
 
 
 def _enable_connection_check(connection: Any, **kwargs: Any) -> None:

@@ -22,13 +22,11 @@ from ..worker import Worker
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
-from ._task_options import group_of
+from ._settings import checked_entry, setting
+from ._task_options import TaskOptions, has_options
 from ._testing import empty_after_test
 from ._transactions import TransactionAwareQueue
 from ._worker import DjangoWorker
-
-_OPTIONS = ("DATABASE", "DSN", "ENQUEUE", "IMPORTS", "TASK_OPTIONS", "WORKER")
-_ENQUEUE_MODES = ("in_transaction", "on_commit", "immediately")
 
 # By DSN, database and ENQUEUE. Django creates a backend per thread and per async context, but a
 # process needs one Queue.
@@ -46,12 +44,13 @@ class Backend(BaseTaskBackend):
       in DATABASE), "on_commit" pushes them after the commit (the default otherwise), and
       "immediately" ignores transactions.
     - WORKER: worker options, such as {"processes": 4}.
-    - TASK_OPTIONS: handler options by task name, such as {"shop.tasks.charge": {"tries": 1}}.
-      A Django task also accepts group, cron, every, timezone, missed and overlap, which have the
-      same meaning as in @jobqueue.task.
+    - POOLS: worker options and "queues" by pool name. `manage.py jobqueue work` starts them all.
+    - LIMITS: a list of the arguments of Queue.limit(), which a worker stores when it starts.
+    - TASK_OPTIONS: options by task name, such as {"shop.tasks.charge": {"tries": 1}}. They override
+      those of the decorator. A native task accepts only handler options here.
     - IMPORTS: modules with tasks, in addition to each application's `tasks` module.
 
-    An unknown key or ENQUEUE mode raises ImproperlyConfigured.
+    An unknown key or a value of the wrong type raises ImproperlyConfigured.
     """
 
     supports_async_task = True
@@ -60,19 +59,11 @@ class Backend(BaseTaskBackend):
     supports_priority = True
 
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
+        params = checked_entry(alias, params)
         super().__init__(alias, params)
-        if unknown := self.options.keys() - _OPTIONS:
-            raise ImproperlyConfigured(
-                f'TASKS["{alias}"]: unknown option "{min(unknown)}"; expected {", ".join(_OPTIONS)}'
-            )
         self.queue_order: list[str] = list(params.get("QUEUES", [DEFAULT_TASK_QUEUE_NAME]))
         self.database: str = self.options.get("DATABASE", DEFAULT_DB_ALIAS)
         self._mode: str | None = self.options.get("ENQUEUE")
-        if self._mode is not None and self._mode not in _ENQUEUE_MODES:
-            raise ImproperlyConfigured(
-                f'TASKS["{alias}"]: ENQUEUE must be one of {", ".join(_ENQUEUE_MODES)}, '
-                f"got {self._mode!r}"
-            )
 
     @property
     def queue(self) -> Queue:
@@ -105,6 +96,12 @@ class Backend(BaseTaskBackend):
         mode = self._mode or self._default_mode()
         return mode == "in_transaction" and self.queue.driver != "memory"
 
+    @property
+    def shares_sqlite_file(self) -> bool:
+        """Whether the workers write to the SQLite file of DATABASE."""
+        is_sqlite = connections[self.database].vendor == "sqlite"
+        return is_sqlite and (not self.options.get("DSN") or self.in_transaction)
+
     def create_worker(self) -> Worker:
         """Returns a worker with the project's tasks. Override it to add middleware or listeners."""
         return DjangoWorker(self)
@@ -119,6 +116,8 @@ class Backend(BaseTaskBackend):
     def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
         """Stores the task as ENQUEUE specifies, and returns its TaskResult.
 
+        If a waiting job has the task's unique key, the result gets the id of that job.
+
         Raises TypeError for arguments that are not JSON, and otherwise the errors of push().
         """
         self.validate_task(task)
@@ -128,7 +127,7 @@ class Backend(BaseTaskBackend):
         enqueued_ms = time.time_ns() // 1_000_000
 
         def stored(id: str) -> None:
-            update(result, enqueued_at=time_of_ms(enqueued_ms))
+            update(result, id=id, enqueued_at=time_of_ms(enqueued_ms))
             task_enqueued.send(type(self), task_result=result)
 
         name, payload, options = self._message_of(result)
@@ -146,8 +145,10 @@ class Backend(BaseTaskBackend):
 
     def _message_of(self, result: Any) -> tuple[str, Any, dict[str, Any]]:
         name, payload, options = message_of(result)
-        if parameter := self.options.get("TASK_OPTIONS", {}).get(name, {}).get("group"):
-            options["group"] = group_of(result, parameter)
+        overrides = self.options.get("TASK_OPTIONS", {}).get(name, {})
+        if overrides or has_options(result.task):
+            declared_options = TaskOptions(result.task, overrides)
+            options = declared_options.for_call(result.args, result.kwargs, options)
         return name, payload, options
 
     def push(self, name: str, payload: Any = None, options: dict[str, Any] | None = None) -> None:
@@ -193,19 +194,24 @@ class Backend(BaseTaskBackend):
         if not apps.is_installed("jobqueue.django"):
             report(checks.Error, "E001", 'add "jobqueue.django" to INSTALLED_APPS')
         if self.database not in connections:
-            report(checks.Error, "E002", f'DATABASE "{self.database}" is not in DATABASES')
+            message = f'DATABASE "{self.database}" is not in DATABASES'
+            report(checks.Error, "E002", f"{message}; expected {', '.join(connections)}")
             return found
         try:
-            driver = self.queue.driver
-            self.create_worker()
+            with setting("DSN"):
+                driver = self.queue.driver
+            worker = self.create_worker()
         except (ImproperlyConfigured, TypeError, ValueError) as error:
             report(checks.Error, "E003", str(error))
             return found
+        for name in getattr(worker, "unserved_queues", ()):
+            key = "POOLS" if self.options.get("POOLS") else "QUEUES"
+            report(checks.Warning, "W002", f'no worker serves the queue "{name}"; add it to {key}')
         connection = connections[self.database]
         if self.in_transaction and driver != connection.vendor:
             message = f'"in_transaction" requires a DSN of the database "{self.database}"'
             report(checks.Error, "E004", f"{message}, got {self.queue.dsn}")
-        elif driver == "sqlite" and (self.in_transaction or not self.options.get("DSN")):
+        elif driver == "sqlite" and self.shares_sqlite_file:
             mode = connection.settings_dict["OPTIONS"].get("transaction_mode") or ""
             if mode.upper() not in ("IMMEDIATE", "EXCLUSIVE"):
                 message = (

@@ -5,10 +5,12 @@ import json
 import os
 import time
 
-import jobqueue
+import jobqueue.django
 from asgiref.sync import sync_to_async
 from django.db import connection, transaction
+from django.dispatch import receiver
 from django.tasks import signals, task
+from jobqueue.django.signals import long_wait
 
 from .models import Note
 
@@ -23,6 +25,11 @@ def record_signal(signal, task_result, **kwargs):
 
 for each in (signals.task_enqueued, signals.task_started, signals.task_finished):
     each.connect(record_signal)
+
+
+@receiver(long_wait)
+def note_long_wait(sender, queue_name, wait, backend, **kwargs):
+    Note.objects.create(text=f"long wait in {backend}/{queue_name}")
 
 
 def query(sql):
@@ -195,3 +202,13 @@ async def concurrent_note(text: str):
 @task(takes_context=True)
 def sync_shop(context, shop=0):
     return shop
+
+
+@jobqueue.django.task(priority=10, unique="shop", group="shop", tags=["shop:{shop}"], tries=2)
+def bill(shop):
+    raise KeyError(shop)
+
+
+@jobqueue.django.task(takes_context=True, unique="page", debounce=0.2)
+def index(context, page, text):
+    return text

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Validates a backend's entry in the TASKS setting. The library validates the options inside it."""
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+from urllib.parse import quote
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+
+from ..queue import Queue
+
+_STRING = (str, "a string")
+_STRINGS = ((list, tuple, set, frozenset), "a list of strings")
+_DICT = (dict, "a dict")
+_ENTRY = {"BACKEND": _STRING, "OPTIONS": _DICT, "QUEUES": _STRINGS}
+_OPTIONS = {
+    "DATABASE": _STRING,
+    "DSN": _STRING,
+    "ENQUEUE": _STRING,
+    "IMPORTS": _STRINGS,
+    "LIMITS": ((list, tuple), "a list of dicts"),
+    "POOLS": _DICT,
+    "TASK_OPTIONS": _DICT,
+    "WORKER": _DICT,
+}
+_ENQUEUE_MODES = ("in_transaction", "on_commit", "immediately")
+
+
+@contextmanager
+def setting(*keys: Any) -> Iterator[None]:
+    """Reports an invalid value as ImproperlyConfigured, with the keys that lead to it."""
+    try:
+        yield
+    except (TypeError, ValueError) as error:
+        path = "".join(f'["{key}"]' if isinstance(key, str) else f"[{key}]" for key in keys[1:])
+        raise ImproperlyConfigured(f"{keys[0]}{path}: {error}") from error
+
+
+def checked_entry(alias: str, entry: dict[str, Any]) -> dict[str, Any]:
+    """Returns the entry without options that are None. Raises ImproperlyConfigured."""
+    with setting("TASKS", alias):
+        entry = _checked(entry, _ENTRY)
+        options = _checked(entry.get("OPTIONS", {}), _OPTIONS)
+        if (mode := options.get("ENQUEUE", _ENQUEUE_MODES[0])) not in _ENQUEUE_MODES:
+            raise ValueError(f"ENQUEUE must be one of {', '.join(_ENQUEUE_MODES)}, got {mode!r}")
+    if "DSN" in options:
+        options["DSN"] = _in_base_directory(options["DSN"])
+    return {**entry, "OPTIONS": options}
+
+
+def _checked(values: dict[str, Any], allowed: dict[str, Any]) -> dict[str, Any]:
+    for key, value in values.items():
+        if key not in allowed:
+            hint = '; move it into "OPTIONS"' if key in _OPTIONS else ""
+            raise ValueError(f'unknown option "{key}"; expected {", ".join(allowed)}{hint}')
+        classes, expected = allowed[key]
+        if value is None:
+            continue
+        if not isinstance(value, classes) or (
+            allowed[key] is _STRINGS and not all(isinstance(item, str) for item in value)
+        ):
+            shown = type(value).__name__ if key in ("DSN", "OPTIONS") else repr(value)  # passwords
+            raise TypeError(f"{key} must be {expected}, got {shown}")
+    return {key: value for key, value in values.items() if value is not None}
+
+
+def _in_base_directory(dsn: str) -> str:
+    """The web server and the worker must open the same file, whatever their working directories."""
+    base, path = getattr(settings, "BASE_DIR", None), dsn.removeprefix("sqlite:")
+    if base is None or path == dsn or path[:1] in "/:?":
+        return dsn
+    return f"sqlite:{quote(os.path.abspath(base))}/{path}"
+
+
+def store_limits(queue: Queue, limits: Any) -> None:
+    """Stores the LIMITS option. Raises ImproperlyConfigured for an invalid entry."""
+    for index, limit in enumerate(limits):
+        with setting("LIMITS", index):
+            if not isinstance(limit, dict) or "queue" not in limit:
+                raise TypeError(f'expected a dict with the key "queue", got {limit!r}')
+            queue.limit(**limit)

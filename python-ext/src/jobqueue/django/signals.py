@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Signals in addition to those of django.tasks. The sender is the class of the backend."""
+from django.dispatch import Signal
+
+# The next job of a queue has waited longer than the worker option `long_wait`. The arguments are
+# `queue_name`, `wait` in seconds, and `backend`, the alias in TASKS. One worker sends it, once per
+# queue and period.
+long_wait = Signal()
