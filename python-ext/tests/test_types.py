@@ -25,7 +25,7 @@ def send_invoice(job: Job, invoice: int, to: str = "ada") -> bool:
 async def trim(days: int) -> None:
     await asyncio.sleep(days)
 
-@task
+@task()
 async def count(job: Job, word: str) -> int:
     return len(word)
 
@@ -60,8 +60,8 @@ BAD = {
     "asyncio.run(queue.apush(7))": "arg-type",
     'double("two")': "arg-type",
     'text: str = count.delay("a").wait()': "assignment",
-    'task("a", trys=3)': "call-overload",
-    'task("a", tries="3")': "call-overload",
+    'task("a", trys=3)': "call-arg",
+    'task("a", tries="3")': "arg-type",
     "double.using(dely=3)": "call-arg",
     'double.using(on_duplicate="drop")': "arg-type",
     "Worker(queue, procesess=3)": "call-arg",

@@ -340,39 +340,9 @@ def _default_name(function: Any) -> str:
     return f"{module}.{name}"
 
 
-@overload
+# Overloads for a bare @task would make type checkers report an unknown option without its name.
 def task(name: str | None = None, **options: Unpack[TaskOptions]) -> _Decorator:
-    ...
-
-
-@overload
-def task(  # type: ignore[misc]
-    name: Callable[Concatenate[Job, P], _Async[R]]
-) -> _Declared[P, R, Callable[Concatenate[Job, P], _Async[R]]]:
-    ...
-
-
-@overload
-def task(
-    name: Callable[Concatenate[Job, P], R]
-) -> _Declared[P, R, Callable[Concatenate[Job, P], R]]:
-    ...
-
-
-@overload
-def task(  # type: ignore[misc]
-    name: Callable[P, _Async[R]]
-) -> _Declared[P, R, Callable[P, _Async[R]]]:
-    ...
-
-
-@overload
-def task(name: Callable[P, R]) -> _Declared[P, R, Callable[P, R]]:
-    ...
-
-
-def task(name: Any = None, **options: Any) -> Any:
-    """Declares a task: @task, or @task("invoice.send", queue="mail", tries=5, timeout=60).
+    """Declares a task: @task(), or @task("invoice.send", queue="mail", tries=5, timeout=60).
 
     The name of its jobs defaults to MODULE.FUNCTION. Give a name if the function may be renamed or
     moved while jobs are queued, or if another language pushes them.
@@ -397,8 +367,10 @@ def task(name: Any = None, **options: Any) -> Any:
     or Decimal; register_type() adds other types. Pushing a value of another type raises
     PayloadError, and pushing a value for an unsupported annotation raises TypeError.
     """
-    if callable(name):
-        return Task(name, _default_name(name), options)
-    return lambda function: Task(
-        function, _default_name(function) if name is None else name, options
-    )
+    given: Any = name  # the function itself if @task has no parentheses
+
+    def decorate(function: Any) -> Any:
+        is_unnamed = given is None or given is function
+        return Task(function, _default_name(function) if is_unnamed else given, dict(options))
+
+    return typing.cast(_Decorator, decorate(given) if callable(given) else decorate)
