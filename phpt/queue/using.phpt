@@ -54,7 +54,7 @@ foreach (['rollBack', 'commit'] as $i => $end) {
     echo "$end: ", drain($queue), "\n";
 }
 echo "events: $events\n";
-echo 'chain: ', $view->findFlow($chain)->state->value ?? $view->findFlow($chain)->state, "\n";
+echo 'chain: ', $view->findFlow($chain)->state, "\n";
 echo 'flows: ', count($queue->flows()), "\n";
 
 // Rejections leave the transaction usable.

@@ -97,6 +97,8 @@ def test_one_trace_spans_both_languages(peers, producer, consumer, processes):
     "language, method, span, jobs",
     [
         ("php", "many", "send", 3),
+        ("php", "using", "send mail", 1),
+        ("python", "using", "send mail", 1),
         ("php", "statement", "create", 1),
         ("python", "many", "send", 3),
         ("python", "statement", "create", 1),

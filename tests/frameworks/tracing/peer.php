@@ -34,6 +34,7 @@ if ($command === 'push') {
     try {
         match ($method) {
             'push' => $traced->push($name, context: $context),
+            'using' => $traced->using(new PDO($dsn))->push($name, context: $context),
             'many' => $traced->pushMany([$name, [$name, 1], [$name, 2, 'context' => $context]]),
             'chain', 'batch' => $traced->$method([$name, [$name, 1]], then: $name),
             'graph' => $traced->graph(['a' => $name, 'b' => [$name, 'after' => 'a']], finally: [$name, 1]),

@@ -63,6 +63,9 @@ def push(method, name):
         asyncio.run(
             queue.agraph({"a": name, "b": (name, None, {"after": "a"})}, finally_=(name, 1))
         )
+    elif method == "using":
+        with closing(sqlite3.connect(dsn.removeprefix("sqlite:"))) as database, database:
+            queue.using(database).push(name, context=context)
     elif method == "statement":
         queue.migrate()
         statement = queue.push_statement(name)
