@@ -50,6 +50,7 @@ nav:
       - Switching from Horizon: getting-started/from-horizon.md
       - Coming from another queue: getting-started/coming-from.md
       - Switching from Celery: getting-started/from-celery.md
+      - Switching from Messenger: getting-started/from-messenger.md
       - Building from source: getting-started/building.md
       - Building the PHP extension: install-php.md
       - Building the Python package: install-python.md

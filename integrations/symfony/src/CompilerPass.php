@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Logging\Middleware as LoggingMiddleware;
+use JobQueue\Symfony\Doctrine\AfterCommit;
 use JobQueue\Symfony\Doctrine\SchemaFilter;
 use JobQueue\Symfony\Doctrine\WriteTracker;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
@@ -20,11 +21,14 @@ use Symfony\Component\DependencyInjection\Reference;
  */
 final class CompilerPass implements CompilerPassInterface
 {
+    /** The priority of a Doctrine middleware that wraps the others. */
+    private const OUTERMOST = -1000;
+
     public function process(ContainerBuilder $container): void
     {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
             if ($container->hasParameter($name = "$bus.middleware")) {
-                $own = [['id' => 'jobqueue.tracing_middleware'], ['id' => 'jobqueue.transaction_guard']];
+                $own = [['id' => 'jobqueue.tracing_middleware'], ['id' => 'jobqueue.abort_middleware'], ['id' => 'jobqueue.transaction_guard']];
                 $container->setParameter($name, [...$own, ...(array) $container->getParameter($name)]);
             }
         }
@@ -45,7 +49,7 @@ final class CompilerPass implements CompilerPassInterface
 
     private function addConnections(ContainerBuilder $container): void
     {
-        $trackers = [];
+        $trackers = $commits = [];
         foreach (array_keys($container->hasParameter('doctrine.connections') ? (array) $container->getParameter('doctrine.connections') : []) as $name) {
             $container->register("jobqueue.schema_filter.$name", SchemaFilter::class)
                 ->setArguments([new Reference('doctrine'), $name])
@@ -54,7 +58,13 @@ final class CompilerPass implements CompilerPassInterface
             $container->register("jobqueue.write_tracker_middleware.$name", LoggingMiddleware::class)
                 ->addArgument($trackers[$name] = new Reference("jobqueue.write_tracker.$name"))
                 ->addTag('doctrine.middleware', ['connection' => $name]);
+            $container->register("jobqueue.after_commit.$name", AfterCommit::class);
+            // DoctrineBundle instantiates a tagged middleware again for each connection, so the tag goes on a factory.
+            $container->register("jobqueue.after_commit_middleware.$name", AfterCommit::class)
+                ->setFactory('current')->addArgument([$commits[$name] = new Reference("jobqueue.after_commit.$name")])
+                ->addTag('doctrine.middleware', ['connection' => $name, 'priority' => self::OUTERMOST]);
         }
         $container->getDefinition('jobqueue.connections')->addArgument($trackers);
+        $container->getDefinition('jobqueue.open_transactions')->addArgument($trackers)->addArgument($commits);
     }
 }

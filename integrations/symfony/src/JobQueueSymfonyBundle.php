@@ -7,21 +7,32 @@ namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\Doctrine\OpenTransactions;
 use JobQueue\Symfony\Doctrine\SchemaCommands;
 use JobQueue\Symfony\Doctrine\SearchPath;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
+use Psr\Log\LogLevel;
+use Symfony\Component\Config\Definition\Configurator\DefinitionConfigurator;
 use Symfony\Component\Console\ConsoleEvents;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
+use Symfony\Component\HttpKernel\Log\Logger;
 
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
-/** Registers the `jobqueue:` Messenger transport and the jobqueue:work and jobqueue:serve commands. It has no configuration. */
+/** Registers the `jobqueue:` Messenger transport, the jobqueue:work and jobqueue:serve commands, and the dashboard's controller. */
 final class JobQueueSymfonyBundle extends AbstractBundle
 {
+    protected string $extensionAlias = 'jobqueue';
+
+    public function configure(DefinitionConfigurator $definition): void
+    {
+        Configuration::define($definition->rootNode());
+    }
+
     public function build(ContainerBuilder $container): void
     {
         $container->addCompilerPass(new CompilerPass(), priority: 100);
@@ -30,9 +41,30 @@ final class JobQueueSymfonyBundle extends AbstractBundle
     /** @param array<array-key, mixed> $config */
     public function loadExtension(array $config, ContainerConfigurator $container, ContainerBuilder $builder): void
     {
+        /** @var array{pools: array<mixed>, limits: array<mixed>, dashboard: array{logger: string}} $config */
         $container->services()
+            ->set('jobqueue.open_transactions', OpenTransactions::class)
+                ->args([service('doctrine')->nullOnInvalid()])
+            ->set('jobqueue.abort_middleware', AbortMiddleware::class)
+            ->set('jobqueue.limits', Limits::class)
+                ->args([service('jobqueue.transports'), $config['limits']])
+                ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
+            // By default, the application's logger drops everything below an error in production.
+            ->set('jobqueue.audit_log', Logger::class)
+                ->args([LogLevel::NOTICE])
+            ->set('jobqueue.dashboard_controller', DashboardController::class)
+                ->public()
+                ->args([
+                    service('jobqueue.transports'),
+                    $config['dashboard'],
+                    $container->env(),
+                    service($config['dashboard']['logger']),
+                    service('security.authorization_checker')->nullOnInvalid(),
+                    service('security.token_storage')->nullOnInvalid(),
+                    service('security.csrf.token_manager')->nullOnInvalid(),
+                ])
             ->set('jobqueue.transport_factory', TransportFactory::class)
-                ->args([service('logger'), service('jobqueue.transports')])
+                ->args([service('logger'), service('jobqueue.transports'), service('jobqueue.open_transactions')])
                 ->tag('messenger.transport_factory')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
@@ -67,6 +99,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('jobqueue.connections'),
                     service('jobqueue.worker_mode'),
                     service('messenger.rate_limiter_locator')->nullOnInvalid(),
+                    $config['pools'],
                 ])
                 ->tag('console.command')
                 ->tag('monolog.logger', ['channel' => 'messenger']);

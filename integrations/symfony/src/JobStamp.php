@@ -17,6 +17,12 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal the error with which a rejected message becomes a dead job instead of being deleted */
     public ?\Throwable $failure = null;
 
+    /** @internal the error of the attempt, while Messenger's retry listener runs */
+    public ?\Throwable $retrying = null;
+
+    /** @internal the error with which the message fails instead of being handled. See AbortMiddleware. */
+    public ?\Throwable $abort = null;
+
     /**
      * @param Transport $transport the transport whose queue holds the job
      * @param Job|null $job for progress(), isCancelled() and the like; do not call its release(), delete() or fail().

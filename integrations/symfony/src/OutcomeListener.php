@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\LeaseLost;
+use JobQueue\QueueException;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\Messenger\Event\AbstractWorkerMessageEvent;
@@ -13,7 +14,6 @@ use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageRetriedEvent;
-use Symfony\Component\Messenger\Stamp\HandledStamp;
 
 /**
  * Turns what Messenger's worker does with a message into the outcome of its job.
@@ -30,7 +30,8 @@ final class OutcomeListener implements EventSubscriberInterface
             WorkerMessageReceivedEvent::class => ['onReceived', PHP_INT_MIN],
             WorkerMessageHandledEvent::class => ['acknowledge', PHP_INT_MAX],
             WorkerMessageRetriedEvent::class => ['acknowledge', PHP_INT_MAX],
-            WorkerMessageFailedEvent::class => ['onFailed', -99], // Messenger sends the message to the failure transport at -100.
+            // Messenger sends the message for a retry at 100, and to the failure transport at -100.
+            WorkerMessageFailedEvent::class => [['beforeRetry', 101], ['afterRetry', 99], ['onFailed', -99]],
         ];
     }
 
@@ -55,21 +56,38 @@ final class OutcomeListener implements EventSubscriberInterface
         $event->getEnvelope()->last(JobStamp::class)?->transport->ack($event->getEnvelope());
     }
 
-    public function onFailed(WorkerMessageFailedEvent $event): void
+    public function beforeRetry(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
         if (! $stamp || $stamp->settled) {
             return;
         }
-        if (! $event->willRetry() && ! $this->transports->copiesFailuresOf($event->getReceiverName())) {
-            $stamp->failure = $event->getThrowable();
-        }
-        // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
-        $handlers = array_map(static fn(HandledStamp $handled) => $handled->getHandlerName(), $event->getEnvelope()->all(HandledStamp::class));
+        $stamp->retrying = $event->getThrowable();
         try {
-            $handlers && $stamp->job?->progress(0, Transport::HANDLED_BY . implode("\n", $handlers));
+            // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
+            $note = Transport::noteOf($event->getEnvelope());
+            if ($note !== '' || $stamp->job?->fence > 1) {
+                $stamp->job?->progress(0, $note);
+            }
         } catch (LeaseLost) {
             // Another worker has the job now. The transport logs that when it rejects the message.
+        } catch (QueueException $e) {
+            $this->logger->error('Cannot store which handlers of message {id} have succeeded: {error}', ['id' => $stamp->id, 'error' => $e->getMessage()]);
+        }
+    }
+
+    public function afterRetry(WorkerMessageFailedEvent $event): void
+    {
+        if ($stamp = $event->getEnvelope()->last(JobStamp::class)) {
+            $stamp->retrying = null;
+        }
+    }
+
+    public function onFailed(WorkerMessageFailedEvent $event): void
+    {
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
+        if ($stamp && ! $stamp->settled && ! $event->willRetry() && ! $this->transports->copiesFailuresOf($event->getReceiverName())) {
+            $stamp->failure = $event->getThrowable();
         }
     }
 }

@@ -5,11 +5,11 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\DuplicateJob;
 use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
-use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
@@ -20,10 +20,14 @@ use Symfony\Component\Messenger\Exception\HandlerFailedException;
 use Symfony\Component\Messenger\Exception\LogicException;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Exception\TransportException;
+use Symfony\Component\Messenger\Stamp\BusNameStamp;
 use Symfony\Component\Messenger\Stamp\DelayStamp;
+use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
 use Symfony\Component\Messenger\Stamp\HandledStamp;
 use Symfony\Component\Messenger\Stamp\MessageDecodingFailedStamp;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
+use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
+use Symfony\Component\Messenger\Stamp\SerializedMessageStamp;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
 use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
 use Symfony\Component\Messenger\Transport\Receiver\MessageCountAwareInterface;
@@ -47,12 +51,20 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
 
     private const PAGE_SIZE = 100;
 
-    private readonly Queue|TracedQueue $producer;
+    /** The size of a progress note. */
+    private const MAX_NOTE_BYTES = 1024;
+
+    /** The stamps that differ between attempts but need not be stored, because receive() or the bus adds them again. */
+    private const ATTEMPT_STAMPS = [
+        BusNameStamp::class, DelayStamp::class, ErrorDetailsStamp::class, HandledStamp::class, RedeliveryStamp::class,
+        SerializedMessageStamp::class, TransportMessageIdStamp::class,
+    ];
 
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
      * @param float $redeliverTimeout seconds until the message of a dead consumer, or one that a listener skipped, is delivered again
+     * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is one higher.
      * @param bool $tracing whether sending and handling a message create OpenTelemetry spans
      */
     public function __construct(
@@ -60,31 +72,80 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         public readonly string $storeKey,
         public readonly string $queue,
         public readonly float $redeliverTimeout,
+        private readonly int $maxCrashes,
+        private readonly Sender $sender,
         private readonly SerializerInterface $serializer,
         private readonly LoggerInterface $logger,
         public readonly bool $tracing = false,
-    ) {
-        $this->producer = $tracing ? new TracedQueue($store) : $store;
-    }
+    ) {}
 
     public function send(Envelope $envelope): Envelope
     {
+        $stamp = $envelope->last(JobStamp::class);
+        $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
+        $delay = max(0, $milliseconds) / 1000;
+        if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job) && $this->isUnchanged($envelope, $job)) {
+            // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has counted an abort.
+            $this->settle($stamp, static fn() => $job->release($delay, $stamp->abort ? null : self::causeOf($stamp->retrying)));
+
+            return $envelope;
+        }
         $encoded = $this->serializer->encode($envelope);
         // The name of an anonymous class contains a NUL byte.
         $class = explode("\0", $envelope->getMessage()::class)[0];
-        // A retry stays in the trace of the first dispatch, so it needs no span of its own.
-        $context = $envelope->last(JobStamp::class)->job->context ?? [];
-        $producer = isset($context['traceparent']) ? $this->store : $this->producer;
-        $id = $this->call(fn() => $producer->push(
-            self::PREFIX . $class,
-            ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []],
-            queue: $this->queue,
-            delay: max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000,
-            tries: 0, // Unlimited: Messenger's retry strategy decides.
-            context: $context,
-        ));
+        $payload = ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []];
+        $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []]; // Messenger's retry strategy limits the tries.
+        // A failure transport must keep every message, whatever its unique key.
+        $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
+        $retry = $stamp?->retrying !== null;
+        $options += $failed ? ['delay' => $delay] : self::pushOptions(JobOptions::of($envelope), $class, $delay, $retry);
+        $options['priority'] ??= $milliseconds < 0 ? 1 : null; // On the Doctrine transport, a negative delay puts a message ahead.
+        $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed || $retry));
 
         return $envelope->with(new TransportMessageIdStamp($id));
+    }
+
+    /** @return array<string, mixed> */
+    private static function pushOptions(JobOptions $job, string $class, float $delay, bool $retry): array
+    {
+        $options = ['delay' => $delay, 'priority' => $job->priority, 'group' => $job->group, 'tags' => $job->tags];
+
+        return match (true) {
+            // The running job has the key. With "replace", its copy waits for the key instead of being dropped.
+            $job->debounce === null => $options + ['unique' => $key = $job->key($class), 'onDuplicate' => $retry && $key !== null ? 'replace' : null],
+            $retry => $options, // It must not replace a newer message.
+            default => ['delay' => max($delay, $job->debounce), 'unique' => $job->key($class), 'onDuplicate' => 'replace', 'maxWait' => $job->maxWait] + $options,
+        };
+    }
+
+    /** Returns whether receive() can rebuild the envelope from the job. It cannot if the attempt changed the message or added a stamp. */
+    private function isUnchanged(Envelope $envelope, Job $job): bool
+    {
+        $encode = fn(Envelope $whole) => $this->serializer->encode(
+            array_reduce(self::ATTEMPT_STAMPS, static fn(Envelope $rest, string $class) => $rest->withoutAll($class), $whole),
+        );
+        $stored = $this->decode($job);
+
+        return strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES && ! array_diff(self::handlersOf($stored), self::handlersOf($envelope))
+            && $encode($envelope) === $encode($stored);
+    }
+
+    /** @internal Returns the progress note that lists the handlers that have succeeded. */
+    public static function noteOf(Envelope $envelope): string
+    {
+        return ($handlers = self::handlersOf($envelope)) ? self::HANDLED_BY . implode("\n", $handlers) : '';
+    }
+
+    /** @return array<string> */
+    private static function handlersOf(Envelope $envelope): array
+    {
+        return array_map(static fn(HandledStamp $handled) => $handled->getHandlerName(), $envelope->all(HandledStamp::class));
+    }
+
+    /** The handler's own exception has the useful class and stack trace. */
+    private static function causeOf(?\Throwable $error): ?\Throwable
+    {
+        return $error instanceof HandlerFailedException ? $error->getPrevious() ?? $error : $error;
     }
 
     /** @return list<Envelope> at most one. It stays reserved until it is acknowledged or rejected, or the envelope is destroyed. */
@@ -110,7 +171,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     public function receive(Job $job): ?Envelope
     {
         try {
-            $envelope = $this->decode($job)->with(new JobStamp($this, $job->id, $job));
+            $envelope = $this->decode($job)->with($stamp = new JobStamp($this, $job->id, $job));
         } catch (\Throwable $e) {
             $this->logger->critical('Cannot decode message {id}: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
             $job->fail($e);
@@ -118,21 +179,41 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
             return null;
         }
         // Retrying a dead job resets its deliveries, but not its fence. The message gets all of its retries again.
-        if ($requeued = $job->fence > $job->deliveries) {
-            $envelope = $envelope->with(new RedeliveryStamp(0));
+        $requeued = $job->fence > $job->deliveries;
+        $info = $requeued || $job->failures ? $this->info($job->id) : null;
+        $stamp->abort = $this->abortOf($job, $info);
+        $retries = $job->failures - ($stamp->abort instanceof AttemptAbortedException ? 1 : 0);
+        if ($requeued || $retries) {
+            $envelope = $envelope->with(new RedeliveryStamp($retries + ($requeued ? 0 : RedeliveryStamp::getRetryCountFromEnvelope($envelope))));
         }
-        $note = $requeued || $job->failures ? $this->info($job->id)->progress['note'] ?? '' : '';
+        if ($retries && $error = $info?->lastError) {
+            $envelope = $envelope->with(new ErrorDetailsStamp($error['class'] ?? AttemptAbortedException::class, 0, (string) $error['message']));
+        }
+        $note = $info->progress['note'] ?? '';
         $handlers = str_starts_with($note, self::HANDLED_BY) ? array_slice(explode("\n", $note), 1) : [];
-        $known = array_map(static fn(HandledStamp $handled) => $handled->getHandlerName(), $envelope->all(HandledStamp::class));
 
-        return $envelope->with(...array_map(static fn(string $name) => new HandledStamp(null, $name), array_diff($handlers, $known)));
+        return $envelope->with(...array_map(static fn(string $name) => new HandledStamp(null, $name), array_diff($handlers, self::handlersOf($envelope))));
+    }
+
+    /** Returns the error of earlier attempts that ended their process, unless Messenger has seen it. */
+    private function abortOf(Job $job, ?JobInfo $info): ?\Throwable
+    {
+        if ($this->maxCrashes && $job->crashes >= $this->maxCrashes) {
+            return new MessageCrashedException("The process that handled the message crashed $job->crashes times.");
+        }
+        $outcomes = array_intersect(array_column($job->failures ? $info->history ?? [] : [], 'outcome'), ['failed', 'released', 'timed_out', 'exited']);
+
+        return match (end($outcomes)) {
+            'timed_out' => new AttemptAbortedException('The handler exceeded the timeout of jobqueue:work.'),
+            'exited' => new AttemptAbortedException('The handler ended its process, for example with exit().'),
+            default => null,
+        };
     }
 
     public function ack(Envelope $envelope): void
     {
         $stamp = self::stampOf($envelope);
-        // The handler's own exception has the useful class and stack trace.
-        $failure = $stamp->failure instanceof HandlerFailedException ? $stamp->failure->getPrevious() ?? $stamp->failure : $stamp->failure;
+        $failure = self::causeOf($stamp->failure);
         $this->settle($stamp, fn() => match (true) {
             $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
             $stamp->job !== null => $stamp->job->delete(),
@@ -154,13 +235,17 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $this->settle($stamp, fn() => $stamp->job?->release($this->redeliverTimeout));
     }
 
-    /** @internal Requeues a dead job. Returns false if another client has requeued or deleted it. */
+    /** @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if its unique key is in use. */
     public function requeue(string $id): bool
     {
         return $this->call(function () use ($id): bool {
             try {
                 return $this->store->retry($id) > 0;
             } catch (NotFound) {
+                return false;
+            } catch (DuplicateJob $e) {
+                $this->logger->error('Message {id} was not retried: {error}', ['id' => $id, 'error' => $e->getMessage()]);
+
                 return false;
             }
         });
@@ -181,11 +266,14 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
      */
     public function all(?int $limit = null): \Generator
     {
-        foreach ($this->jobs(State::Ready) as $index => $info) {
-            if ($index >= ($limit ?? PHP_INT_MAX)) {
-                return;
+        $limit ??= PHP_INT_MAX;
+        foreach ([State::Ready, State::Blocked] as $state) {
+            foreach ($this->jobs($state) as $info) {
+                if ($limit-- <= 0) {
+                    return;
+                }
+                yield $this->inspect($info);
             }
-            yield $this->inspect($info);
         }
     }
 

@@ -7,6 +7,7 @@ namespace JobQueue\Symfony;
 
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
+use JobQueue\Symfony\Doctrine\OpenTransactions;
 use OpenTelemetry\API\Globals;
 use Psr\Log\LoggerInterface;
 use Psr\Log\NullLogger;
@@ -15,7 +16,8 @@ use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
 
 /**
- * Creates a transport from `jobqueue:` followed by the DSN of a store, such as `jobqueue:redis://localhost`.
+ * Creates a transport from `jobqueue:` followed by the DSN of a store, such as `jobqueue:redis://localhost`, or by
+ * `doctrine://` and the name of a Doctrine connection.
  *
  * @implements TransportFactoryInterface<Transport|FailureView>
  */
@@ -29,7 +31,14 @@ final class TransportFactory implements TransportFactoryInterface
     /** The longest lease that the library supports. */
     private const MAX_REDELIVER_SECONDS = 86400;
 
-    public function __construct(private readonly LoggerInterface $logger = new NullLogger(), private readonly ?Transports $transports = null) {}
+    /** One less than the library allows. See Transport::receive(). */
+    private const MAX_CRASHES = 999_999;
+
+    public function __construct(
+        private readonly LoggerInterface $logger = new NullLogger(),
+        private readonly ?Transports $transports = null,
+        private readonly OpenTransactions $transactions = new OpenTransactions(),
+    ) {}
 
     /** @param array<mixed> $options */
     public function supports(#[\SensitiveParameter] string $dsn, array $options): bool
@@ -41,76 +50,62 @@ final class TransportFactory implements TransportFactoryInterface
      * Does not connect. Options in the DSN's query string take precedence, as in Messenger's own transports.
      *
      * @param array<mixed> $options `queue` (default: the transport's name), `redeliver_timeout` (seconds, default 30),
-     *     `tracing` (default false), and the library's connection options, such as `prefix`
+     *     `after_commit` and `tracing` (default false), and the library's connection options, such as `prefix`
      * @throws InvalidArgumentException if the DSN or an option is invalid
      */
     public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): Transport|FailureView
     {
-        [$address, $query] = explode('?', substr($dsn, strlen(self::SCHEME)), 2) + [1 => ''];
-        if ($address === '') {
-            throw new InvalidArgumentException('The DSN "jobqueue:" names no store. Write, for example, "jobqueue:redis://localhost".');
+        $name = is_string($options['transport_name'] ?? null) ? $options['transport_name'] : null;
+        unset($options['transport_name']);
+        try {
+            $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->transactions->dsnOf(...));
+            $transport = $this->create($parsed, $name ?? 'default', $serializer);
+        } catch (\ValueError|\TypeError|InvalidArgumentException $e) {
+            throw new InvalidArgumentException(sprintf('Invalid jobqueue transport "%s": %s', $name, $e->getMessage()));
         }
-        $parameters = self::parameters($query);
-        $options = array_diff_key($options, $parameters);
-        $own = array_map(rawurldecode(...), $parameters) + $options;
 
-        $queue = $own['queue'] ?? $own['transport_name'] ?? 'default';
+        return $this->transports && $name !== null ? $this->transports->add($name, $transport) : $transport;
+    }
+
+    private function create(TransportDsn $dsn, string $name, SerializerInterface $serializer): Transport
+    {
+        $queue = $dsn->take('queue') ?? $name;
         if (! is_string($queue)) {
-            throw new InvalidArgumentException(sprintf('The option "queue" must be a string, got %s.', get_debug_type($queue)));
+            throw new InvalidArgumentException(sprintf('The option "queue" must be a string, got %s.', json_encode($queue)));
         }
-        $timeout = $own['redeliver_timeout'] ?? 30;
-        if (! is_numeric($timeout) || $timeout < 1 || $timeout > self::MAX_REDELIVER_SECONDS) {
-            throw new InvalidArgumentException(sprintf(
-                'The option "redeliver_timeout" must be 1 to %d seconds, got %s.',
-                self::MAX_REDELIVER_SECONDS,
-                json_encode($timeout),
-            ));
-        }
-        $tracing = filter_var($own['tracing'] ?? false, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
-            ?? throw new InvalidArgumentException('The option "tracing" must be true or false.');
+        $timeout = self::number($dsn, 'redeliver_timeout', 1, self::MAX_REDELIVER_SECONDS) ?? 30;
+        $maxCrashes = (int) (self::number($dsn, 'max_crashes', 0, self::MAX_CRASHES) ?? 3);
+        $afterCommit = self::flag($dsn, 'after_commit');
+        $tracing = self::flag($dsn, 'tracing');
         if ($tracing && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {
             throw new InvalidArgumentException('The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.');
         }
+        // Transports that differ only in whether they may create the tables can share a pool.
+        $migrate = self::flag($dsn, 'migrate', true);
+        $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
+        $storeOptions = ['maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload, 'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0] + $dsn->storeOptions();
+        $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
+        $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
+        $sender = new Sender($store, $this->transactions, $afterCommit, $tracing);
 
-        $ownNames = array_flip(['queue', 'redeliver_timeout', 'tracing', 'transport_name']);
-        $storeDsn = self::withParameters($address, array_diff_key($parameters, $ownNames));
-        $storeOptions = [];
-        foreach (array_diff_key($options + ['max_payload' => self::MAX_PAYLOAD_BYTES], $ownNames, $parameters) as $name => $value) {
-            $storeOptions[lcfirst(str_replace('_', '', ucwords((string) $name, '_')))] = $value;
-        }
-        ksort($storeOptions);
-        try {
-            $store = new Queue($storeDsn, ['queue' => $queue] + $storeOptions);
-        } catch (\ValueError $e) {
-            throw new InvalidArgumentException("Invalid jobqueue transport: {$e->getMessage()}", 0, $e);
-        }
-        $storeKey = hash('sha256', serialize([$storeDsn, $storeOptions]));
-        $transport = new Transport($store, $storeKey, $queue, (float) $timeout, $serializer, $this->logger, $tracing);
-
-        return $this->transports && is_string($name = $options['transport_name'] ?? null) ? $this->transports->add($name, $transport) : $transport;
+        return new Transport($store, $storeKey, $queue, $timeout, $maxCrashes, $sender, $serializer, $this->logger, $tracing);
     }
 
-    /**
-     * Unlike parse_str(), this leaves names and values as they are, so that the library receives them unchanged.
-     *
-     * @return array<string, string>
-     */
-    private static function parameters(#[\SensitiveParameter] string $query): array
+    private static function number(TransportDsn $dsn, string $name, int $min, int $max): ?float
     {
-        $parameters = [];
-        foreach (array_filter(explode('&', $query)) as $parameter) {
-            [$name, $value] = explode('=', $parameter, 2) + [1 => ''];
-            $parameters[$name] = $value;
+        $value = $dsn->take($name);
+        if ($value !== null && (! is_numeric($value) || $value < $min || $value > $max)) {
+            throw new InvalidArgumentException(sprintf('The option "%s" must be %d to %d, got %s.', $name, $min, $max, json_encode($value)));
         }
 
-        return $parameters;
+        return $value === null ? null : (float) $value;
     }
 
-    /** @param array<string, string> $parameters */
-    private static function withParameters(#[\SensitiveParameter] string $address, #[\SensitiveParameter] array $parameters): string
+    private static function flag(TransportDsn $dsn, string $name, bool $default = false): bool
     {
-        $pairs = array_map(static fn($name, $value) => "$name=$value", array_keys($parameters), $parameters);
+        $value = $dsn->take($name) ?? $default;
 
-        return $pairs ? $address . '?' . implode('&', $pairs) : $address;
+        return filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
+            ?? throw new InvalidArgumentException(sprintf('The option "%s" must be true or false, got %s.', $name, json_encode($value)));
     }
 }

@@ -6,6 +6,8 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Symfony\Component\Console\Exception\InvalidArgumentException;
+use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
+use Symfony\Component\Messenger\Transport\Sync\SyncTransport;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
 /**
@@ -62,13 +64,44 @@ final class Transports
     /** @throws InvalidArgumentException if there is no such transport, or if it is of another kind */
     public function get(string $name): Transport
     {
+        $receiver = $this->receiver($name);
+
+        return $receiver instanceof Transport ? $receiver : throw new InvalidArgumentException(
+            "The DSN of the transport \"$name\" does not start with \"jobqueue:\".",
+        );
+    }
+
+    /** @throws InvalidArgumentException if there is no such transport, or if it cannot be consumed */
+    public function receiver(string $name): ReceiverInterface
+    {
         if (! $this->receivers->has($name)) {
             throw new InvalidArgumentException(sprintf('The transport "%s" does not exist. Use: %s.', $name, implode(', ', $this->names())));
         }
+        $receiver = $this->find($name) ?? $this->receivers->get($name);
 
-        return $this->find($name) ?? throw new InvalidArgumentException(
-            "The DSN of the transport \"$name\" does not start with \"jobqueue:\". Use messenger:consume to consume it.",
-        );
+        return $receiver instanceof ReceiverInterface && ! $receiver instanceof SyncTransport ? $receiver
+            : throw new InvalidArgumentException("The transport \"$name\" is synchronous, so it has no messages to consume.");
+    }
+
+    /** Returns the first jobqueue transport of the configuration. */
+    public function first(): Transport
+    {
+        foreach ($this->names() as $name) {
+            if ($transport = $this->find($name)) {
+                return $transport;
+            }
+        }
+
+        throw new InvalidArgumentException('No transport has a DSN that starts with "jobqueue:".');
+    }
+
+    /** @return list<string> the names of all transports that a worker can consume, except the failure transports */
+    public function consumable(): array
+    {
+        return array_values(array_filter(
+            array_diff($this->names(), $this->failureNames),
+            fn(string $name) => ! $this->receivers->get($name) instanceof SyncTransport,
+        ));
     }
 
     public function view(string $name): ?FailureView

@@ -6,8 +6,11 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\Event;
+use JobQueue\Pools;
 use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\Pool\PollStore;
 use JobQueue\Symfony\Pool\Pool;
+use JobQueue\Symfony\Pool\PoolSettings;
 use JobQueue\Symfony\Pool\SteppedWorker;
 use JobQueue\Symfony\Pool\WorkerMode;
 use Psr\Cache\CacheItemPoolInterface;
@@ -25,11 +28,14 @@ use Symfony\Component\Messenger\RoutableMessageBus;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
-/** `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in a pool of forked processes. */
+/** `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in pools of forked processes. */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
 final class WorkCommand
 {
-    /** @param ServiceProviderInterface<RateLimiterFactoryInterface>|null $rateLimiters */
+    /**
+     * @param ServiceProviderInterface<RateLimiterFactoryInterface>|null $rateLimiters
+     * @param array<string, array{transports: non-empty-list<string>}> $configuredPools
+     */
     public function __construct(
         private readonly RoutableMessageBus $buses,
         private readonly Transports $receivers,
@@ -40,120 +46,166 @@ final class WorkCommand
         private readonly Connections $connections,
         private readonly WorkerMode $mode,
         private readonly ?ServiceProviderInterface $rateLimiters,
+        private readonly array $configuredPools,
     ) {}
 
-    /** @param list<string> $receivers */
+    /**
+     * @param list<string> $receivers
+     * @param list<string> $excludeReceivers
+     */
     public function __invoke(
         SymfonyStyle $io,
-        #[Argument('Names of the transports to consume, highest priority first')]
-        array $receivers,
-        #[Option('Number of child processes')]
-        int $processes = 1,
+        #[Argument('Names of the transports to consume, highest priority first. Without names, the configured pools are started')]
+        array $receivers = [],
+        #[Option('Consume all transports except the failure transports')]
+        bool $all = false,
+        #[Option('With --all, a transport to leave out')]
+        array $excludeReceivers = [],
+        #[Option('Number of child processes (1 if omitted)')]
+        ?int $processes = null,
         #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')]
-        int $maxProcesses = 0,
-        #[Option('Idle seconds after which an added child process is removed')]
-        float $scaleDownAfter = 30,
+        ?int $maxProcesses = null,
+        #[Option('Idle seconds after which an added child process is removed (30 if omitted)')]
+        ?float $scaleDownAfter = null,
         #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')]
         ?string $weights = null,
         #[Option('Seconds that one message may take; 0 is unlimited')]
-        float $timeout = 0,
+        ?float $timeout = null,
         #[Option('Replace a child after this many messages; 0 is unlimited', shortcut: 'l')]
-        int $limit = 0,
+        ?int $limit = null,
         #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')]
-        int $failureLimit = 0,
+        ?int $failureLimit = null,
         #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')]
-        float $timeLimit = 0,
-        #[Option('Replace a child that uses more memory than this; 0 is unlimited', shortcut: 'm')]
-        string $memoryLimit = '128M',
+        ?float $timeLimit = null,
+        #[Option('Replace a child that uses more memory than this (128M if omitted); 0 is unlimited', shortcut: 'm')]
+        ?string $memoryLimit = null,
         #[Option('Stop when no message is ready, without waiting for delayed ones')]
         bool $stopWhenEmpty = false,
-        #[Option('Seconds between the events of an idle worker, and between polls if the store needs them')]
-        float $sleep = 1,
+        #[Option('Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)')]
+        ?float $sleep = null,
         #[Option('Seconds that running messages may continue after a stop request; 0 is unlimited')]
-        float $drain = 0,
+        ?float $drain = null,
+        #[Option('Seconds that a message may wait before LongWaitEvent is dispatched (60 if omitted); 0 is never')]
+        ?float $longWait = null,
         #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')]
         ?string $bus = null,
         #[Option('Reset the container\'s services after each message')]
-        bool $reset = true,
+        ?bool $reset = null,
         #[Option('Boot the application once and fork it, instead of booting it in each child')]
-        bool $preload = true,
+        ?bool $preload = null,
         #[Option('A file that exists while the worker accepts messages, for readiness probes')]
         ?string $readyFile = null,
         #[Option('After messenger:stop-workers, start the new code at once while running messages finish')]
         bool $rollingRestart = false,
     ): int {
-        if ($processes < 1) {
+        $given = array_filter(compact(
+            'processes', 'maxProcesses', 'scaleDownAfter', 'weights', 'timeout', 'limit', 'failureLimit', 'timeLimit', 'memoryLimit',
+            'sleep', 'drain', 'longWait', 'bus', 'reset', 'preload', 'readyFile',
+        ), static fn(mixed $value) => $value !== null) + array_filter(compact('stopWhenEmpty', 'rollingRestart'));
+        if (($processes ?? 1) < 1) {
             throw new InvalidOptionException("--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.");
         }
-        $this->mode->pool = true;
-        $this->mode->killsChildren = $timeout > 0 || $drain > 0;
-        $transports = $this->transports($receivers);
-        $messenger = new SteppedWorker(
-            $transports,
-            $bus === null ? $this->buses : $this->buses->getMessageBus($bus),
-            $this->events,
-            $this->logger,
-            $this->rateLimitersOf($receivers),
-        );
-        if ($reset) {
-            $this->events->addSubscriber($this->resetServices);
+        if ($all ? $receivers : $excludeReceivers) {
+            throw new InvalidOptionException('--all cannot be combined with names of transports, and --exclude-receivers needs --all.');
         }
-        if ($failureLimit !== 0) {
-            $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($failureLimit, $this->logger));
+        $configured = ! $all && ! $receivers;
+        $pools = $workers = [];
+        foreach ($all ? $this->poolsOfAll($excludeReceivers) : ($receivers ? ['default' => ['transports' => $receivers]] : $this->configuredPools) as $name => $pool) {
+            try {
+                foreach ($this->split((string) $name, (new PoolSettings($pool['transports']))->with($pool)->with($given)) as $part => $settings) {
+                    $pools[$part] = $settings;
+                    $queues = array_map(fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME, $settings->transports);
+                    $workers[$part] = ['queues' => $queues] + $settings->workerOptions();
+                }
+            } catch (InvalidArgumentException $e) {
+                throw $configured ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}") : $e;
+            }
         }
-        $options = [
-            'processes' => $processes,
-            'maxProcesses' => $maxProcesses,
-            'scaleDownAfter' => $scaleDownAfter,
-            'weights' => $weights,
-            'timeout' => $timeout,
-            'recycleJobs' => $limit,
-            'recycleTime' => $timeLimit,
-            'memory' => self::megabytes($memoryLimit),
-            'stopWhenEmpty' => $stopWhenEmpty,
-            'sleep' => $sleep,
-            'drain' => $drain,
-            'preload' => $preload,
-            'readyFile' => $readyFile,
-            'rollingRestart' => $rollingRestart,
-        ];
+        if (! $pools) {
+            throw new InvalidArgumentException('There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.');
+        }
 
         try {
-            $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->connections, $this->logger, $options);
-            $io->getErrorStyle()->writeln(sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $receivers)));
-            if ($preload) {
-                $this->connections->closeBeforeFork();
-            }
-
-            return $pool->run(static function (Event $event) use ($io): void {
-                assert(is_string($event->data['message']));
-                $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ') . $event->data['message']);
-            });
+            return $configured || count($pools) > 1
+                ? Pools::run($workers, fn(string $name, array $queues, array $options) => $this->work($io, $pools[$name], $options))
+                : $this->work($io, reset($pools), reset($pools)->workerOptions());
         } catch (\ValueError $e) {
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
         }
     }
 
-    /**
-     * @param list<string> $names
-     * @return non-empty-array<string, Transport>
-     */
-    private function transports(array $names): array
+    /** @param array<string, mixed> $options those of JobQueue\Worker */
+    private function work(SymfonyStyle $io, PoolSettings $settings, array $options): int
     {
-        $transports = [];
-        foreach (array_unique($names) as $name) {
-            $transport = $this->receivers->get($name);
-            foreach ($transports as $otherName => $other) {
+        $this->mode->pool = true;
+        $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
+        $receivers = array_combine($settings->transports, array_map($this->receivers->receiver(...), $settings->transports));
+        $messenger = new SteppedWorker(
+            $receivers,
+            $settings->bus === null ? $this->buses : $this->buses->getMessageBus($settings->bus),
+            $this->events,
+            $this->logger,
+            $this->rateLimitersOf($settings->transports),
+        );
+        if ($settings->reset) {
+            $this->events->addSubscriber($this->resetServices);
+        }
+        if ($settings->failureLimit !== 0) {
+            $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($settings->failureLimit, $this->logger));
+        }
+        $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
+        $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->connections, $this->logger, $settings, $options);
+        $io->getErrorStyle()->writeln(sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)));
+        if ($settings->preload) {
+            $this->connections->closeBeforeFork();
+        }
+
+        return $pool->run(static function (Event $event) use ($io): void {
+            assert(is_string($event->data['message']));
+            $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ') . $event->data['message']);
+        });
+    }
+
+    /**
+     * @param list<string> $excluded
+     * @return array<string, array{transports: non-empty-list<string>}> one pool for each store, named after its first transport
+     */
+    private function poolsOfAll(array $excluded): array
+    {
+        $pools = $first = [];
+        foreach (array_diff($this->receivers->consumable(), $excluded) as $name) {
+            $pools[$first[$this->receivers->find($name)->storeKey ?? ''] ??= $name]['transports'][] = $name;
+        }
+
+        return $pools;
+    }
+
+    /**
+     * Moves each transport of another kind into a pool of its own. That has one process, or a schedule would run several times.
+     *
+     * @return array<string, PoolSettings> by name
+     */
+    private function split(string $pool, PoolSettings $settings): array
+    {
+        $pools = $own = [];
+        foreach (array_unique($settings->transports) as $name) {
+            if (! ($transport = $this->receivers->receiver($name)) instanceof Transport) {
+                $pools["$pool.$name"] = $settings->with([
+                    'transports' => [$name], 'processes' => 1, 'maxProcesses' => 0, 'weights' => null, 'limit' => 0, 'longWait' => 0, 'readyFile' => null,
+                ]);
+                continue;
+            }
+            foreach ($own as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(
                         "The transports \"$otherName\" and \"$name\" must be different queues with the same DSN and connection options.",
                     );
                 }
             }
-            $transports[$name] = $transport;
+            $own[$name] = $transport;
         }
 
-        return $transports ?: throw new InvalidArgumentException('Name at least one transport.');
+        return ($own ? [$pool => $settings->with(['transports' => array_keys($own)])] : []) + $pools;
     }
 
     /**
@@ -170,14 +222,5 @@ final class WorkCommand
         }
 
         return $limiters;
-    }
-
-    private static function megabytes(string $size): int
-    {
-        if (! preg_match('/^(\d+[KMG]?)B?$/i', $size, $match)) {
-            throw new InvalidOptionException("--memory-limit must be a number of bytes with an optional K, M or G, got \"$size\".");
-        }
-
-        return (int) ceil(ini_parse_quantity($match[1]) / (1 << 20));
     }
 }

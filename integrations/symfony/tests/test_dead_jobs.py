@@ -128,6 +128,7 @@ def test_jobs_that_crashed_or_cannot_be_decoded_are_listed_and_removed(app):
     [crashed] = app.send("posix_kill(getmypid(), SIGKILL)")
     worker = app.console("jobqueue:work", "async")
     wait_until(lambda: worker.log.read_text().count(") crashed.") == 3)
+    wait_until(lambda: app.count("failed") == 7)
     output = app.console("messenger:failed:show").output()
     assert "7 messages pending" in output and crashed in output
     output = app.console("messenger:failed:remove", "--all", "--force").output()
@@ -145,6 +146,18 @@ def test_a_message_of_another_kind_of_transport_is_kept_until_it_succeeds(pool):
     pool.console("messenger:consume", "failed", "--limit=2").output()
     assert pool.notes() == ["ran"] * 4
     assert_nothing_is_left(pool)
+
+
+def test_another_failure_transport_receives_a_message_that_keeps_crashing(make_app):
+    with make_app(TRANSPORT) as app:
+        app.store += "?max_crashes=1"
+        app.configure(redeliver_timeout=1)
+        app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+        app.send("posix_kill(getmypid(), SIGKILL)")
+        app.work("async").output(-9)
+        app.work("async", stop_after=1).output()
+        assert "crashed 1 times" in app.console("messenger:failed:show").output()
+        assert app.dead_reasons() == []
 
 
 def test_with_another_failure_transport_its_copy_is_the_only_record(app):

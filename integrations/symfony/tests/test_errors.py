@@ -47,10 +47,11 @@ def test_a_message_stays_done_if_a_listener_crashes_afterwards(make_app, worker)
 
 
 def test_a_retry_that_cannot_be_sent_follows_the_retry_strategy(pool):
-    """The queue is full, so only the pool's own redelivery can retry the message."""
-    pool.send("$this->note('ran'); throw new RuntimeException('boom')")
+    """The new stamp needs a copy, but the queue is full, so only the pool can retry the message."""
+    pool.send("$this->note('ran'); throw new RuntimeException('bad')")
     pool.run(f"{STORE}->setCapacity('async', 1)")
-    worker = pool.work("async")
+    add_stamp = for_bad_message("Failed", "$event->addStamps(new Stamp\\ValidationStamp([]))")
+    worker = pool.work("async", on_boot=add_stamp)
     wait_until(lambda: len(pool.events("Failed")) == 3 and pool.dead_reasons())
     assert (pool.notes(), worker.poll()) == (["ran"] * 3, None)
 

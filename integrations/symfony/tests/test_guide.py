@@ -1,74 +1,260 @@
 # SPDX-License-Identifier: MIT
-"""The configuration, classes and commands of ../README.md lead to a finished job."""
+"""New applications that are set up from ../README.md and from the guide to switching."""
+import base64
+import http.client
+import json
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
-from symfony_app import DEADLINE_SECONDS, PHP
+from symfony_app import DEADLINE_SECONDS, PHP, wait_until
 
-GUIDE = (Path(__file__).resolve().parents[1] / "README.md").read_text()
+README = Path(__file__).resolve().parents[1] / "README.md"
+SWITCHING = README.parents[2] / "doc/getting-started/from-messenger.md"
 
-# Stands in for the files that Symfony Flex generates: the dev environment, without Doctrine.
-CONSOLE = r"""<?php
+# These stand in for the files that Symfony Flex generates.
+KERNEL = r"""<?php
 (require getenv('AUTOLOAD'))->setPsr4('App\\', __DIR__.'/src');
 class Kernel extends Symfony\Component\HttpKernel\Kernel {
     use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
     public function getProjectDir(): string { return __DIR__; }
 }
-exit((new Symfony\Bundle\FrameworkBundle\Console\Application(new Kernel('dev', true)))->run());
+return new Kernel(getenv('APP_ENV'), getenv('APP_ENV') === 'dev');
 """
-BUNDLES = r"""<?php return [
-    Symfony\Bundle\FrameworkBundle\FrameworkBundle::class => ['all' => true],
-    JobQueue\Symfony\JobQueueSymfonyBundle::class => ['all' => true],
-];"""
-SERVICES = r"services: {App\: {resource: ../src/, autowire: true, autoconfigure: true}}"
+SKELETON = {
+    "kernel.php": KERNEL,
+    "bin/console": r"""<?php $kernel = require dirname(__DIR__).'/kernel.php';
+        exit((new Symfony\Bundle\FrameworkBundle\Console\Application($kernel))->run());""",
+    "public/index.php": r"""<?php (require dirname(__DIR__).'/kernel.php')
+        ->handle(Symfony\Component\HttpFoundation\Request::createFromGlobals())->send();""",
+    "config/bundles.php": r"""<?php return array_map(fn () => ['all' => true], array_filter([
+        Symfony\Bundle\FrameworkBundle\FrameworkBundle::class => true,
+        Doctrine\Bundle\DoctrineBundle\DoctrineBundle::class => is_file(__DIR__.'/packages/doctrine.yaml'),
+        Symfony\Bundle\SecurityBundle\SecurityBundle::class => is_file(__DIR__.'/packages/security.yaml'),
+        JobQueue\Symfony\JobQueueSymfonyBundle::class => true,
+    ]));""",
+    "config/services.yaml": r"services: {App\: {resource: ../src/, autowire: true, autoconfigure: true}}",
+    "config/packages/framework.yaml": """framework:
+        {secret: test, session: {save_path: '%kernel.project_dir%/var/sessions'}}""",
+}
+DOCTRINE = {
+    "config/packages/doctrine.yaml": "doctrine: {dbal: {url: 'sqlite:///%kernel.project_dir%/var/app.db'}}"
+}
+SHOP = {
+    **DOCTRINE,
+    "config/packages/security.yaml": r"""security:
+        password_hashers: {Symfony\Component\Security\Core\User\InMemoryUser: plaintext}
+        role_hierarchy: {ROLE_ADMIN: ROLE_SUPPORT}
+        providers: {users: {memory: {users: {
+            admin: {password: x, roles: ROLE_ADMIN},
+            support: {password: x, roles: ROLE_SUPPORT},
+            customer: {password: x, roles: ROLE_USER}}}}}
+        firewalls: {main: {http_basic: ~}}""",
+    "config/packages/mail.yaml": """{
+        framework: {messenger: {transports: {mail: 'jobqueue:doctrine://default'}}},
+        jobqueue: {pools: {mail: {transports: [mail, scheduler_default], processes: 2}}}}""",
+    "src/Shop.php": r"""<?php namespace App;
+        use Symfony\Component\{Console, Messenger};
+        #[Console\Attribute\AsCommand('app:shop')]
+        final class Shop {
+            public function __construct(private Messenger\MessageBusInterface $bus, private \Doctrine\DBAL\Connection $db) {}
+            public function __invoke(): int {
+                $this->db->beginTransaction();
+                $this->bus->dispatch(new SendInvoice(1));
+                $this->db->rollBack();
+                $this->bus->dispatch(new SendInvoice(2), [new Messenger\Stamp\TransportNamesStamp('mail')]);
+                $this->bus->dispatch(new SyncShop(42));
+                return 0;
+            }
+            #[Messenger\Attribute\AsMessageHandler]
+            public function sync(SyncShop $message): void {
+                echo "syncing\n";
+                throw new Messenger\Exception\UnrecoverableMessageHandlingException('The shop is closed');
+            }
+        }""",
+    "src/Tick.php": r"""<?php namespace App;
+        #[\Symfony\Component\Scheduler\Attribute\AsPeriodicTask(1)]
+        final class Tick { public function __invoke(): void { echo "tick\n"; } }""",
+}
 
 
-def blocks(language):
-    return re.findall(rf"^```{language}\b[^\n]*\n(.*?)^```", GUIDE, re.S | re.M)
+def blocks(language, page=README):
+    return re.findall(rf"^```{language}\b[^\n]*\n(.*?)^```", page.read_text(), re.S | re.M)
 
 
-def run_example(project, tmp_path, edit=lambda text: text):
-    files = {
-        "bin/console": "<?php require dirname(__DIR__).'/console.php';",
-        "console.php": CONSOLE,
-        "config/bundles.php": BUNDLES,
-        "config/services.yaml": SERVICES,
-        "config/packages/messenger.yaml": blocks("yaml")[0],
-        **{re.match(r"<\?php // (\S+)", code)[1]: code for code in blocks("php")},
-    }
-    for name, text in files.items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(edit(text))
-    php = f'php() {{ {shutil.which(PHP)} -d extension="$JOBQUEUE_EXTENSION" "$@"; }}\n'
-    return subprocess.check_output(
-        ["bash", "-ec", php + blocks("sh")[1]],
-        cwd=tmp_path,
-        env={**os.environ, "AUTOLOAD": str(project / "vendor/autoload.php")},
-        timeout=DEADLINE_SECONDS,
-        text=True,
-    )
+def files_of(page):
+    samples = blocks("php", page) + blocks("yaml", page)
+    return {re.match(r"(?:<\?php //|#) (\S+)", text)[1]: text for text in samples}
+
+
+class Site:
+    def __init__(self, project, directory):
+        self.directory = directory
+        self.env = {**os.environ, "AUTOLOAD": str(project / "vendor/autoload.php")}
+        self.env.update(APP_ENV="dev", COLUMNS="300")
+        self.php = [shutil.which(PHP), f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
+
+    def write(self, files, edit=lambda text: text):
+        shutil.rmtree(self.directory / "var/cache", ignore_errors=True)
+        for name, text in {**SKELETON, **files}.items():
+            (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.directory / name).write_text(edit(text))
+
+    def shell(self, script):
+        return subprocess.check_output(
+            ["bash", "-ec", f'php() {{ {" ".join(self.php)} "$@"; }}\n{script}'],
+            cwd=self.directory,
+            env=self.env,
+            stdin=subprocess.DEVNULL,
+            timeout=DEADLINE_SECONDS,
+            text=True,
+        )
+
+    @contextmanager
+    def start(self, *arguments):
+        """Runs PHP in the background, and yields a function that returns its output so far."""
+        log = self.directory / f"{arguments[0][-1]}.log"
+        with log.open("w") as out:
+            options = {"cwd": self.directory, "env": self.env, "stdout": out, "stderr": out}
+            process = subprocess.Popen([*self.php, *arguments], **options)
+        try:
+            yield log.read_text
+        finally:
+            process.terminate()
+            process.wait(DEADLINE_SECONDS)
+            print(log.read_text())
+
+    @contextmanager
+    def serve(self):
+        with self.start("-S", "127.0.0.1:0", "public/index.php") as log:
+            wait_until(lambda: "started" in log())
+            yield int(re.search(r"127\.0\.0\.1:(\d+)", log())[1]), log
+
+
+class Visitor:
+    def __init__(self, port, user=None):
+        self.port, self.headers = port, {}
+        if user:
+            self.headers[
+                "Authorization"
+            ] = f"Basic {base64.b64encode(f'{user}:x'.encode()).decode()}"
+
+    def request(self, path, method="GET", headers=()):
+        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)) as client:
+            client.request(method, f"/jobqueue/{path}", headers={**self.headers, **dict(headers)})
+            response = client.getresponse()
+            if cookie := response.getheader("Set-Cookie"):
+                self.headers["Cookie"] = cookie.split(";")[0]
+            return response.status, response.read().decode()
+
+    def change(self, path):
+        token = re.search(r"[0-9a-f]+\.[\w-]{40,}\.[\w-]{40,}", self.request("")[1])[0]
+        return self.request(path, "POST", {"X-CSRF-Token": token})[0]
+
+
+@pytest.fixture
+def site(project, tmp_path):
+    return Site(project, tmp_path)
+
+
+def first_example():
+    return {name: text for name, text in files_of(README).items() if "jobqueue.yaml" not in name}
 
 
 @pytest.mark.smoke
-def test_the_example_runs(project, tmp_path):
-    assert run_example(project, tmp_path) == "sending invoice 7\n"
+def test_the_example_runs(site):
+    site.write(first_example())
+    assert site.shell(blocks("sh")[1]) == "sending invoice 7\n"
 
 
-def test_without_a_failure_transport_the_last_failure_is_a_dead_job(project, tmp_path):
+def test_without_a_failure_transport_the_last_failure_is_a_dead_job(site):
     throw = (
         r"throw new \Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException("
     )
-    run_example(
-        project,
-        tmp_path,
+    site.write(
+        first_example(),
         lambda text: text.replace("failure_transport: failed", "")
         .replace('echo "sending', throw + '"sending')
         .replace('\\n";', '");'),
     )
-    dead = f"echo (new JobQueue\\Queue('sqlite:{tmp_path}/var/queue.db'))->dead()[0]->lastError['message'];"
-    extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
-    assert subprocess.check_output([PHP, extension, "-r", dead], text=True) == "sending invoice 7"
+    site.shell(blocks("sh")[1])
+    dead = 'echo (new JobQueue\\Queue("sqlite:var/queue.db"))->dead()[0]->lastError["message"];'
+    assert site.shell(f"php -r '{dead}'") == "sending invoice 7"
+
+
+def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site):
+    site.env["APP_ENV"] = "prod"
+    site.write(
+        {**files_of(README), **SHOP},
+        lambda text: re.sub(r"jobqueue:sqlite:[^']*", "jobqueue:doctrine://default", text),
+    )
+    site.shell("php bin/console app:shop")
+    with site.start("bin/console", "jobqueue:work") as log:
+        wait_until(lambda: all(text in log() for text in ["invoice 2", "syncing", "tick"]))
+    assert "invoice 1" not in log()
+    limits = 'echo json_encode((new JobQueue\\Queue("sqlite:var/app.db"))->limits());'
+    assert [limit["group"] for limit in json.loads(site.shell(f"php -r '{limits}'"))] == ["shop:*"]
+
+    with site.serve() as (port, log):
+        admin, support = Visitor(port, "admin"), Visitor(port, "support")
+        for path in "", "api/jobs":
+            assert Visitor(port).request(path)[0] == 401
+            assert Visitor(port, "customer").request(path)[0] == 403
+        assert "The shop is closed" in support.request("api/jobs?state=dead")[1]
+        pause = "api/queues/mail/pause"
+        assert support.change(pause) == 403
+        assert admin.request(pause, "POST")[0] == 403
+        assert admin.change(pause) == 200
+        assert f"admin requested POST /{pause} (status 200)" in log()
+
+
+@pytest.mark.parametrize("environment, status", [("dev", 200), ("prod", 403)])
+def test_without_a_role_the_dashboard_is_open_only_in_development(site, environment, status):
+    site.env["APP_ENV"] = environment
+    site.write({**files_of(README), "config/packages/jobqueue.yaml": ""})
+    with site.serve() as (port, _):
+        assert Visitor(port).request("api/info")[0] == status
+
+
+@pytest.mark.parametrize(
+    "config, error",
+    [
+        ("pools: {a: {transports: [async], procs: 2}}", '"procs" under "jobqueue.pools.a"'),
+        ("pools: {a: {transports: [nope]}}", 'jobqueue.pools.a: The transport "nope" does not'),
+        ("pools: {a: {transports: [async], processes: 5000}}", 'pool "a": option "processes"'),
+        ("limits: [{transport: async, per: 60}]", "jobqueue.limits.0: "),
+    ],
+)
+def test_bad_configuration_is_explained(site, config, error):
+    site.write({**first_example(), "config/packages/jobqueue.yaml": f"jobqueue: {{{config}}}"})
+    assert error in " ".join(site.shell("! php bin/console jobqueue:work 2>&1").split())
+
+
+def test_switching_drains_the_old_transport_and_its_failed_messages(site):
+    site.env["MESSENGER_TRANSPORT_DSN"] = "doctrine://default?auto_setup=0"
+    files = {**first_example(), **DOCTRINE, **files_of(SWITCHING)}
+    site.write(
+        files,
+        lambda text: text.replace("'jobqueue:", "'").replace(
+            'echo "sending',
+            r'throw new \Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException(); echo "',
+        ),
+    )
+    site.shell(
+        """for command in messenger:setup-transports app:invoice 'messenger:consume async --limit=1' app:invoice
+        do php bin/console $command; done"""
+    )
+    site.write(files)
+    start, drain = blocks("sh", SWITCHING)
+    start = start.replace(
+        "jobqueue:work", "app:invoice; php bin/console jobqueue:work --stop-when-empty"
+    )
+    assert site.shell(start).count("sending invoice 7") == 2
+    assert site.shell(drain).count("sending invoice 7") == 1
+    with closing(sqlite3.connect(site.directory / "var/app.db")) as database:
+        assert database.execute("SELECT * FROM messenger_messages").fetchall() == []

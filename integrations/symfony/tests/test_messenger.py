@@ -67,6 +67,14 @@ def test_a_delayed_message_waits(app):
 
 
 @differential
+def test_a_negative_delay_puts_a_message_ahead(app):
+    app.send("$this->note('ordinary')")
+    app.send("$this->note('urgent')", stamps="new Stamp\\DelayStamp(-600_000)")
+    app.work("async", stop_after=2).output()
+    assert app.notes() == ["urgent", "ordinary"]
+
+
+@differential
 def test_services_are_reset_between_messages(app):
     app.send(*["$this->state[] = 1; $this->note(count($this->state))"] * 4)
     app.work("async", stop_after=2).output()

@@ -160,11 +160,14 @@ def test_a_message_interrupted_by_a_shutdown_is_requeued_without_failing(pool):
 
 
 @pytest.mark.parametrize("crash", [CRASH, OUT_OF_MEMORY], ids=["signal", "memory"])
-def test_a_message_that_keeps_crashing_becomes_a_dead_job(pool, crash):
+def test_a_message_that_keeps_crashing_fails_for_good(pool, crash):
     pool.send(f"$this->note('started'); {crash}", "$this->note('other')")
     worker = pool.work("async")
     wait_until(lambda: worker.log.read_text().count(") crashed.") == 3)
-    wait_until(lambda: pool.dead_reasons() == ["crashed"])
+    wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
+    assert pool.events("Failed") == [
+        ["async", 0, False, "The process that handled the message crashed 3 times."]
+    ]
     assert sorted(pool.notes()) == ["other", "started", "started", "started"]
 
 
@@ -202,7 +205,9 @@ def test_the_queue_is_named_after_the_transport_and_accepts_large_messages(pool)
     "arguments, error",
     [
         (["nope"], 'The transport "nope" does not exist. Use: async, high,'),
-        (["sync"], "Use messenger:consume"),
+        (["sync"], "is synchronous"),
+        ([], "Name a transport, pass --all, or configure jobqueue.pools"),
+        (["async", "--all"], "cannot be combined"),
         (["async", "plain"], "same DSN"),
         (["async", "--processes=0"], "at least 1, got 0"),
         (["async", "--memory-limit=much"], 'got "much"'),
@@ -213,8 +218,41 @@ def test_invalid_arguments_are_explained(pool, arguments, error):
     assert error in pool.work(*arguments).output(1)
 
 
+@pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
+def test_all_consumes_every_store_and_every_kind_of_transport(pool, preload):
+    pool.env["TMPDIR"] = str(pool.directory)
+    for name in "async", "plain", "doctrine", "failed", "high":
+        pool.send(f"$this->note('{name}')", to=name)
+    pool.work_until_empty("--all", "--exclude-receivers=high", preload)
+    assert not list(pool.directory.glob("jobqueue-*"))
+    assert sorted(pool.notes()) == ["async", "doctrine", "plain"]
+    assert pool.count("doctrine") == 0
+
+
+def test_a_transport_of_another_kind_keeps_a_message_that_cannot_be_sent_on(pool):
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://default?auto_setup=false"
+    pool.send("throw new Exception\\UnrecoverableMessageHandlingException()", to="doctrine")
+    assert 'The transport "doctrine" failed' in pool.work_until_empty("doctrine")
+    assert pool.run("return count([...$this->transports->get('doctrine')->find(1)->all()])")
+
+
+def test_a_long_wait_is_an_event_even_if_every_child_is_busy(pool):
+    listen = """$this->events->addListener(JobQueue\\Symfony\\LongWaitEvent::class,
+        fn ($event) => $this->note([$event->transportName, $event->seconds >= 1]))"""
+    pool.send(*["$this->await()"] * 3)
+    pool.work("async", "--long-wait=1", on_boot=listen)
+    wait_until(pool.notes)
+    assert pool.notes()[0] == ["async", True]
+
+
 @pytest.mark.parametrize(
-    "query, error", [("redeliver_timeout=0", "must be 1 to 86400"), ("queue_name=a", "queue_name")]
+    "query, error",
+    [
+        ("redeliver_timeout=0", 'must be 1 to 86400, got "0"'),
+        ("after_commit=maybe", '"after_commit" must be true or false, got "maybe"'),
+        ("table_name=a", '"table_name" ("a") is not supported'),
+        ("qeue=a", "qeue"),
+    ],
 )
 def test_invalid_transport_options_are_explained(pool, query, error):
     pool.env["TEST_DSN"] = f"jobqueue:{pool.store}?{query}&queue="

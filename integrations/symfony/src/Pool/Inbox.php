@@ -5,29 +5,28 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
-use JobQueue\Symfony\Transport;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 
 /**
  * Stands in for a transport in Messenger's worker. It returns the message that the pool has delivered instead of polling the store.
+ * Only a transport of another kind is polled.
  *
  * @internal
  */
 final class Inbox implements ReceiverInterface
 {
-    /** @var list<Envelope>|null the result of the next get(), or null to end the turn (see SteppedWorker) */
-    public ?array $envelopes = null;
+    /** @var (\Closure(ReceiverInterface): iterable<Envelope>)|null gives the result of the next get(); null ends the turn (see SteppedWorker) */
+    public ?\Closure $source = null;
 
-    public function __construct(private readonly Transport $transport, private readonly IsolatingDispatcher $events) {}
+    public function __construct(private readonly ReceiverInterface $transport, private readonly IsolatingDispatcher $events) {}
 
-    /** @return list<Envelope> */
-    public function get(): array
+    public function get(): iterable
     {
-        $envelopes = $this->envelopes ?? throw new EndOfTurn();
-        $this->envelopes = null;
+        $source = $this->source ?? throw new EndOfTurn();
+        $this->source = null;
 
-        return $envelopes;
+        return $source($this->transport);
     }
 
     public function ack(Envelope $envelope): void

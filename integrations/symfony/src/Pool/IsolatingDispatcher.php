@@ -55,11 +55,16 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         if ($event instanceof WorkerMessageReceivedEvent) {
             $this->bus->failure ??= $e; // The handlers may depend on what the listener prepares, such as the tenant.
         }
-        $stamp = $event instanceof WorkerMessageFailedEvent ? $event->getEnvelope()->last(JobStamp::class) : null;
+        if (! $event instanceof WorkerMessageFailedEvent) {
+            return;
+        }
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($stamp && $listener instanceof SendFailedMessageToFailureTransportListener) {
             $stamp->failure = $event->getThrowable();
         } elseif ($stamp && ! $stamp->settled && $listener instanceof SendFailedMessageForRetryListener) {
             $event->willRetry() ? $this->retryError = $e : $stamp->failure = $event->getThrowable();
+        } elseif (! $stamp && ($listener instanceof SendFailedMessageForRetryListener || $listener instanceof SendFailedMessageToFailureTransportListener)) {
+            $this->retryError = $e; // A transport of another kind has no dead jobs, so it must keep the message.
         }
     }
 }

@@ -8,14 +8,13 @@ namespace JobQueue\Symfony\Pool;
 use JobQueue\Event;
 use JobQueue\Job;
 use JobQueue\OpenTelemetry\WorkerTracing;
-use JobQueue\Symfony\AttemptAbortedException;
 use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\LongWaitEvent;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
 use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
-use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /**
  * Connects the extension's process pool (JobQueue\Worker) to Messenger's worker.
@@ -35,6 +34,8 @@ final class Pool
 
     private readonly NativeWorker $native;
 
+    private ?PollStore $pollStore = null;
+
     /** @var array<string, string> transport names by queue, highest priority first */
     private readonly array $transportNames;
 
@@ -45,10 +46,8 @@ final class Pool
     private bool $waiting = false;
 
     /**
-     * @param non-empty-array<string, Transport> $transports by name, highest priority first; different queues of one store
-     * @param array{processes: int, maxProcesses: int, scaleDownAfter: float, weights: ?string, timeout: float, recycleJobs: int,
-     *     recycleTime: float, memory: int, stopWhenEmpty: bool, sleep: float, drain: float, preload: bool, readyFile: ?string,
-     *     rollingRestart: bool} $options options of JobQueue\Worker
+     * @param array<string, Transport> $transports by name, highest priority first; different queues of one store. Empty to poll (see PollStore).
+     * @param array<string, mixed> $options options of JobQueue\Worker
      * @throws \ValueError if an option is invalid
      */
     public function __construct(
@@ -57,13 +56,14 @@ final class Pool
         private readonly CacheItemPoolInterface $restartSignal,
         private readonly Connections $connections,
         private readonly LoggerInterface $logger,
+        private readonly PoolSettings $settings,
         array $options,
     ) {
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
         $this->startedAt = microtime(true);
-        $options += $options['rollingRestart'] ? ['name' => StopWorkersListener::WORKER_NAME] : [];
-        $options += ['tries' => 0, 'backoff' => self::REDELIVERY_BACKOFF, 'output' => 'quiet'];
-        $this->native = new NativeWorker(reset($transports)->store, ...$options);
+        $store = $transports ? reset($transports)->store : ($this->pollStore = new PollStore())->queue;
+        // @phpstan-ignore argument.type (the extension validates the options)
+        $this->native = new NativeWorker($store, ...$options + ['tries' => 0, 'backoff' => $transports ? self::REDELIVERY_BACKOFF : 1, 'output' => 'quiet']);
     }
 
     /**
@@ -83,6 +83,7 @@ final class Pool
             ->on('looping', $this->beforeNextJob(...))
             ->on('child.stopping', $this->messenger->stop(...))
             ->on('worker.scaled', $onScaled)
+            ->on('queue.long_wait', $this->reportLongWait(...))
             ->on('job.crashed', $this->logCrash(...))
             ->on('job.timed_out', $this->logTimeout(...))
             ->on('store.error', fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
@@ -91,6 +92,7 @@ final class Pool
 
     private function startChild(): void
     {
+        $this->pollStore?->remove(); // A child that was not forked has created one, but gets its jobs from the master.
         try {
             $this->restartRequested() && $this->messenger->worker->stop();
             $this->step($this->messenger->start(...));
@@ -105,7 +107,7 @@ final class Pool
     /** The pool calls this before each job, and periodically while idle. Returns whether this child may start a job. */
     private function beforeNextJob(): bool
     {
-        if ($this->waiting && ! $this->messenger->stopped) {
+        if ($this->waiting && $this->transports && ! $this->messenger->stopped) {
             $this->step($this->messenger->idle(...));
         }
         if ($this->connections->broken) {
@@ -122,18 +124,17 @@ final class Pool
         // End the process without unwinding, so that no catch block, finally block or destructor commits partial work.
         $job->onInterrupt(static fn() => posix_kill(posix_getpid(), self::SIGKILL));
         $this->waiting = false;
+        if (! $this->transports) {
+            $this->poll($job);
+
+            return;
+        }
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
         try {
-            if (! $envelope = $transport->receive($job)) {
-                return;
+            if ($envelope = $transport->receive($job)) {
+                $this->step(fn() => $this->messenger->handle($name, $envelope));
             }
-            $abort = $job->failures ? self::abortOf($transport, $job) : null;
-            // Earlier deliveries of this job count against Messenger's retry strategy, or it might never end.
-            if ($retries = $job->failures - ($abort ? 1 : 0)) {
-                $envelope = $envelope->with(new RedeliveryStamp(RedeliveryStamp::getRetryCountFromEnvelope($envelope) + $retries));
-            }
-            $this->step(fn() => $this->messenger->handle($name, $envelope, $abort));
         } catch (\Throwable $e) {
             $this->logger->error('Message {id} will be delivered again: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
 
@@ -141,20 +142,26 @@ final class Pool
         }
     }
 
-    /**
-     * A timeout or exit() ends the process before Messenger can record a failure. At the next
-     * delivery, this returns the error with which the message fails instead of being handled, so
-     * that Messenger's retry strategy applies.
-     */
-    private static function abortOf(Transport $transport, Job $job): ?AttemptAbortedException
+    private function poll(Job $job): void
     {
-        $failures = array_intersect(array_column($transport->info($job->id)->history ?? [], 'outcome'), ['failed', 'timed_out', 'exited']);
+        try {
+            $this->step(function () use ($job): void {
+                $received = $this->messenger->poll();
+                if ($received || ! $this->settings->stopWhenEmpty) {
+                    $job->release($received ? 0 : $this->settings->sleep);
+                }
+            });
+        } catch (\Throwable $e) {
+            $this->logger->error('The transport "{name}" failed: {error}', ['name' => $this->settings->transports[0], 'error' => $e->getMessage(), 'exception' => $e]);
 
-        return match (end($failures)) {
-            'timed_out' => new AttemptAbortedException('The handler exceeded the timeout of jobqueue:work.'),
-            'exited' => new AttemptAbortedException('The handler ended its process, for example with exit().'),
-            default => null,
-        };
+            throw $e;
+        }
+    }
+
+    private function reportLongWait(Event $event): void
+    {
+        assert(is_numeric($event->data['wait']));
+        $this->messenger->events->dispatch(new LongWaitEvent($this->transportNames[(string) $event->queue], (float) $event->data['wait']));
     }
 
     /** Runs a turn of Messenger's worker, and stops the whole pool if that worker stops. */

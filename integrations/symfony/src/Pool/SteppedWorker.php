@@ -5,11 +5,11 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
-use JobQueue\Symfony\Transport;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\MessageBusInterface;
+use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 use Symfony\Component\Messenger\Worker;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 
@@ -31,10 +31,10 @@ final class SteppedWorker
     /** @var array<string, Inbox> by transport name */
     private readonly array $inboxes;
     private readonly SingleMessageBus $bus;
-    private readonly IsolatingDispatcher $events;
+    public readonly IsolatingDispatcher $events;
 
     /**
-     * @param array<string, Transport> $transports by name
+     * @param array<string, ReceiverInterface> $transports by name
      * @param array<string, RateLimiterFactoryInterface> $rateLimiters by transport name
      */
     public function __construct(
@@ -46,7 +46,7 @@ final class SteppedWorker
     ) {
         $this->bus = new SingleMessageBus($bus);
         $this->events = new IsolatingDispatcher($events, $this->bus, $logger);
-        $this->inboxes = array_map(fn(Transport $transport) => new Inbox($transport, $this->events), $transports);
+        $this->inboxes = array_map(fn(ReceiverInterface $transport) => new Inbox($transport, $this->events), $transports);
         $this->worker = new Worker($this->inboxes, $this->bus, $this->events, $logger, $rateLimiters);
     }
 
@@ -56,21 +56,29 @@ final class SteppedWorker
         $this->turn(null);
     }
 
-    /**
-     * @param \Throwable|null $failure makes the message fail with this error instead of being handled
-     * @throws \Throwable if Messenger has neither finished the message nor sent it for a retry
-     */
-    public function handle(string $transportName, Envelope $envelope, ?\Throwable $failure): void
+    /** @throws \Throwable if Messenger has neither finished the message nor sent it for a retry */
+    public function handle(string $transportName, Envelope $envelope): void
     {
-        $this->bus->failure = $failure;
-        try {
-            $this->turn([$transportName => [$envelope]]);
-            if ($this->events->retryError) {
-                throw $this->events->retryError;
+        $this->turn([$transportName => fn() => [$envelope]]);
+    }
+
+    /**
+     * Handles what a transport of another kind has now, and returns whether it had anything.
+     *
+     * @throws \Throwable if the transport fails, or as handle() does
+     */
+    public function poll(): bool
+    {
+        $received = false;
+        $source = function (ReceiverInterface $transport) use (&$received): \Generator {
+            foreach ($transport->get() as $envelope) {
+                [$received, $this->bus->failure] = [true, null];
+                yield $envelope;
             }
-        } finally {
-            $this->events->retryError = null;
-        }
+        };
+        $this->turn(array_map(static fn() => $source, $this->inboxes));
+
+        return $received;
     }
 
     /** Dispatches the WorkerRunningEvent of an idle worker. */
@@ -88,16 +96,22 @@ final class SteppedWorker
         }
     }
 
-    /** @param array<string, list<Envelope>>|null $envelopes by transport name; null ends the turn at the first poll */
-    private function turn(?array $envelopes): void
+    /** @param array<string, \Closure(ReceiverInterface): iterable<Envelope>>|null $sources by transport name; null ends the turn at the first poll */
+    private function turn(?array $sources): void
     {
         foreach ($this->inboxes as $name => $inbox) {
-            $inbox->envelopes = $envelopes === null ? null : $envelopes[$name] ?? [];
+            $inbox->source = $sources === null ? null : $sources[$name] ?? static fn() => [];
         }
+        $this->bus->failure = null;
         try {
             $this->worker->run(['sleep' => 0]);
             $this->stopped = true;
         } catch (EndOfTurn) {
+        } finally {
+            [$error, $this->events->retryError] = [$this->events->retryError, null];
+        }
+        if ($error) {
+            throw $error;
         }
     }
 }

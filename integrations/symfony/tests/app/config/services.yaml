@@ -2,7 +2,7 @@
 services:
     App\:
         resource: ../src/
-        exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving}.php
+        exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving,Sync}.php
         autowire: true
         autoconfigure: true
 
@@ -22,14 +22,17 @@ doctrine_migrations:
 
 framework:
     secret: test
+    scheduler: false
     cache:
         directory: '%env(TEST_DIRECTORY)%/cache'
     rate_limiter:
         slow: { policy: fixed_window, limit: 1, interval: 3 seconds, lock_factory: null }
     messenger:
         failure_transport: failed
+        default_bus: messenger.bus.default
         buses:
             messenger.bus.default: { middleware: [App\Steps] }
+            transactional: { middleware: [doctrine_transaction] }
         transports:
             async:
                 dsn: '%env(TEST_DSN)%async'
@@ -44,5 +47,6 @@ framework:
             sync: 'sync://'
         routing:
             App\Run: async
+            App\Sync: async
             App\Batched: async
             App\Misbehaving: async

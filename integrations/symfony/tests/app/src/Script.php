@@ -42,7 +42,7 @@ final class Script implements ResetInterface
     }
 
     #[AsMessageHandler]
-    public function handle(Run $message): void
+    public function handle(Run|Sync $message): void
     {
         $this->run($message->code);
     }
@@ -57,7 +57,7 @@ final class Script implements ResetInterface
 
     public function run(string $code): mixed
     {
-        return eval("use App\\{Batched, Run}; use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;");
+        return eval("use App\\{Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;");
     }
 
     public function reset(): void

@@ -1,0 +1,68 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use Symfony\Component\Config\Definition\Builder\ArrayNodeDefinition;
+use Symfony\Component\Config\Definition\Builder\NodeBuilder;
+
+/**
+ * Defines the configuration under the key "jobqueue". The library checks the ranges of its own options when a worker starts.
+ *
+ * @internal
+ */
+final class Configuration
+{
+    /** @param ArrayNodeDefinition<*> $root */
+    public static function define(ArrayNodeDefinition $root): void
+    {
+        self::pool($root->children()->arrayNode('pools')->info('What jobqueue:work starts without arguments')
+            ->normalizeKeys(false)->useAttributeAsKey('name')->arrayPrototype()->children());
+        self::limit($root->children()->arrayNode('limits')->info('Saved in the store when a worker starts')->arrayPrototype()->children());
+        self::dashboard($root->children()->arrayNode('dashboard')->addDefaultsIfNotSet()->children());
+    }
+
+    /** @param NodeBuilder<*> $pool */
+    private static function pool(NodeBuilder $pool): void
+    {
+        $pool->arrayNode('transports')->info('Highest priority first')->isRequired()->requiresAtLeastOneElement()->performNoDeepMerging()->stringPrototype();
+        $pool->arrayNode('weights')->info('One for each transport')->performNoDeepMerging()->integerPrototype();
+        $pool->integerNode('processes')->min(1);
+        foreach (['max_processes', 'limit', 'failure_limit'] as $name) {
+            $pool->integerNode($name)->min(0);
+        }
+        foreach (['scale_down_after', 'timeout', 'time_limit', 'sleep', 'drain', 'long_wait'] as $name) {
+            $pool->floatNode($name)->info('Seconds')->min(0);
+        }
+        foreach (['memory_limit', 'bus', 'ready_file'] as $name) {
+            $pool->scalarNode($name);
+        }
+        foreach (['reset', 'preload', 'rolling_restart'] as $name) {
+            $pool->booleanNode($name);
+        }
+    }
+
+    /** @param NodeBuilder<*> $limit */
+    private static function limit(NodeBuilder $limit): void
+    {
+        $limit->stringNode('transport')->isRequired();
+        $limit->stringNode('group')->info('One group, or a prefix such as "shop:*" for each group that matches');
+        foreach (['concurrency', 'rate', 'weight'] as $name) {
+            $limit->integerNode($name)->min(1);
+        }
+        $limit->floatNode('per')->info('The period of the rate, in seconds');
+        $limit->booleanNode('ordered');
+    }
+
+    /** @param NodeBuilder<*> $dashboard */
+    private static function dashboard(NodeBuilder $dashboard): void
+    {
+        $dashboard->stringNode('transport')->info('Whose store is shown; by default the first jobqueue transport')->defaultNull();
+        $dashboard->stringNode('view_role')->info('If null, access is denied outside the environment "dev"')->defaultNull();
+        $dashboard->stringNode('change_role')->info('If null, access is read-only outside the environment "dev"')->defaultNull();
+        $dashboard->booleanNode('hide_payloads')->defaultFalse();
+        $dashboard->stringNode('logger')->info('The service that logs changes; by default they go to the error log of PHP')->defaultValue('jobqueue.audit_log');
+    }
+}

@@ -1,0 +1,84 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\Dashboard;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\HttpFoundation\JsonResponse;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\Response;
+use Symfony\Component\HttpKernel\Exception\AccessDeniedHttpException;
+use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+use Symfony\Component\Security\Core\Authorization\AuthorizationCheckerInterface;
+use Symfony\Component\Security\Core\Exception\AccessDeniedException;
+use Symfony\Component\Security\Csrf\CsrfToken;
+use Symfony\Component\Security\Csrf\CsrfTokenManagerInterface;
+
+/**
+ * Serves the dashboard behind the application's login.
+ *
+ * @internal
+ */
+final class DashboardController
+{
+    private const CSRF_HEADER = 'X-CSRF-Token';
+    private const CSRF_ID = 'jobqueue';
+
+    /** @param array{transport: ?string, view_role: ?string, change_role: ?string, hide_payloads: bool} $config */
+    public function __construct(
+        private readonly Transports $transports,
+        private readonly array $config,
+        private readonly string $environment,
+        private readonly LoggerInterface $auditLog,
+        private readonly ?AuthorizationCheckerInterface $authorization,
+        private readonly ?TokenStorageInterface $tokens,
+        private readonly ?CsrfTokenManagerInterface $csrf,
+    ) {}
+
+    public function __invoke(Request $request): Response
+    {
+        if (! $this->isGranted($this->config['view_role'])) {
+            // The firewall answers AccessDeniedException with its login page.
+            throw $this->config['view_role'] !== null && $this->authorization
+                ? new AccessDeniedException("The dashboard needs the role {$this->config['view_role']}.")
+                : new AccessDeniedHttpException('The dashboard needs SecurityBundle and a role in jobqueue.dashboard.view_role.');
+        }
+        $csrf = $this->csrf ?? throw new \LogicException('The dashboard needs framework.session and framework.csrf_protection. Enable both.');
+        $changes = ! $request->isMethodSafe();
+        if ($changes && ! $csrf->isTokenValid(new CsrfToken(self::CSRF_ID, $request->headers->get(self::CSRF_HEADER)))) {
+            return new JsonResponse(['error' => ['code' => 'forbidden', 'message' => 'The CSRF token is invalid. Reload the page.']], Response::HTTP_FORBIDDEN);
+        }
+        $transport = $this->config['transport'] === null ? $this->transports->first() : $this->transports->get($this->config['transport']);
+        $dashboard = new Dashboard($transport->store, readOnly: ! $this->isGranted($this->config['change_role']), hidePayloads: $this->config['hide_payloads']);
+        [$basePath, $path] = self::split($request);
+        [$status, $headers, $body] = $dashboard->handle($request->getMethod(), $path, $basePath, self::CSRF_HEADER, $csrf->getToken(self::CSRF_ID)->getValue());
+        if ($changes) {
+            $user = $this->tokens?->getToken()?->getUserIdentifier() ?? 'anonymous';
+            $this->auditLog->notice('jobqueue dashboard: {user} requested {method} {path} (status {status})', compact('user', 'path', 'status') + ['method' => $request->getMethod()]);
+        }
+
+        return new Response($body, $status, $headers);
+    }
+
+    private function isGranted(?string $role): bool
+    {
+        return $role === null ? $this->environment === 'dev' : (bool) $this->authorization?->isGranted($role);
+    }
+
+    /** @return array{string, string} the route's prefix, and the rest of the URL. Neither is decoded. */
+    private static function split(Request $request): array
+    {
+        $segments = explode('/', $request->getPathInfo());
+        $rest = $request->attributes->getString('path');
+        $path = '';
+        while ($segments && rawurldecode($path) !== "/$rest") {
+            $path = '/' . array_pop($segments) . $path;
+        }
+        $query = $request->server->getString('QUERY_STRING');
+
+        return [$request->getBaseUrl() . implode('/', $segments), $path . ($query === '' ? '' : "?$query")];
+    }
+}

@@ -1,0 +1,86 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Doctrine;
+
+use Doctrine\DBAL\Driver\Connection;
+use Doctrine\DBAL\Driver\Exception;
+use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
+
+/**
+ * A database connection that runs callbacks after its transaction commits. A rollback, also to a savepoint, discards those that were
+ * added since. During a transaction, it is the `current` connection of its AfterCommit.
+ *
+ * @internal
+ */
+final class CommitCallbacks extends AbstractConnectionMiddleware
+{
+    /** @var list<\Closure> */
+    public array $callbacks = [];
+
+    /** @var array<string, int> the number of callbacks at each savepoint */
+    private array $savepoints = [];
+
+    public function __construct(Connection $connection, private readonly AfterCommit $owner)
+    {
+        parent::__construct($connection);
+    }
+
+    public function beginTransaction(): void
+    {
+        parent::beginTransaction();
+        $this->owner->current = \WeakReference::create($this);
+    }
+
+    public function commit(): void
+    {
+        $callbacks = $this->endTransaction();
+        try {
+            $callbacks && $this->query('SELECT 1');
+        } catch (Exception) {
+            $callbacks = []; // After a failed statement, PostgreSQL answers COMMIT with a rollback and no error.
+        }
+        parent::commit();
+        $error = null;
+        foreach ($callbacks as $callback) {
+            try {
+                $callback();
+            } catch (\Throwable $e) {
+                $error ??= $e;
+            }
+        }
+        if ($error) {
+            throw $error;
+        }
+    }
+
+    public function rollBack(): void
+    {
+        $this->endTransaction();
+        parent::rollBack();
+    }
+
+    public function exec(string $sql): int
+    {
+        $rows = (int) parent::exec($sql);
+        if (preg_match('/^(ROLLBACK TO )?SAVEPOINT (\S+)$/i', $sql, $match)) {
+            if ($match[1]) {
+                $this->callbacks = array_slice($this->callbacks, 0, $this->savepoints[$match[2]] ?? null);
+            } else {
+                $this->savepoints[$match[2]] = count($this->callbacks);
+            }
+        }
+
+        return $rows;
+    }
+
+    /** @return list<\Closure> */
+    private function endTransaction(): array
+    {
+        [$callbacks, $this->callbacks, $this->savepoints, $this->owner->current] = [$this->callbacks, [], [], null];
+
+        return $callbacks;
+    }
+}

@@ -1,0 +1,107 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\InvalidArgumentException;
+use Symfony\Component\Messenger\Stamp\StampInterface;
+
+/**
+ * The options of a message's job, as an attribute of the message's class or as a stamp. Other kinds of transport ignore it.
+ *
+ * In the attribute, "{name}" in a string stands for that property of the message: #[JobOptions(group: 'shop:{shopId}')].
+ * Each option of a stamp overrides that of earlier stamps and of the attribute. Tags add up.
+ */
+#[\Attribute(\Attribute::TARGET_CLASS)]
+final class JobOptions implements StampInterface
+{
+    private const MAX_KEY_BYTES = 255;
+
+    /**
+     * @param int|null $priority 0 (the default) to 9; higher runs first within the transport
+     * @param string|null $group the customer or resource that the message belongs to; groups take turns and can have limits
+     * @param string|null $unique drops the message if one of the same class with this key is waiting or running
+     * @param float|null $debounce seconds to wait. A later message of the same class and key replaces this one, and waits again.
+     * @param float|null $maxWait with $debounce: the longest wait in seconds since the first of the messages
+     * @param list<string> $tags shown and searchable in the dashboard
+     */
+    public function __construct(
+        public readonly ?int $priority = null,
+        public readonly ?string $group = null,
+        public readonly ?string $unique = null,
+        public readonly ?float $debounce = null,
+        public readonly ?float $maxWait = null,
+        public readonly array $tags = [],
+    ) {
+        if ($priority < 0 || $priority > 9) {
+            throw new InvalidArgumentException("JobOptions: priority must be 0 to 9, got $priority.");
+        }
+        if ($debounce < 0 || $maxWait < 0) {
+            throw new InvalidArgumentException(sprintf('JobOptions: debounce and maxWait must be at least 0 seconds, got %s.', min($debounce ?? 0, $maxWait ?? 0)));
+        }
+    }
+
+    /** @internal Combines the attributes of the message's class and of its parents with the stamps. */
+    public static function of(Envelope $envelope): self
+    {
+        $message = $envelope->getMessage();
+        $options = new self();
+        foreach ([...array_values(class_implements($message)), ...array_reverse(array_values(class_parents($message))), $message::class] as $class) {
+            foreach ((new \ReflectionClass($class))->getAttributes(self::class) as $attribute) {
+                $options = $options->with($attribute->newInstance(), static fn(string $text) => self::fillIn($text, $message, $class));
+            }
+        }
+        foreach ($envelope->all(self::class) as $stamp) {
+            $options = $options->with($stamp, strval(...));
+        }
+
+        return $options;
+    }
+
+    /** @internal Returns the job's unique key. It includes the class, so that an invoice and an order with the same number do not collide. */
+    public function key(string $class): ?string
+    {
+        $key = $this->unique === null && $this->debounce === null ? null : "$class:$this->unique";
+
+        return strlen($key ?? '') > self::MAX_KEY_BYTES ? hash('sha256', (string) $key) : $key;
+    }
+
+    /** @param \Closure(string): string $expand */
+    private function with(self $other, \Closure $expand): self
+    {
+        return new self(
+            $other->priority ?? $this->priority,
+            $other->group === null ? $this->group : $expand($other->group),
+            $other->unique === null ? $this->unique : $expand($other->unique),
+            $other->debounce ?? $this->debounce,
+            $other->maxWait ?? $this->maxWait,
+            array_values(array_unique([...$this->tags, ...array_map($expand, $other->tags)])),
+        );
+    }
+
+    /** @param class-string $class the class with the attribute, whose properties may be private */
+    private static function fillIn(string $text, object $message, string $class): string
+    {
+        return (string) preg_replace_callback('/\{(\w+)\}/', static function (array $match) use ($text, $message, $class): string {
+            $owner = property_exists($class, $match[1]) ? $class : $message;
+            if (! property_exists($owner, $match[1])) {
+                throw new InvalidArgumentException("JobOptions of $class: \"$text\" names the property \"$match[1]\", which does not exist.");
+            }
+            $value = (new \ReflectionProperty($owner, $match[1]))->getValue($message);
+
+            return match (true) {
+                $value instanceof \BackedEnum => (string) $value->value,
+                is_scalar($value), $value instanceof \Stringable => (string) $value,
+                default => throw new InvalidArgumentException(sprintf(
+                    'JobOptions of %s: the property "%s" must be a scalar, a backed enum or Stringable, got %s.',
+                    $class,
+                    $match[1],
+                    get_debug_type($value),
+                )),
+            };
+        }, $text);
+    }
+}

@@ -1,0 +1,46 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use JobQueue\Queue;
+use Symfony\Component\Filesystem\Filesystem;
+
+/**
+ * A temporary store with one job, which polls a transport of another kind, such as the Scheduler's. Polling inside a job gives that
+ * transport the pool's timeout, memory limit, shutdown and restarts.
+ *
+ * @internal
+ */
+final class PollStore
+{
+    /** The queue and the name of the job. */
+    public const NAME = 'poll';
+
+    public readonly Queue $queue;
+    private readonly string $directory;
+    private readonly int $owner;
+
+    public function __construct()
+    {
+        $this->owner = posix_getpid();
+        (new Filesystem())->mkdir($this->directory = sys_get_temp_dir() . '/jobqueue-' . bin2hex(random_bytes(8)), 0700);
+        $this->queue = new Queue("sqlite:$this->directory/poll.db?synchronous=normal", ['queue' => self::NAME, 'maxCrashes' => 0]);
+        $this->queue->push(self::NAME);
+    }
+
+    /** Does nothing in a forked child, whose master still needs the store. */
+    public function remove(): void
+    {
+        if ($this->owner === posix_getpid()) {
+            (new Filesystem())->remove($this->directory);
+        }
+    }
+
+    public function __destruct()
+    {
+        $this->remove();
+    }
+}

@@ -1,0 +1,81 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use Symfony\Component\Console\Exception\InvalidOptionException;
+
+/**
+ * The settings of one pool: the options of jobqueue:work, and the keys of a pool in the configuration.
+ *
+ * @internal
+ */
+final class PoolSettings
+{
+    /**
+     * @param non-empty-list<string> $transports names, highest priority first
+     * @param list<int>|string|null $weights
+     */
+    public function __construct(
+        public readonly array $transports,
+        public readonly int $processes = 1,
+        public readonly int $maxProcesses = 0,
+        public readonly float $scaleDownAfter = 30,
+        public readonly array|string|null $weights = null,
+        public readonly float $timeout = 0,
+        public readonly int $limit = 0,
+        public readonly int $failureLimit = 0,
+        public readonly float $timeLimit = 0,
+        public readonly string|int $memoryLimit = '128M',
+        public readonly bool $stopWhenEmpty = false,
+        public readonly float $sleep = 1,
+        public readonly float $drain = 0,
+        public readonly float $longWait = 60,
+        public readonly ?string $bus = null,
+        public readonly bool $reset = true,
+        public readonly bool $preload = true,
+        public readonly ?string $readyFile = null,
+        public readonly bool $rollingRestart = false,
+    ) {}
+
+    /** @param array<string, mixed> $changes by name, in camelCase or snake_case */
+    public function with(array $changes): self
+    {
+        $values = get_object_vars($this);
+        foreach ($changes as $name => $value) {
+            $values[lcfirst(str_replace('_', '', ucwords($name, '_')))] = $value;
+        }
+
+        // @phpstan-ignore argument.type (the console and the configuration tree have checked the types)
+        return new self(...$values);
+    }
+
+    /** @return array<string, mixed> the options of JobQueue\Worker */
+    public function workerOptions(): array
+    {
+        if (! preg_match('/^(\d+[KMG]?)B?$/i', (string) $this->memoryLimit, $memory)) {
+            throw new InvalidOptionException("The memory limit must be a number of bytes with an optional K, M or G, got \"$this->memoryLimit\".");
+        }
+
+        return array_filter([
+            'processes' => $this->processes,
+            'maxProcesses' => $this->maxProcesses,
+            'scaleDownAfter' => $this->scaleDownAfter,
+            'weights' => $this->weights ?: null,
+            'timeout' => $this->timeout,
+            'recycleJobs' => $this->limit,
+            'recycleTime' => $this->timeLimit,
+            'memory' => (int) ceil(ini_parse_quantity($memory[1]) / (1 << 20)),
+            'stopWhenEmpty' => $this->stopWhenEmpty,
+            'sleep' => $this->sleep,
+            'drain' => $this->drain,
+            'longWait' => $this->longWait,
+            'preload' => $this->preload,
+            'readyFile' => $this->readyFile,
+            'rollingRestart' => $this->rollingRestart,
+            'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,
+        ], static fn(mixed $value) => $value !== null);
+    }
+}

@@ -1,0 +1,110 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use Symfony\Component\Messenger\Exception\InvalidArgumentException;
+
+/**
+ * Splits what follows "jobqueue:" into the DSN of a store and options. It also understands the DSNs and options of Messenger's
+ * Doctrine and Redis transports.
+ *
+ * @internal
+ */
+final class TransportDsn
+{
+    private const ALIASES = ['queue_name' => 'queue', 'stream' => 'queue', 'auto_setup' => 'migrate'];
+
+    /** Options that tune how Messenger's own transports read their table or stream. */
+    private const IGNORED = [
+        'use_notify', 'check_delayed_interval', 'get_notify_timeout',
+        'group', 'consumer', 'claim_interval', 'delete_after_ack', 'delete_after_reject', 'stream_max_entries', 'serializer',
+    ];
+
+    private readonly string $address;
+
+    /** @var array<string> the query string, which is not decoded so that the library receives it unchanged */
+    private array $parameters = [];
+
+    /** @var array<mixed> the options that the query string does not override */
+    private array $options;
+
+    /**
+     * @param array<mixed> $options
+     * @param \Closure(string): string $dsnOfConnection returns the DSN for the name of a Doctrine connection
+     */
+    public function __construct(#[\SensitiveParameter] string $dsn, array $options, \Closure $dsnOfConnection)
+    {
+        [$address, $query] = explode('?', $dsn, 2) + [1 => ''];
+        if ($address === '') {
+            throw new InvalidArgumentException('The DSN "jobqueue:" names no store. Write, for example, "jobqueue:doctrine://default" or "jobqueue:redis://localhost".');
+        } elseif (str_starts_with($address, 'doctrine://')) {
+            [$address, $inherited] = explode('?', $dsnOfConnection(substr($address, strlen('doctrine://'))), 2) + [1 => ''];
+            $query = "$inherited&$query";
+        } elseif (preg_match('~^(?:redis|valkey)://((?:[^/]*@)?/.+)$~', $address, $match)) {
+            $address = "redis+unix://$match[1]";
+        } elseif (preg_match('~^((?:redis|valkey)s?://[^/]+)/(?!\d+/?$)([^/@]+)(?:/[^/@]*){0,2}$~', $address, $match)) {
+            // The path is /STREAM/GROUP/CONSUMER, unless it is the number of a database.
+            [$address, $query] = [$match[1], "$query&stream=$match[2]"];
+        }
+        foreach (array_filter(explode('&', $query)) as $parameter) {
+            [$name, $value] = explode('=', $parameter, 2) + [1 => ''];
+            $this->parameters[$name] = $value;
+        }
+        $this->address = $address;
+        $this->parameters = self::translate($this->parameters);
+        $this->options = array_diff_key(self::translate($options), $this->parameters);
+        if ($table = $this->take('table_name')) {
+            throw new InvalidArgumentException(sprintf(
+                'The option "table_name" (%s) is not supported. Remove it, and give transports that need to be separate different values of "queue".',
+                json_encode($table),
+            ));
+        }
+    }
+
+    /** Removes an option and returns its value, or null if it is not set. */
+    public function take(string $name): mixed
+    {
+        $value = isset($this->parameters[$name]) ? rawurldecode($this->parameters[$name]) : $this->options[$name] ?? null;
+        unset($this->parameters[$name], $this->options[$name]);
+
+        return $value;
+    }
+
+    /** Returns the DSN of the store, with the parameters that remain. */
+    public function storeDsn(): string
+    {
+        ksort($this->parameters);
+        $pairs = array_map(static fn($name, $value) => "$name=$value", array_keys($this->parameters), $this->parameters);
+
+        return $pairs ? $this->address . '?' . implode('&', $pairs) : $this->address;
+    }
+
+    /** @return array<string, mixed> the options that remain, under the extension's names */
+    public function storeOptions(): array
+    {
+        $options = [];
+        foreach ($this->options as $name => $value) {
+            $options[lcfirst(str_replace('_', '', ucwords((string) $name, '_')))] = $value;
+        }
+        ksort($options);
+
+        return $options;
+    }
+
+    /**
+     * @template T
+     * @param array<T> $options
+     * @return array<T>
+     */
+    private static function translate(#[\SensitiveParameter] array $options): array
+    {
+        foreach (array_intersect_key(self::ALIASES, $options) as $alias => $name) {
+            $options[$name] ??= $options[$alias];
+        }
+
+        return array_diff_key($options, self::ALIASES, array_flip(self::IGNORED));
+    }
+}

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: MIT
+"""JobOptions reaches the job, and stays in effect through Messenger's retries."""
+import pytest
+from symfony_app import POOL, TRANSPORT
+
+STORE = "$this->transports->get('async')->store"
+DISPATCH = """$dispatch = fn ($message, ...$stamps) => $this->bus->dispatch($message, $stamps)
+    ->last(Stamp\\TransportMessageIdStamp::class)->getId()"""
+DESCRIBE = (
+    "$describe = fn ($job) => [$job->priority, $job->group, $job->unique, $job->options['tags']]"
+)
+
+
+@pytest.mark.smoke
+def test_a_stamp_overrides_the_attribute(pool):
+    first, second, dropped, error = pool.run(
+        f"""{DISPATCH}; {DESCRIBE};
+        $first = $dispatch(new Sync(1));
+        $second = $dispatch(new Sync(2), new JobOptions(priority: 9, tags: ['{{shop}}']));
+        try {{ $dispatch(new Sync([])); }} catch (InvalidArgumentException $e) {{}}
+        return [$describe({STORE}->find($first)), $describe({STORE}->find($second)),
+            $dispatch(new Sync(1)) === $first, $e->getMessage()]"""
+    )
+    assert first == [2, "shop:1", "App\\Sync:1", ["shop:1"]]
+    assert second == [9, "shop:2", "App\\Sync:2", ["shop:2", "{shop}"]]
+    assert dropped
+    assert 'the property "shop" must be a scalar' in error
+
+
+def test_debounce_keeps_the_last_message(pool):
+    assert (
+        pool.run(
+            f"""{DISPATCH};
+        foreach (['a', 'b'] as $code) $ids[] = $dispatch(new Run($code), new JobOptions(debounce: 60));
+        return [{STORE}->stats('async')->delayed, $this->transports->get('async')->find($ids[0])->getMessage()->code]"""
+        )
+        == [1, "b"]
+    )
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_an_attempt_that_threw_is_a_failure_of_the_same_job(make_app, worker):
+    with make_app(worker) as app:
+        [id] = app.send("throw new DomainException('boom')", stamps="new JobOptions(unique: 'a')")
+        app.work("async", stop_after=3).output()
+        history, counts = app.run(
+            f"""$minutes = {STORE}->stats('async')->perMinute;
+            return [array_column({STORE}->find('{id}')->history, 'class'),
+                array_map(fn ($name) => array_sum(array_column($minutes, $name)), ['failed', 'done'])]"""
+        )
+        assert (history, counts) == (["DomainException"] * 3, [3, 0])
+
+
+@pytest.mark.parametrize("changed", [False, True], ids=["same-job", "copy"])
+def test_the_options_survive_retries_and_the_retry_command(pool, changed):
+    listen = f"""{DESCRIBE};
+        $this->events->addListener(Event\\WorkerMessageReceivedEvent::class, function ($event) use ($describe) {{
+            $job = {STORE}->find($event->getEnvelope()->last(Stamp\\TransportMessageIdStamp::class)->getId());
+            $this->note([...$describe($job), count($event->getEnvelope()->all(Stamp\\ValidationStamp::class))]);
+            if ({int(changed)}) $event->addStamps(new Stamp\\ValidationStamp([]));
+        }})"""
+    pool.run(
+        "$this->bus->dispatch(new Sync(1, 'throw new Error()'), [new JobOptions(priority: 9)])"
+    )
+    pool.work("async", on_boot=listen, stop_after=3).output()
+    pool.console("messenger:failed:retry", "--force", *pool.failed_ids()).output()
+    pool.work("async", on_boot=listen, stop_after=1).output()
+    stamps = [0, 1, 2, 2] if changed else [0] * 4
+    assert pool.notes() == [[9, "shop:1", "App\\Sync:1", ["shop:1"], count] for count in stamps]
+
+
+def test_an_ordered_group_waits_for_a_retry(pool):
+    pool.run(f"{STORE}->limit('async', 'account', ordered: true)")
+    pool.send(
+        "$this->note(1); if ($this->first()) throw new Error()",
+        "$this->note(2)",
+        stamps="new JobOptions(group: 'account')",
+    )
+    pool.work("async", stop_after=3).output()
+    assert pool.notes() == [1, 1, 2]
