@@ -18,6 +18,7 @@ import { FlowScreen } from "./screens/flow";
 import { FlowsScreen } from "./screens/flows";
 import { JobScreen } from "./screens/job";
 import { JobsScreen } from "./screens/jobs";
+import { MetricsScreen } from "./screens/metrics";
 import { OverviewScreen } from "./screens/overview";
 import { QueueScreen } from "./screens/queue";
 import { QueuesScreen } from "./screens/queues";
@@ -33,6 +34,8 @@ function screenFor({ section, item }: Route) {
             return item ? <QueueScreen name={item} /> : <QueuesScreen />;
         case "jobs":
             return item ? <JobScreen id={item} /> : <JobsScreen />;
+        case "metrics":
+            return <MetricsScreen />;
         case "dead":
             return item ? <DeadGroupScreen groupKey={item} /> : <DeadScreen />;
         case "workers":

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "util/alloc.h"
+#include "util/clock.h"
 #include "util/fork.h"
 
 enum {
@@ -17,7 +18,8 @@ enum {
     CELLS_MAX = 2048,
     CELLS_INITIAL = 16,
     FLUSH_MAX_CELLS = 256, /* cells per write; the rest wait for the next flush */
-    FLUSH_INTERVAL_MS = 1000
+    FLUSH_INTERVAL_MS = 1000,
+    SAMPLING_MAX_MS = 50
 };
 
 /* ---- cells ----------------------------------------------------------------------------------- */
@@ -66,6 +68,7 @@ static void reset_after_fork(jobq__metrics_buffer *buffer)
     buffer->fork_generation = generation;
     buffer->count = 0;
     buffer->flush_at_ms = 0;
+    jobq__activity_free(&buffer->activity);
 }
 
 /* Finds or adds a cell, trying index *last first. NULL means that the event is not counted. */
@@ -126,17 +129,19 @@ static size_t histogram_bucket(int64_t duration_us)
     return i;
 }
 
-void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
-                                 jobq_outcome outcome, const jobq__disposition *disposition,
-                                 int64_t duration_us, int64_t wait_ms)
+void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
+                                 jobq_outcome outcome, const jobq__disposition *disposition)
 {
+    const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
     const unsigned kind = kinds[outcome];
-    jobq_metrics_record *cell = kind || duration_us >= 0
-                                    ? find_cell(buffer, &buffer->last_outcome_cell, queue, now_ms)
-                                    : NULL;
+    jobq_metrics_record *cell =
+        kind || duration_us >= 0
+            ? find_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms)
+            : NULL;
 
     if (!cell)
         return;
+    jobq__activity_add(&buffer->activity, attempt, kind == IS_DONE, kind & (IS_FAILURE | IS_CRASH));
     cell->counts[JOBQ_METRIC_DONE] += kind == IS_DONE;
     cell->counts[JOBQ_METRIC_FAILED] += (kind & IS_FAILURE) != 0;
     cell->counts[JOBQ_METRIC_CRASHED] += kind == IS_CRASH;
@@ -160,6 +165,24 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
                                     : record->enqueued_at_ms;
 
     return ready_at_ms > 0 && ready_at_ms < now_ms ? now_ms - ready_at_ms : 0;
+}
+
+int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
+                                      const jobq_slice *queues, size_t count)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+    int64_t next_ms = now_ms + MINUTE_MS;
+
+    reset_after_fork(buffer);
+    for (size_t i = 0; i < count; i++) {
+        const int64_t due_ms =
+            jobq__activity_sample_backlog(&buffer->activity, store, queues[i], now_ms);
+
+        if (jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS)
+            return now_ms;
+        next_ms = due_ms < next_ms ? due_ms : next_ms;
+    }
+    return next_ms;
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */
@@ -203,12 +226,13 @@ int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store)
     /* If the write may have been applied, drop the counts rather than risk counting them twice. */
     if (rc == 0 || rc == JOBQ_EUNKNOWN || rc == JOBQ_EPROTO || rc == JOBQ_EUNSUPPORTED)
         drop_cells(buffer, n);
-    return rc;
+    return rc < 0 ? rc : jobq__activity_flush(&buffer->activity, store);
 }
 
 void jobq__metrics_buffer_free(jobq__metrics_buffer *buffer)
 {
     jobq__free(buffer->cells);
     jobq__arena_free(&buffer->names);
+    jobq__activity_free(&buffer->activity);
     memset(buffer, 0, sizeof(*buffer));
 }

@@ -8,6 +8,7 @@
 
 #include <jobqueue/inspect.h>
 
+#include "core/activity.h"
 #include "core/job/retry.h"
 #include "driver/driver.h"
 
@@ -21,19 +22,21 @@ typedef struct {
     int64_t flush_at_ms;                      /* time of the next flush; 0 if none is scheduled */
     int64_t fork_generation; /* keeps a forked child from flushing its parent's counts */
     jobq__arena names;
-} jobq__metrics_buffer; /* zero-initialise */
+    jobq__activity activity; /* written whenever the cells are */
+} jobq__metrics_buffer;      /* zero-initialise */
 
 /* Counts a push when the job is first delivered. `now_ms` is on the store's clock. Nothing is
  * counted for the internal queues that hold `failed` callbacks, if memory runs out, or if 2048
  * cells are already waiting. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
-/* Counts an outcome that the store has confirmed. `disposition` is the retry policy's decision.
- * `duration_us` is -1 if the handler never started. Otherwise `wait_ms` is how long the job had
- * been ready at the start. */
-void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
-                                 jobq_outcome outcome, const jobq__disposition *disposition,
-                                 int64_t duration_us, int64_t wait_ms);
+/* Counts an outcome that the store has confirmed. `disposition` is the retry policy's decision. */
+void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
+                                 jobq_outcome outcome, const jobq__disposition *disposition);
+/* Calls jobq__activity_sample_backlog for each queue, and returns the earliest result. It stops
+ * after a queue that took long, so that the caller is not held up for all of them in a row. */
+int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
+                                      const jobq_slice *queues, size_t count);
 /* Returns how long a job had been ready when it was delivered at `now_ms`. */
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms);
 /* Returns the monotonic time of the next flush, or 0 if the buffer is empty. */

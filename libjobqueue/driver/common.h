@@ -13,6 +13,7 @@
 enum {
     JOBQ__HISTORY_MAX = 10,         /* history entries retained per job */
     JOBQ__METRIC_MINUTES = 24 * 60, /* how long metrics are retained */
+    JOBQ__EXPIRED_PER_TRIM = 1000,  /* see trim_activity in interface.h */
     JOBQ__TOP_PRIORITY = 9          /* listings sort by this minus the priority: highest first */
 };
 

@@ -377,6 +377,30 @@ typedef struct {
     int64_t now_ms;
 } jobq_read_metrics_params;
 
+/* An entry of the activity log, in which workers record what they have done (core/activity.h). It
+ * is identified by its kind, queue, time and label. Adding an entry that exists adds the sums,
+ * keeps the greater peak and leaves the rest unchanged. No slice is absent. */
+enum { JOBQ_ACTIVITY_SUMS = 4 };
+typedef struct jobq_activity {
+    struct jobq_activity *next;
+    uint8_t kind;
+    jobq_slice queue, label; /* the label has at most 255 bytes */
+    int64_t at_ms;
+    int64_t weight; /* at least 1, and the same whenever the entry is added */
+    int64_t sums[JOBQ_ACTIVITY_SUMS], peak;
+    jobq_slice data;
+} jobq_activity;
+
+/* Selects the entries of one kind from `from_ms` on. Of those, it takes the newest until their
+ * weights add up to at least `weight`. */
+typedef struct {
+    uint8_t kind;
+    jobq_slice queue; /* absent: all queues (read_activity), or none (trim_activity) */
+    int64_t from_ms, weight;
+    jobq_batch *out;
+    jobq_activity *entries; /* output of read_activity, newest first, allocated in the batch */
+} jobq_activity_range;
+
 typedef struct {
     int64_t ready, delayed, blocked, reserved, dead, capacity;
     int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
@@ -729,6 +753,12 @@ typedef struct jobq_driver {
     /* Writes the metrics, which may be in any order, in one operation. */
     int (*add_metrics)(void *store, const jobq_metrics_record *records, size_t n);
     int (*read_metrics)(void *store, jobq_read_metrics_params *m);
+    /* The entries are distinct, and sorted by kind, queue, time and label. */
+    int (*add_activity)(void *store, const jobq_activity *entries, size_t n);
+    int (*read_activity)(void *store, jobq_activity_range *range);
+    /* Deletes the queue's entries of the kind that are not in the range, and up to 1000 entries of
+     * the kind in any queue that are older than `from_ms`. */
+    int (*trim_activity)(void *store, const jobq_activity_range *range);
     int (*audit)(void *store, jobq_audit *a);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *e);

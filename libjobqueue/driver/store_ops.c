@@ -615,6 +615,27 @@ int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m)
     return rc;
 }
 
+int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
+{
+    return n ? CALL_DRIVER(store, add_activity, entries, n) : 0;
+}
+
+int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range)
+{
+    int rc = range->queue.p ? check_queue(range->queue) : 0;
+
+    range->entries = NULL;
+    rc = rc ? rc : CALL_DRIVER(store, read_activity, range);
+    if (rc == 0)
+        jobq__reply_sanitize_activity(range);
+    return rc;
+}
+
+int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range)
+{
+    return CALL_DRIVER(store, trim_activity, range);
+}
+
 int jobq__store_audit(jobq__store *store, jobq_audit *a)
 {
     int rc = check_queue(a->queue);

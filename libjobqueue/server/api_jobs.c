@@ -18,6 +18,24 @@ static void write_display_name(jobq__json *json, const jobq_info *job)
                       jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
 }
 
+/* Writes the times of the attempt that completed the job, or nulls. */
+static void write_completion(jobq__json *json, const jobq_info *job)
+{
+    const int64_t ready_at_ms = jobq_info_number(job, JOBQ_INFO_AVAILABLE_AT_MS);
+    const bool is_done = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DONE;
+    int64_t started_ms = 0, ended_ms = 0;
+    const char *outcome = NULL;
+    size_t i = 0;
+
+    while (is_done && jobq_info_attempt(job, i, &started_ms, &ended_ms, NULL, &outcome, NULL, NULL))
+        i++;
+    if (!outcome || strcmp(outcome, "done") != 0)
+        ended_ms = 0;
+    jobq__json_time(json, "finished_at", ended_ms);
+    jobq__json_seconds(json, "run_time", ended_ms ? ended_ms - started_ms : -1);
+    jobq__json_seconds(json, "wait_time", ended_ms && ready_at_ms ? started_ms - ready_at_ms : -1);
+}
+
 /* ---- summaries ------------------------------------------------------------------------------- */
 
 /* A field visitor that passes on only the fields of a summary. */
@@ -60,6 +78,7 @@ static void write_summary(jobq__json *json, const jobq_info *job)
     jobq__json_open(json, NULL, '{');
     jobq_info_fields(job, &(jobq_field_visitor){visit_summary_field, &filter});
     write_display_name(json, job);
+    write_completion(json, job);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');
         jobq__json_string(json, "class", class_name);
@@ -118,7 +137,7 @@ static int list_job_with_id(jobq__request *request, const char *id)
 {
     jobq__json *json = request->json;
     jobq_info *job;
-    const int rc = jobq_queue_find(request->queue, id, strlen(id), &job);
+    const int rc = jobq_queue_find_recent(request->queue, id, strlen(id), &job);
 
     if (rc < 0)
         return rc;
@@ -147,7 +166,9 @@ static int list_matching_jobs(jobq__request *request, const job_query *query)
         return rc;
     jobq__json_open(request->json, "jobs", '[');
     for (; (job = jobq__scan_current(&scan)) != NULL; jobq__scan_advance(&scan)) {
-        if (!query_matches(query, job))
+        const jobq_info *summary = jobq__scan_summary(&scan, job);
+
+        if (!query_matches(query, job) || (summary && query_matches(query, summary)))
             continue;
         if (count++ == query->limit)
             break;
@@ -264,12 +285,14 @@ static int get_job(jobq__request *request)
     jobq__json *json = request->json;
     jobq_info *job;
     size_t size;
-    int rc = jobq_queue_find(request->queue, request->segment, strlen(request->segment), &job);
+    int rc =
+        jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment), &job);
 
     if (rc < 0)
         return rc;
     jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
     write_display_name(json, job);
+    write_completion(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
     jobq_info_body(job, &size, NULL);
     jobq__json_int(json, "payload_size", (int64_t)size);

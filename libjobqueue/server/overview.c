@@ -91,26 +91,45 @@ static void write_activity(jobq__json *json, const jobq_metrics *metrics)
     write_percentile(json, "run_p99", metrics->runs, 0.99);
 }
 
-/* The data behind a series: per-minute metrics in any order, and the backlog (may be NULL). */
+/* The data behind a series: per-minute metrics in any order, and the backlog of each minute. */
 typedef struct {
     const jobq_metrics *minutes;
     size_t count;
-    const jobq__backlog_history *backlog;
+    const jobq__backlogs *backlogs;
 } series_source;
 
-/* Writes one point and adds its metrics to `total`. Its backlog is the last that was sampled. */
+/* Reads the past backlogs of the period. Those of all queues are many, and rarely change. */
+static int read_backlogs(jobq__request *request, const char *name, period p, jobq__backlogs *out)
+{
+    jobq__backlogs *cached = &request->server->backlogs;
+    int rc;
+
+    if (!name && cached->first_minute == p.first_minute && cached->read_in == p.current_minute) {
+        *out = *cached;
+        return 0;
+    }
+    out->first_minute = p.first_minute;
+    out->read_in = p.current_minute;
+    rc = jobq_queue_backlogs(request->queue, name, p.first_minute,
+                             (size_t)(p.current_minute - p.first_minute + 1), out->values);
+    if (rc == 0 && !name)
+        *cached = *out;
+    return rc;
+}
+
+/* Writes one point and adds its metrics to `total`. A `backlog` of -1 selects the last one that was
+ * recorded in the interval. */
 static void write_point(jobq__json *json, const series_source *source, int64_t first_minute,
-                        int64_t last_minute, jobq_metrics *total)
+                        int64_t last_minute, int64_t backlog, jobq_metrics *total)
 {
     const int64_t from_ms = first_minute * JOBQ__MINUTE_MS, to_ms = last_minute * JOBQ__MINUTE_MS;
     jobq_metrics sum = {0};
-    int64_t backlog = -1;
 
     for (size_t i = 0; i < source->count; i++)
         if (source->minutes[i].at_ms >= from_ms && source->minutes[i].at_ms <= to_ms)
             jobq__metrics_sum(&sum, &source->minutes[i]);
-    for (int64_t m = last_minute; source->backlog && backlog < 0 && m >= first_minute; m--)
-        backlog = jobq__backlog_at(source->backlog, m);
+    for (int64_t m = last_minute; backlog < 0 && m >= first_minute; m--)
+        backlog = source->backlogs->values[m - source->backlogs->first_minute];
     jobq__metrics_sum(total, &sum);
 
     jobq__json_open(json, NULL, '{');
@@ -124,22 +143,23 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
-                           const series_source *source, int64_t minutes)
+                           const series_source *source, period p)
 {
-    const period p = choose_period(minutes);
     jobq_metrics total = {0};
     int64_t stats[JOBQ_STATS];
+    const int64_t queues = jobq__snapshot_totals(snapshot, name, stats);
 
     write_sample_time(json, snapshot);
-    jobq__json_int(json, "minutes", minutes);
+    jobq__json_int(json, "minutes", p.points * p.step);
     jobq__json_seconds(json, "step", p.step * JOBQ__MINUTE_MS);
     jobq__json_open(json, "series", '[');
     for (int64_t first = p.first_minute; first <= p.current_minute; first += p.step)
-        write_point(json, source, first, first + p.step - 1, &total);
+        write_point(json, source, first, first + p.step - 1,
+                    first + p.step > p.current_minute ? stats[JOBQ_STAT_BACKLOG] : -1, &total);
     jobq__json_close(json, ']');
 
     jobq__json_open(json, "totals", '{');
-    jobq__json_int(json, "queues", jobq__snapshot_totals(snapshot, name, stats));
+    jobq__json_int(json, "queues", queues);
     jobq__json_int(json, "ready", stats[JOBQ_STAT_READY]);
     jobq__json_int(json, "delayed", stats[JOBQ_STAT_DELAYED]);
     jobq__json_int(json, "blocked", stats[JOBQ_STAT_BLOCKED]);
@@ -156,6 +176,8 @@ static int get_overview(jobq__request *request)
     const char *name = jobq__request_string(request, "queue");
     const jobq__snapshot *snapshot;
     jobq_metrics *list = NULL;
+    jobq__backlogs backlogs;
+    period p;
     size_t count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
     int rc = jobq__request_int(request, "minutes", JOBQ__HOUR_MINUTES, JOBQ__DAY_MINUTES, &minutes);
@@ -167,15 +189,18 @@ static int get_overview(jobq__request *request)
      * takes the same time however many jobs it has. */
     if (rc == 0 && name)
         rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &list, &count);
-    if (rc < 0)
+    p = choose_period(minutes);
+    rc = rc < 0 ? rc : read_backlogs(request, name, p, &backlogs);
+    if (rc < 0) {
+        jobq_metrics_free(list);
         return rc;
+    }
     snapshot = lock_snapshot(request);
     if (snapshot) {
-        const jobq__queue_sample *queue = name ? jobq__snapshot_find(snapshot, name) : NULL;
-        const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &snapshot->backlog};
-        const series_source one = {list, count, queue ? &queue->backlog : NULL};
+        const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
+        const series_source one = {list, count, &backlogs};
 
-        write_overview(request->json, snapshot, name, name ? &one : &all, minutes);
+        write_overview(request->json, snapshot, name, name ? &one : &all, p);
         jobq__sampler_unlock(request->server->sampler);
     }
     jobq_metrics_free(list);

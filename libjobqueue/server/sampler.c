@@ -31,8 +31,8 @@ enum {
     SAVED_BUDGET_MS = 1000,
     /* The sampler is idle if no request has used it for this long. */
     IDLE_AFTER_MS = 2 * JOBQ__MINUTE_MS,
-    /* An idle sampler still makes a pass at this interval, for the history of the backlog. */
-    MAX_PAUSE_MS = JOBQ__SAMPLE_GAP_MINUTES * JOBQ__MINUTE_MS,
+    /* The longest time between two passes, even if the sampler is idle or over its budget. */
+    MAX_PAUSE_MS = 5 * JOBQ__MINUTE_MS,
     /* A requested round delays requests, and with them the event loop, by at most this long. */
     REQUEST_WAIT_MS = 1000,
     /* A check that takes this long to fail has run into a timeout. */
@@ -326,7 +326,6 @@ static void run_pass(jobq__sampler *sampler)
     if (is_complete) {
         sampler->pass_forced_ms = end_ms + MAX_PAUSE_MS;
         snapshot->sampled_at_ms = started_at_ms;
-        jobq__snapshot_record_backlogs(snapshot, jobq__sampler_now_ms());
     }
     pthread_mutex_unlock(&sampler->lock);
 }

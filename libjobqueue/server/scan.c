@@ -5,6 +5,7 @@
  */
 #include "server/scan.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "server/sampler.h"
@@ -15,17 +16,23 @@
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 400, SMALL_PAGE_BYTES = 1 << 20 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
-static const jobq_state state_order[JOBQ_STATES] = {JOBQ_DEAD,    JOBQ_RESERVED, JOBQ_READY,
-                                                    JOBQ_BLOCKED, JOBQ_DELAYED,  JOBQ_DONE};
+/* Done jobs take two steps: the summaries of recent jobs, and then the jobs that are retained. */
+enum { RECENT_STEP = JOBQ_STATES - 1, STEPS = JOBQ_STATES + 1 };
+static const jobq_state state_order[STEPS] = {JOBQ_DEAD,    JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED,
+                                              JOBQ_DELAYED, JOBQ_DONE,     JOBQ_DONE};
+
+static bool includes_step(const jobq__scan *scan, size_t step)
+{
+    return step < STEPS &&
+           (scan->state == JOBQ__SCAN_ALL_STATES || (int)state_order[step] == scan->state);
+}
 
 static bool parse_position(jobq__scan *scan, const char *text)
 {
     const size_t step = (size_t)(text[0] - '0');
     const char *queue, *comma;
 
-    if (step >= JOBQ_STATES || text[1] != ',')
-        return false;
-    if (scan->state != JOBQ__SCAN_ALL_STATES && step != scan->step)
+    if (!includes_step(scan, step) || text[1] != ',')
         return false;
     queue = text + 2;
     comma = strchr(queue, ',');
@@ -61,9 +68,8 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request)
         !request->server->embedded)
         scan->sampled_at_ms = usable_sample_time(request->server);
     scan->page_size = scan->expected && scan->expected < FIRST_PAGE ? scan->expected : FIRST_PAGE;
-    for (size_t i = 0; i < JOBQ_STATES; i++)
-        if ((int)state_order[i] == scan->state)
-            scan->step = i;
+    while (!includes_step(scan, scan->step))
+        scan->step++;
     if (after && !parse_position(scan, after))
         return jobq__api_fail_after(request);
     return 0;
@@ -73,7 +79,7 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request)
 
 static bool iterates_queues(const jobq__scan *scan)
 {
-    return !scan->only_queue && state_order[scan->step] != JOBQ_DEAD;
+    return !scan->only_queue && state_order[scan->step] != JOBQ_DEAD && scan->step != RECENT_STEP;
 }
 
 static bool move_to_next_sampled_queue(jobq__scan *scan)
@@ -115,11 +121,84 @@ static void start_next_listing(jobq__scan *scan)
     if (iterates_queues(scan) && move_to_next_queue(scan))
         return;
     scan->queue[0] = '\0';
-    if (scan->state != JOBQ__SCAN_ALL_STATES || scan->step + 1 == JOBQ_STATES)
+    if (!includes_step(scan, scan->step + 1))
         scan->is_complete = true;
     else
         scan->step++;
 }
+
+/* ---- recent jobs ----------------------------------------------------------------------------- */
+
+static const char *id_of(const jobq_info *job)
+{
+    return jobq_info_text(job, JOBQ_INFO_ID, NULL);
+}
+
+static long long finished_at_ms(const jobq_info *summary)
+{
+    int64_t at_ms = 0;
+
+    jobq_info_attempt(summary, 0, NULL, &at_ms, NULL, NULL, NULL, NULL);
+    return at_ms;
+}
+
+/* The summaries are one page, and the cursor is "TIME ID" of the last one that was visited. */
+static int load_recent(jobq__scan *scan)
+{
+    const bool is_first_page = scan->expected && !scan->cursor[0];
+    char *id;
+    const long long at_ms = strtoll(scan->cursor, &id, 10);
+    const jobq_info *job;
+    const int rc = jobq_queue_recent(scan->request->queue, scan->only_queue,
+                                     is_first_page ? scan->expected : JOBQ_RECENT_MAX, &scan->page);
+
+    if (rc < 0 || *id != ' ')
+        return rc;
+    while ((job = jobq_list_get(scan->page, scan->index)) && finished_at_ms(job) >= at_ms) {
+        scan->index++;
+        if (finished_at_ms(job) == at_ms && strcmp(id_of(job), id + 1) == 0)
+            break;
+    }
+    return 0;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(id_of(*(const jobq_info *const *)a), id_of(*(const jobq_info *const *)b));
+}
+
+/* Loads the summaries for jobq__scan_summary, with the first retained job. */
+static int index_summaries(jobq__scan *scan)
+{
+    size_t count;
+    int rc;
+
+    if (scan->recent || jobq_list_count(scan->page) == 0)
+        return 0;
+    rc = jobq_queue_recent(scan->request->queue, scan->only_queue, JOBQ_RECENT_MAX, &scan->recent);
+    if (rc < 0)
+        return rc;
+    count = jobq_list_count(scan->recent);
+    scan->recent_by_id = calloc(count + 1, sizeof(jobq_info *));
+    if (!scan->recent_by_id)
+        return JOBQ_ENOMEM;
+    for (size_t i = 0; i < count; i++)
+        scan->recent_by_id[i] = jobq_list_get(scan->recent, i);
+    qsort(scan->recent_by_id, count, sizeof(jobq_info *), compare_ids);
+    return 0;
+}
+
+const jobq_info *jobq__scan_summary(const jobq__scan *scan, const jobq_info *job)
+{
+    const jobq_info **found = scan->recent_by_id
+                                  ? bsearch(&job, scan->recent_by_id, jobq_list_count(scan->recent),
+                                            sizeof(jobq_info *), compare_ids)
+                                  : NULL;
+
+    return found ? *found : NULL;
+}
+
+/* ---- pages ----------------------------------------------------------------------------------- */
 
 /* Leaves scan->page NULL for the queue "". */
 static int load_page(jobq__scan *scan)
@@ -131,6 +210,8 @@ static int load_page(jobq__scan *scan)
     const size_t limit = scan->page_size;
     int rc;
 
+    if (scan->step == RECENT_STEP)
+        return load_recent(scan);
     if (state == JOBQ_DEAD) {
         const jobq_filter filter = {.size = sizeof(filter), .queue = scan->only_queue};
 
@@ -144,7 +225,8 @@ static int load_page(jobq__scan *scan)
     if (state == JOBQ_BLOCKED && scan->group)
         return jobq_queue_blocked(handle, name, strlen(name), scan->group, limit, after,
                                   &scan->page);
-    return jobq_queue_jobs(handle, name, strlen(name), state, limit, after, &scan->page);
+    rc = jobq_queue_jobs(handle, name, strlen(name), state, limit, after, &scan->page);
+    return rc == 0 && state == JOBQ_DONE ? index_summaries(scan) : rc;
 }
 
 static size_t next_page_size(const jobq__scan *scan)
@@ -205,7 +287,7 @@ const jobq_info *jobq__scan_current(jobq__scan *scan)
         else
             start_next_listing(scan);
     }
-    return jobq_list_get(scan->page, scan->index);
+    return scan->error ? NULL : jobq_list_get(scan->page, scan->index);
 }
 
 void jobq__scan_advance(jobq__scan *scan)
@@ -214,7 +296,10 @@ void jobq__scan_advance(jobq__scan *scan)
     size_t n;
     const char *cursor = jobq_info_text(job, JOBQ_INFO_CURSOR, &n);
 
-    snprintf(scan->cursor, sizeof(scan->cursor), "%.*s", (int)n, cursor ? cursor : "");
+    if (scan->step == RECENT_STEP)
+        snprintf(scan->cursor, sizeof(scan->cursor), "%lld %s", finished_at_ms(job), id_of(job));
+    else
+        snprintf(scan->cursor, sizeof(scan->cursor), "%.*s", (int)n, cursor ? cursor : "");
     scan->scanned++;
 }
 
@@ -230,6 +315,8 @@ int jobq__scan_finish(jobq__scan *scan)
     if (scan->sampled_at_ms)
         jobq__json_time(json, "sampled_at", scan->sampled_at_ms);
     jobq_list_free(scan->page);
+    jobq_list_free(scan->recent);
+    free(scan->recent_by_id);
     jobq_names_free(scan->names, scan->name_count);
     return scan->error;
 }

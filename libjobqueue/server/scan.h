@@ -2,7 +2,8 @@
  *
  * A scan iterates over jobs until a deadline, and a later request can resume it. It visits the
  * states in turn, and for each state the queues in the order of their names. Dead jobs come first,
- * as one listing for all queues, newest first.
+ * as one listing for all queues, newest first. Likewise, the done jobs begin with the summaries of
+ * recent ones.
  *
  * A job that changes its state during a scan may be missed or visited twice.
  */
@@ -37,7 +38,9 @@ typedef struct {
     int pages_loaded;
     size_t page_size; /* of the next page */
     jobq_list *page;
-    size_t index; /* of the current job in the page */
+    size_t index;      /* of the current job in the page */
+    jobq_list *recent; /* for jobq__scan_summary; loaded with the first retained done job */
+    const jobq_info **recent_by_id;
 } jobq__scan;
 
 /* Reads the parameters `queue` and `after`. Returns 0, after which the caller must call
@@ -46,6 +49,9 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request);
 /* Returns the current job, which is valid until the next call on the scan. Returns NULL at the end,
  * after the deadline and after an error. */
 const jobq_info *jobq__scan_current(jobq__scan *scan);
+/* If the current job is a retained done job whose summary came earlier in the scan, returns that
+ * summary. Otherwise returns NULL. */
+const jobq_info *jobq__scan_summary(const jobq__scan *scan, const jobq_info *job);
 /* Moves past the current job. A scan that stops without this call resumes at that job. */
 void jobq__scan_advance(jobq__scan *scan);
 /* Writes `scanned`, `complete`, `next` and perhaps `sampled_at`, and frees the scan. Returns 0 or

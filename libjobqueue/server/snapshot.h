@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The snapshot is the server's copy of every queue's counts and metrics. The sampler (sampler.h)
- * fills it and guards it with a lock. It takes about 10 kB per queue, however many jobs there are.
+ * fills it and guards it with a lock. It takes about 4 kB per queue, however many jobs there are.
  *
  * A "minute" is a number of minutes since the Unix epoch. Arrays that hold one element per minute
  * are ring buffers, indexed by the minute modulo their length.
@@ -16,19 +16,11 @@ enum {
     JOBQ__HOUR_MINUTES = 60,
     JOBQ__DAY_MINUTES = 1440,
     /* Workers write a minute's metrics with a delay, so the latest minutes are read repeatedly. */
-    JOBQ__OPEN_MINUTES = 4,
-    /* The longest time between two samples while the store is up. */
-    JOBQ__SAMPLE_GAP_MINUTES = 5
+    JOBQ__OPEN_MINUTES = 4
 };
 
 /* Beyond these sizes, a request takes too long to count the jobs or to visit every queue. */
 enum { JOBQ__MANY_JOBS = 10000, JOBQ__MANY_QUEUES = 100 };
-
-/* The store does not record past backlogs, so this is the only history of them. */
-typedef struct {
-    int64_t last_minute;               /* 0 before the first sample */
-    int32_t values[JOBQ__DAY_MINUTES]; /* -1 if not sampled */
-} jobq__backlog_history;
 
 typedef struct {
     int64_t minute, done, failed;
@@ -45,7 +37,6 @@ typedef struct {
     jobq_metrics counters;      /* the increase since the server started */
     jobq_metrics open_minutes[JOBQ__OPEN_MINUTES]; /* as last read, to compute the increase */
     jobq__minute_outcomes last_hour[JOBQ__HOUR_MINUTES];
-    jobq__backlog_history backlog;
     char name[];
 } jobq__queue_sample;
 
@@ -55,7 +46,6 @@ typedef struct {
     int64_t listed_at_ms; /* when the names were read; 0 = never */
     int64_t workers, stalled_flows;
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
-    jobq__backlog_history backlog;           /* likewise */
 
     int64_t sampled_at_ms; /* the start of the last complete pass over the queues; 0 = none */
     int64_t pass_ms;       /* the duration of that pass */
@@ -77,15 +67,11 @@ void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *
 /* Fills JOBQ_STATS values with the sum of the counts and the largest age. Returns the number of
  * queues. If `name` is not NULL, only that queue is included. */
 int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out);
-/* Appends the current backlogs to their histories. */
-void jobq__snapshot_record_backlogs(jobq__snapshot *snapshot, int64_t now_ms);
 void jobq__snapshot_free(jobq__snapshot *snapshot);
 
 /* Returns false if the queue had no jobs in `state` when it was sampled. A queue with a worker may
  * always have reserved jobs, because those change too quickly. */
 bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state);
-/* Returns the backlog in a minute, or -1 if it was not sampled. */
-int64_t jobq__backlog_at(const jobq__backlog_history *history, int64_t minute);
 /* Adds the counters and histograms of `part` to `sum`. */
 void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part);
 

@@ -143,7 +143,7 @@ assert_restarts() {
     assert_job a '"cancel":"soft"'
     touch proceed
     wait_for_exit 0
-    assert_error 1 'no job has the id' show a
+    assert_job a '"state":"done"'
 }
 
 @test "clear asks for confirmation on a terminal and shows progress" {

@@ -152,14 +152,15 @@ create_dead_jobs() {
 # is_pruned ID: runs prune and returns whether the job is gone.
 is_pruned() {
     jobqueue prune --older-than=3600
-    ! jobqueue show "$1"
+    ! jobqueue wait "$1" --timeout=0
 }
 
 @test "prune deletes a completed job only after its retention has expired" {
     push a --id=expired
     run_worker true --keep-done=0.05
     wait_until is_pruned expired
-    assert_error 1 'no job has the id' show expired
+    run_jobqueue 0 show expired
+    assert_stdout_contains 'its payload was not kept'
 
     push a --id=retained
     run_worker true --keep-done=3600

@@ -40,7 +40,7 @@ END
         VERSION=1 FAILURES=0 DELIVERIES=1 'CONTEXT={"k":"v \"q\""}'; do
         grep -qxF "JOBQUEUE_$variable" environment || fail "missing: JOBQUEUE_$variable"
     done
-    run_jobqueue 1 show job-1
+    run_jobqueue 1 show job-1 --raw
 }
 
 @test "a program need not read its input" {

@@ -1508,6 +1508,8 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_id_is_free_after_retention),
     cmocka_unit_test(test_replace_keeps_retention_flags),
     cmocka_unit_test(test_added_metrics_accumulate),
+    cmocka_unit_test(test_added_activity_accumulates),
+    cmocka_unit_test(test_activity_is_read_and_trimmed_by_weight_and_age),
     cmocka_unit_test(test_false_guard_stores_nothing),
     cmocka_unit_test(test_fenced_statement_needs_the_current_attempt),
     cmocka_unit_test(test_audit_counts_each_job_once),

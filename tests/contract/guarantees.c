@@ -500,6 +500,98 @@ void test_added_metrics_accumulate(void **state)
     assert_int_equal(read_metrics("none", 0, &m), 0);
 }
 
+/* ---- the activity log ------------------------------------------------------------------------ */
+
+static jobq_activity activity_entry(uint8_t kind, const char *queue, int64_t at_ms,
+                                    const char *label, int64_t weight)
+{
+    return (jobq_activity){.kind = kind,
+                           .queue = jobq__slice_text(queue),
+                           .at_ms = at_ms,
+                           .label = jobq__slice_text(label),
+                           .weight = weight,
+                           .data = TEXT("")};
+}
+
+/* Checks the labels that a read returns, concatenated. */
+static void expect_activity(uint8_t kind, const char *queue, int64_t from_ms, int64_t weight,
+                            const char *expected)
+{
+    jobq_batch out = {0};
+    jobq_activity_range range = {kind, jobq__slice_text(queue), from_ms, weight, &out, NULL};
+    jobq__buf labels = {0};
+
+    assert_ok(jobq__store_read_activity(store, &range));
+    for (const jobq_activity *entry = range.entries; entry; entry = entry->next)
+        jobq__buf_add(&labels, entry->label.p, entry->label.n);
+    assert_string_equal(jobq__buf_text(&labels), expected);
+    jobq__buf_free(&labels);
+    jobq__batch_free(&out);
+}
+
+/* Rule N9. */
+void test_added_activity_accumulates(void **state)
+{
+    const int64_t now = store_now(), large = INT64_C(1) << 40;
+    jobq_activity entries[] = {activity_entry(1, "q {1}", now - 1, "", 1),
+                               activity_entry(1, "q {1}", now, "", 7)};
+    jobq_batch out = {0};
+    jobq_activity_range range = {.kind = 1, .from_ms = now - 1, .weight = 100, .out = &out};
+    const jobq_activity *found;
+
+    (void)state;
+    entries[1].label = jobq__slice("a\0 \xff\n", 5);
+    entries[1].data = jobq__slice("1 \0\xfe\n", 5);
+    entries[1].peak = 9;
+    for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
+        entries[1].sums[i] = large + i;
+    assert_ok(jobq__store_add_activity(store, entries, 2));
+    entries[1].peak = 8;
+    assert_ok(jobq__store_add_activity(store, &entries[1], 1));
+    assert_ok(jobq__store_read_activity(store, &range));
+    found = range.entries;
+    assert_true(found && found->next && !found->next->next);
+    assert_true(jobq__slice_equal(found->queue, entries[1].queue));
+    assert_true(jobq__slice_equal(found->label, entries[1].label));
+    assert_true(jobq__slice_equal(found->data, entries[1].data));
+    assert_int_equal(found->at_ms, now);
+    assert_int_equal(found->weight, 7);
+    assert_int_equal(found->peak, 9);
+    for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
+        assert_int_equal(found->sums[i], 2 * (large + i));
+    assert_int_equal(found->next->label.n + found->next->data.n, 0);
+    jobq__batch_free(&out);
+}
+
+/* Rule N9. */
+void test_activity_is_read_and_trimmed_by_weight_and_age(void **state)
+{
+    const int64_t now = store_now();
+    const jobq_activity entries[] = {
+        activity_entry(0, "p", now - 9, "a", 1),  activity_entry(0, "p", now - 4, "c", 1),
+        activity_entry(0, "q", now - 5, "b", 1),  activity_entry(0, "q", now - 3, "d", 10),
+        activity_entry(0, "q", now - 2, "e", 10), activity_entry(0, "q", now - 2, "f", 10),
+        activity_entry(1, "q", now - 9, "z", 1)};
+
+    (void)state;
+    assert_ok(jobq__store_add_activity(store, entries, 7));
+    expect_activity(0, "q", 0, 20, "fe");
+    expect_activity(0, "q", 0, 21, "fed");
+    expect_activity(0, "p", now - 4, 100, "c");
+    expect_activity(0, "none", 0, 100, "");
+    assert_ok(
+        jobq__store_trim_activity(store, &(jobq_activity_range){.queue = TEXT("q"), .weight = 21}));
+    expect_activity(0, "q", 0, 100, "fed");
+    assert_ok(
+        jobq__store_trim_activity(store, &(jobq_activity_range){.queue = TEXT("q"), .weight = 10}));
+    expect_activity(0, NULL, 0, 100, "fca");
+    expect_activity(0, NULL, 0, 11, "fc");
+    assert_ok(jobq__store_trim_activity(store, &(jobq_activity_range){.from_ms = now - 4}));
+    expect_activity(0, NULL, 0, 100, "fc");
+    expect_activity(0, "p", 0, 100, "c");
+    expect_activity(1, NULL, 0, 100, "z");
+}
+
 /* ---- guards and fenced statements ------------------------------------------------------------ */
 
 /* Selects the statement that uses this store's placeholder syntax. */

@@ -26,6 +26,8 @@ void test_tombstone_has_no_body(void **state);
 void test_id_is_free_after_retention(void **state);
 void test_replace_keeps_retention_flags(void **state);
 void test_added_metrics_accumulate(void **state);
+void test_added_activity_accumulates(void **state);
+void test_activity_is_read_and_trimmed_by_weight_and_age(void **state);
 void test_false_guard_stores_nothing(void **state);
 void test_fenced_statement_needs_the_current_attempt(void **state);
 void test_audit_counts_each_job_once(void **state);

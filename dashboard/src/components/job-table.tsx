@@ -1,6 +1,6 @@
 // The table of jobs, and the descriptions of a job's state that other screens also use.
 import type { ComponentChildren } from "preact";
-import { label, number } from "../lib/format";
+import { duration, label, number } from "../lib/format";
 import { jobLink, queueLink } from "../lib/router";
 import type { JobSummary } from "../lib/types";
 import { StateBadge } from "./badge";
@@ -28,6 +28,16 @@ export function explainState(job: JobSummary): ComponentChildren {
             );
         case "blocked":
             return job.blocked_by && `Waiting for ${BLOCKED_BY[job.blocked_by]}`;
+        case "done":
+            return (
+                job.finished_at && (
+                    <>
+                        Finished <Time at={job.finished_at} /> in {duration(job.run_time)}
+                        {job.wait_time !== null && `, after waiting ${duration(job.wait_time)}`}
+                        {job.attempt > 1 && ` (attempt ${job.attempt})`}
+                    </>
+                )
+            );
         case "dead":
             return job.reason && label(job.reason);
         default:

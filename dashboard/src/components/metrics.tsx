@@ -17,7 +17,7 @@ const PERIODS = [
 const MIN_RATE_SECONDS = 10;
 const MIN_POINTS = 10;
 
-function currentPeriod() {
+export function currentPeriod() {
     return PERIODS.find(({ value }) => value === route.value.query.minutes) ?? PERIODS[0]!;
 }
 
@@ -30,7 +30,7 @@ export function useOverview(queue?: string) {
     return usePoll<Overview>("overview", { minutes: currentPeriod().value, queue });
 }
 
-function failureRate({ done, failed }: { done: number; failed: number }): number | null {
+export function failureRate({ done, failed }: { done: number; failed: number }): number | null {
     return done + failed > 0 ? failed / (done + failed) : null;
 }
 

@@ -10,6 +10,7 @@ import {
     Server,
     Stethoscope,
     Sun,
+    Timer,
     Workflow,
 } from "lucide-preact";
 import { serverInfo } from "../lib/api";
@@ -22,6 +23,7 @@ const SECTIONS = [
     { section: "queues", label: "Queues", Icon: Layers },
     { section: "jobs", label: "Jobs", Icon: List },
     { section: "dead", label: "Dead jobs", Icon: CircleX },
+    { section: "metrics", label: "Job metrics", Icon: Timer },
     { section: "workers", label: "Workers", Icon: Server },
     { section: "schedules", label: "Schedules", Icon: CalendarClock },
     { section: "flows", label: "Flows", Icon: Workflow },

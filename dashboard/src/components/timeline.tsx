@@ -70,7 +70,10 @@ function AttemptEntry({
 
 export function Timeline({ job }: { job: Job }) {
     const { history, last_error: error } = job;
-    const numbered = history.length < MAX_HISTORY;
+    // The summary of a recently completed job has only its last attempt.
+    const isSummary =
+        job.state === "done" && history.length < Math.min(job.attempt + job.releases, MAX_HISTORY);
+    const numbered = history.length < MAX_HISTORY && !isSummary;
     const explanation = explainState(job);
     // Only the last error has its complete message and stack trace. It is shown with its attempt.
     const errorIndex = history.findLastIndex(
@@ -99,7 +102,12 @@ export function Timeline({ job }: { job: Job }) {
                 ))
                 .reverse()}
             <Entry state="enqueued" at={job.enqueued_at} title={<h3>Enqueued</h3>}>
-                {!numbered && <p class="muted">Only the last {MAX_HISTORY} attempts are kept.</p>}
+                {!numbered && (
+                    <p class="muted">
+                        Only the last {isSummary ? "attempt is" : `${MAX_HISTORY} attempts are`}{" "}
+                        kept.
+                    </p>
+                )}
             </Entry>
         </ol>
     );

@@ -140,7 +140,7 @@ function Details({ job }: { job: Job }) {
                     ["Crashes", job.crashes > 0 && job.crashes],
                     ["Releases", job.releases > 0 && job.releases],
                     ["Expired leases", job.stalls > 0 && job.stalls],
-                    ["Payload size", plural(job.payload_size, "byte")],
+                    ["Payload size", job.payload_size > 0 && plural(job.payload_size, "byte")],
                     ["Enqueued", <Time at={job.enqueued_at} />],
                     ["Unblocked", job.blocked_until && <Time at={job.blocked_until} />],
                     ["Expires", job.kept_until && <Time at={job.kept_until} />],
@@ -213,7 +213,7 @@ export function JobScreen({ id }: { id: string }) {
             </PageHeader>
             <Loaded
                 resource={resource}
-                notFound="The job may have finished or been deleted. Finished jobs are removed unless they are tracked."
+                notFound="The job may have been deleted, or have finished some time ago. The last 1,000 completed jobs of each queue are shown for 24 hours."
             >
                 {(data) => <Body job={data} />}
             </Loaded>

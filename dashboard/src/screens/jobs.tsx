@@ -26,7 +26,7 @@ function NoJobs({ list, searching }: { list: JobList; searching: boolean }) {
     return (
         <Empty icon={Inbox} title={state ? `No ${state} jobs` : "No jobs"}>
             {state === "done" &&
-                "Finished jobs are listed only while the store keeps them (see keep_done)."}
+                "The last 1,000 completed jobs of each queue are listed for 24 hours."}
         </Empty>
     );
 }

@@ -183,7 +183,9 @@ int jobq__cmd_show(jobq__cli *cli)
         return code;
     if (jobq_id_is_flow(id, strlen(id)))
         return jobq__flow_show(cli, id);
-    if (jobq_queue_find(cli->queue, id, strlen(id), &info) < 0)
+    /* A summary has no payload to export. */
+    if ((cli->parsed.raw ? jobq_queue_find(cli->queue, id, strlen(id), &info)
+                         : jobq_queue_find_recent(cli->queue, id, strlen(id), &info)) < 0)
         return jobq__cli_fail(cli);
     if (cli->parsed.raw && cli->parsed.json) {
         jobq__job_export(cli, info);

@@ -131,7 +131,7 @@ int jobq_info_check(const jobq_info *info)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload is unavailable because the job was deleted");
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
-        return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and only its id was kept");
+        return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
     /* Decode again to set the error message. */
     rc = jobq__header_read(r->header, &arena, &header);
     jobq__arena_free(&arena);

@@ -321,6 +321,23 @@ static int fill_list(jobq_list *list)
     return 0;
 }
 
+int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out)
+{
+    jobq_list *list = jobq__zalloc(sizeof(*list));
+
+    if (list && (list->page = new_page()) != NULL) {
+        list->page->batch = *batch;
+        *batch = (jobq_batch){0};
+    }
+    jobq__batch_free(batch);
+    if (!list || !list->page || fill_list(list) < 0) {
+        jobq_list_free(list);
+        return jobq__error_nomem();
+    }
+    *list_out = list;
+    return 0;
+}
+
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list_params l = *params;

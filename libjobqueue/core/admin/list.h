@@ -52,6 +52,8 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
  * no memory. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 
+/* Makes a list of the records in `batch`, whose memory it takes over even if it fails. */
+int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out);
 /* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that

@@ -67,12 +67,23 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
                           const jobq__disposition *disposition)
 {
     const int64_t now_ms = jobq__job_store_now(&res->job);
+    const jobq_job *job = &res->job;
+    const jobq__ended_attempt attempt = {
+        .queue = job->queue,
+        .id = jobq__slice_text(job->id),
+        .name = job->name,
+        .header = job->header_bytes,
+        .group = res->group,
+        .counters = job->counters,
+        .version = job->version,
+        .priority = job->priority,
+        .enqueued_at_ms = job->enqueued_at_ms,
+        .ended_at_ms = now_ms,
+        .wait_ms = res->waited_ms,
+        .run_us = jobq__outcome_was_started(outcome) ? (now_ms - job->delivered_at_ms) * 1000 : -1};
     jobq_queue *queue = res->queue;
 
-    jobq__metrics_count_outcome(
-        &queue->metrics, res->job.queue, now_ms, outcome, disposition,
-        jobq__outcome_was_started(outcome) ? (now_ms - res->job.delivered_at_ms) * 1000 : -1,
-        res->waited_ms);
+    jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, disposition);
     jobq__queue_flush_due_metrics(queue);
     queue->counters[counter_of[outcome]]++;
     if (disposition->op == JOBQ_OP_DEAD)

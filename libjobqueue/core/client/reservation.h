@@ -19,6 +19,7 @@ typedef struct {
     char worker_id[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
     int64_t lease_ms, until_mono_ms;
     jobq__heartbeat *heartbeat; /* after jobq_job_keep_alive, otherwise NULL */
+    jobq_slice group;           /* in the job's arena; absent if it has none */
     int64_t waited_ms;          /* how long the job had been ready when it was delivered */
     bool lost;                  /* the lease was lost */
     uint8_t cancel;             /* pending cancel request (JOBQ_CANCEL_*) */

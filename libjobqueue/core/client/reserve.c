@@ -227,6 +227,10 @@ static int fetch_job(reserve_context *ctx)
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
+    ctx->res->group = queue->batch.first->group;
+    if (ctx->res->group.p)
+        ctx->res->group =
+            jobq__arena_slice(&ctx->res->job.arena, ctx->res->group.p, ctx->res->group.n);
     ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
     ctx->res->job.policy.keep_dead_ms = queue->conf->s.keep_dead_ms;
     if (rc < 0)
@@ -451,6 +455,9 @@ static int reserve_job(reserve_context *ctx)
     int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);
 
     jobq__queue_flush_due_metrics(ctx->queue);
+    if (rc == 0 && jobq__store_is_open(ctx->queue->store))
+        jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
+                                      ctx->count);
     ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
     rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
     rc = rc < 0 ? rc : fetch_deliverable_job(ctx);

@@ -34,6 +34,7 @@ static void close_store(void *handle)
     }
     jobq__memory_drop_pauses(store);
     jobq__memory_purge_metrics(store, INT64_MAX);
+    jobq__memory_free_activity(store);
     while (store->queues) {
         mem_queue *queue = store->queues;
 
@@ -103,6 +104,9 @@ const jobq_driver jobq__memory_driver = {
     .capacity = jobq__memory_capacity,
     .add_metrics = jobq__memory_add_metrics,
     .read_metrics = jobq__memory_read_metrics,
+    .add_activity = jobq__memory_add_activity,
+    .read_activity = jobq__memory_read_activity,
+    .trim_activity = jobq__memory_trim_activity,
     .now = read_now,
     .kv_read = jobq__memory_kv_read,
     .kv_commit = jobq__memory_kv_commit,

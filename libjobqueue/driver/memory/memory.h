@@ -93,6 +93,7 @@ typedef struct {
     mem_queue *queues;
     mem_pause *pauses;
     mem_minute *minutes;
+    jobq_activity *activity; /* newest first; each entry is one allocation with its strings */
     int64_t last_seq;
     uint64_t last_nonce;
     int64_t control_version; /* counts pauses, restarts and cancel requests */
@@ -189,10 +190,14 @@ int jobq__memory_control(void *handle, jobq_control *c);
 int jobq__memory_cancel(void *handle, jobq_cancel_params *c);
 int jobq__memory_clear(void *handle, jobq_clear_params *c);
 void jobq__memory_drop_pauses(mem_store *store);
-/* metrics.c */
+/* metrics.c, activity.c */
 int jobq__memory_capacity(void *handle, jobq_capacity_params *l);
 int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *records, size_t n);
 int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m);
+int jobq__memory_add_activity(void *handle, const jobq_activity *entries, size_t count);
+int jobq__memory_read_activity(void *handle, jobq_activity_range *range);
+int jobq__memory_trim_activity(void *handle, const jobq_activity_range *range);
+void jobq__memory_free_activity(mem_store *store);
 void jobq__memory_purge_metrics(mem_store *store, int64_t before_minute);
 /* diagnose.c */
 int jobq__memory_audit(void *handle, jobq_audit *a);

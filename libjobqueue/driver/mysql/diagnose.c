@@ -145,6 +145,7 @@ static const struct {
     {"jobqueue_capacity", "PRIMARY", "PRIMARY KEY", "queue"},
     {"jobqueue_size_delta", "jobqueue_size_delta_queue", "KEY", "queue, added"},
     {"jobqueue_metric", "PRIMARY", "PRIMARY KEY", "queue, minute, counter"},
+    {"jobqueue_activity", "PRIMARY", "PRIMARY KEY", "kind, queue, at, label"},
     {"jobqueue_coordinator", "PRIMARY", "PRIMARY KEY", "queue"},
     {"jobqueue_kv", "PRIMARY", "PRIMARY KEY", "queue, name"},
     {"jobqueue_journal", "PRIMARY", "PRIMARY KEY", "seq"},

@@ -147,7 +147,7 @@ int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-enum { MYSQL_SCHEMA_VERSION = 2, MYSQL_TABLE_COUNT = 11 };
+enum { MYSQL_SCHEMA_VERSION = 2, MYSQL_TABLE_COUNT = 12 };
 #define PROCEDURES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define PROCEDURES_ADVICE \
@@ -337,6 +337,9 @@ int jobq__mysql_clear(void *handle, jobq_clear_params *params);
 int jobq__mysql_capacity(void *handle, jobq_capacity_params *params);
 int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *records, size_t count);
 int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *params);
+int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count);
+int jobq__mysql_read_activity(void *handle, jobq_activity_range *range);
+int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range);
 int jobq__mysql_audit(void *handle, jobq_audit *params);
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report);
 int jobq__mysql_kv_read(void *handle, jobq_kv_read *r);

@@ -56,6 +56,7 @@ static const struct {
     {"jobqueue_capacity", NULL},
     {"jobqueue_size_delta", NULL},
     {"jobqueue_metric", NULL},
+    {"jobqueue_activity", NULL},
     {"jobqueue_coordinator", NULL},
     {"jobqueue_kv", NULL},
     {"jobqueue_journal", NULL},

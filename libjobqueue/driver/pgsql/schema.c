@@ -28,6 +28,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/journal.sql.inc"
 #include "driver/pgsql/sql/functions/capacity.sql.inc"
 #include "driver/pgsql/sql/functions/metrics.sql.inc"
+#include "driver/pgsql/sql/functions/activity.sql.inc"
 #include "driver/pgsql/sql/functions/unique.sql.inc"
 #include "driver/pgsql/sql/functions/push.sql.inc"
 #include "driver/pgsql/sql/functions/header.sql.inc"

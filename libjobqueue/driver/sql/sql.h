@@ -128,6 +128,9 @@ int64_t jobq__sql_metric_counter(const jobq_metrics_record *metrics, int counter
 /* The rows must be sorted by minute. Columns: minute, counter, value. Does not set
  * params->now_ms. */
 int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params);
+/* Reads entries until they have the range's weight. The columns are the queue, label, time, weight,
+ * the sums, the peak and the data. */
+int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range);
 
 /* ---- audit.c --------------------------------------------------------------------------------- */
 

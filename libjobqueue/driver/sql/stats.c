@@ -116,3 +116,31 @@ int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *param
     }
     return rc;
 }
+
+int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range)
+{
+    enum { QUEUE, LABEL, AT, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA };
+    jobq_activity **link = &range->entries;
+    int64_t left = range->weight;
+    int rc = 0;
+
+    range->entries = NULL;
+    while (left > 0 && (rc = rows->next(rows)) > 0) {
+        jobq_activity *entry = jobq_batch_alloc(range->out, sizeof(*entry));
+
+        if (!entry || !rows->copy(rows, QUEUE, range->out, &entry->queue) ||
+            !rows->copy(rows, LABEL, range->out, &entry->label) ||
+            !rows->copy(rows, DATA, range->out, &entry->data))
+            return jobq__error_nomem();
+        entry->kind = range->kind;
+        entry->at_ms = rows->integer(rows, AT);
+        entry->weight = rows->integer(rows, WEIGHT);
+        for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
+            entry->sums[i] = rows->integer(rows, SUMS + i);
+        entry->peak = rows->integer(rows, PEAK);
+        left -= entry->weight > 1 ? entry->weight : 1;
+        *link = entry;
+        link = &entry->next;
+    }
+    return rc < 0 ? rc : 0;
+}

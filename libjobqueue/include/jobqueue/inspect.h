@@ -240,10 +240,7 @@ typedef enum {
  * reported as empty. Returns 0 or an error code. */
 JOBQ_API int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out);
 
-/* Per-minute counters of a queue. The store keeps them for 24 hours. Past backlogs are not stored,
- * because workers would have to count the jobs. To estimate them, go back from the current backlog:
- * each minute added PUSHED jobs and removed DONE + FAILED + CRASHED - RETRIED. The estimate misses
- * jobs that were never delivered, such as those still waiting, and retries of dead jobs. */
+/* Per-minute counters of a queue. The store keeps them for 24 hours. */
 typedef enum {
     JOBQ_METRIC_PUSHED, /* counted on first delivery, in the minute of the push */
     JOBQ_METRIC_DONE,
@@ -287,6 +284,48 @@ typedef enum { JOBQ_USES_SCHEDULES, JOBQ_USES_FLOWS } jobq_queue_use;
  * flow. The time that it takes does not depend on the other queues. @since 0.1 */
 JOBQ_API int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
                                     size_t *count_out);
+
+/* ---- recent activity ------------------------------------------------------------------------- */
+
+/* Workers record the following with their metrics, and the store keeps it for 24 hours. In these
+ * functions, `name` is the name of a queue, or NULL for all. They return 0 or an error code. */
+
+#define JOBQ_RECENT_PER_QUEUE 1000 /* the store keeps at least this many completed jobs */
+#define JOBQ_RECENT_MAX 50000      /* the most that one call reads */
+#define JOBQ_NAMES_PER_QUEUE 200   /* the job names that a worker counts separately */
+
+/* Lists up to `limit` (1 to JOBQ_RECENT_MAX) recently completed jobs, newest first. Each is a
+ * summary: it has no payload, result, context or error, and its history has only the last attempt.
+ * The list has no further pages. Free *list_out with jobq_list_free. @since 0.1 */
+JOBQ_API int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit,
+                               jobq_list **list_out);
+/* Like jobq_queue_find, but if the job is no longer stored, looks for its summary among the last
+ * JOBQ_RECENT_MAX completed jobs. @since 0.1 */
+JOBQ_API int jobq_queue_find_recent(jobq_queue *queue, const char *id, size_t n,
+                                    jobq_info **info_out);
+
+/* The attempts of the jobs of one queue that have the same name. */
+typedef struct {
+    const char *queue;
+    const char *name; /* NULL: the names beyond JOBQ_NAMES_PER_QUEUE */
+    int64_t done;
+    int64_t failed;                 /* attempts that failed, timed out or crashed */
+    int64_t runs;                   /* attempts whose handler was started */
+    int64_t run_sum_us, run_max_us; /* of those attempts */
+} jobq_name_metrics;
+/* Reads the metrics per job name for at least the last `minutes` (1 to 1440), sorted by queue and
+ * name. They are stored in periods of 10 minutes, and *span_ms_out is the time that they cover.
+ * Free *list_out with jobq_name_metrics_free. @since 0.1 */
+JOBQ_API int jobq_queue_name_metrics(jobq_queue *queue, const char *name, int64_t minutes,
+                                     jobq_name_metrics **list_out, size_t *count_out,
+                                     int64_t *span_ms_out);
+JOBQ_API void jobq_name_metrics_free(jobq_name_metrics *list);
+
+/* Fills `values_out` with the backlogs of `count` (1 to 1440) minutes, from `first_minute` on,
+ * which is counted from the Unix epoch. Workers record a queue's backlog about once a minute, and a
+ * value stands for up to five further minutes. It is -1 where there is none. @since 0.1 */
+JOBQ_API int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t first_minute,
+                                 size_t count, int64_t *values_out);
 
 /* ---- workers --------------------------------------------------------------------------------- */
 

@@ -39,12 +39,23 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
     const jobq__delivery *delivery = inflight->delivery;
     const int64_t prefetched_ms =
         inflight->ended_mono_ms - inflight->ran_us / 1000 - delivery->delivered_mono_ms;
+    const jobq__ended_attempt attempt = {
+        .queue = jobq__slice(delivery->queue, delivery->queue_n),
+        .id = jobq__slice_text(delivery->id),
+        .name = jobq__slice(delivery->name, delivery->name_n),
+        .header = inflight->record ? inflight->record->header : jobq__slice(NULL, 0),
+        .group = inflight->record ? inflight->record->group : jobq__slice(NULL, 0),
+        .counters = delivery->counters,
+        .version = delivery->version,
+        .priority = delivery->priority,
+        .enqueued_at_ms = delivery->enqueued_at_ms,
+        .ended_at_ms = jobq__scheduler_store_now(scheduler),
+        .wait_ms = delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0),
+        .run_us = inflight->ran_us};
     int counter = counter_of[inflight->outcome];
 
-    jobq__metrics_count_outcome(scheduler->metrics, jobq__slice(delivery->queue, delivery->queue_n),
-                                jobq__scheduler_store_now(scheduler), inflight->outcome,
-                                &inflight->disposition, inflight->ran_us,
-                                delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0));
+    jobq__metrics_count_outcome(scheduler->metrics, &attempt, inflight->outcome,
+                                &inflight->disposition);
     if (counter >= 0)
         jobq__scheduler_count(scheduler, counter, 1);
     if (inflight->disposition.op == JOBQ_OP_DEAD)
@@ -137,4 +148,15 @@ void jobq__report_flush_metrics(jobq__scheduler *scheduler)
         jobq__scheduler_should_log(scheduler, "metrics", jobq__slice("", 0)))
         jobq__logger_error(scheduler->logger, "cannot write queue metrics: %s",
                            jobq_error_message(jobq_error_last()));
+}
+
+/* This needs no timer, because even an idle worker wakes up to renew its lease. */
+void jobq__report_backlogs(jobq__scheduler *scheduler)
+{
+    if (scheduler->now_ms < scheduler->backlogs_at_ms || scheduler->input.outage.failures > 0 ||
+        scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
+        return;
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    scheduler->backlogs_at_ms = jobq__metrics_sample_backlogs(
+        scheduler->metrics, scheduler->store, scheduler->queues, scheduler->worker->queue_count);
 }

@@ -330,6 +330,7 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))
         jobq__report_flush_metrics(scheduler);
+    jobq__report_backlogs(scheduler);
 }
 
 static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)

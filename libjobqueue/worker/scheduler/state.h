@@ -18,6 +18,7 @@ typedef struct {
     jobq__logger *logger;
     const jobq__settings *settings;
     jobq__metrics_buffer *metrics;      /* not written to the store yet */
+    int64_t backlogs_at_ms;             /* when to record the backlogs next */
     jobq_slice id;                      /* of the worker */
     jobq_slice *queues;                 /* including paused queues */
     bool registered;                    /* the worker has a record in the store */

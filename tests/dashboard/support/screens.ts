@@ -54,6 +54,7 @@ export async function visitScreens(
         [`jobs/${dead}`, text("send"), text("refused")],
         [`jobs/${done}`, text("render"), JSON.stringify(text("result"))],
         [`jobs/${running}`, text("convert"), text("halfway")],
+        ["metrics", "Job metrics", text("render")],
         ["schedules", "Schedules", text("report")],
         ["flows", "Flows", text("fetch")],
         [`flows/${item(flow)}`, text("fetch"), text("publish")],

@@ -315,7 +315,7 @@ static void deduplicates_idempotent_push(void **state)
     assert_true(!body || n == 0); /* the payload is not retained */
     assert_code(jobq_info_check(info), JOBQ_EPAYLOAD);
     assert_string_equal(jobq_error_message(jobq_error_last()),
-                        "the job is done, and only its id was kept");
+                        "the job is done, and its payload was not kept");
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) > 0);
     jobq_info_free(info);
     advance_clock(61000);

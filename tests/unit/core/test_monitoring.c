@@ -305,11 +305,154 @@ static void worker_status_survives_hostile_names(void **state)
     assert_int_equal(parsed.job_count, 0);
 }
 
+/* ---- recent activity (rule N9) --------------------------------------------------------------- */
+
+static void expect_recent_count(jobq_queue *queue, const char *name, size_t count)
+{
+    jobq_list *list;
+
+    assert_ok(jobq_queue_recent(queue, name, JOBQ_RECENT_MAX, &list));
+    assert_int_equal(jobq_list_count(list), count);
+    jobq_list_free(list);
+}
+
+static void completed_job_is_listed_without_its_data(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_message *m = message("mail", "id", "mine");
+    const char *key, *value;
+    int64_t started, ended;
+    size_t key_n, value_n;
+    jobq_info *info;
+    jobq_job *job;
+
+    assert_ok(jobq_conf_set(jobq_message_options(m), "tags", "user:7", 6));
+    assert_ok(jobq_message_add_context(m, "token", 5, "secret", 6));
+    assert_true(jobq_queue_push(queue, m) >= 0);
+    jobq_message_free(m);
+    job = reserve(queue);
+    jobq__clock_shift(3000, 3000);
+    assert_ok(jobq_job_done(job));
+    jobq_job_free(job);
+    run_job(queue, JOBQ_OUTCOME_FAILED);
+    jobq__queue_flush_metrics(queue);
+
+    expect_recent_count(queue, NULL, 1);
+    assert_code(jobq_queue_find(queue, "mine", 4, &info), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_find_recent(queue, "other", 5, &info), JOBQ_ENOTFOUND);
+    assert_ok(jobq_queue_find_recent(queue, "mine", 4, &info));
+    assert_string_equal(jobq_info_text(info, JOBQ_INFO_NAME, NULL), "mail");
+    assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
+    assert_memory_equal(jobq_info_tag(info, 0, &key_n), "user:7", 6);
+    assert_false(jobq_info_context(info, 0, &key, &key_n, &value, &value_n));
+    assert_null(jobq_info_body(info, NULL, NULL));
+    assert_true(jobq_info_attempt(info, 0, &started, &ended, NULL, NULL, NULL, NULL));
+    assert_in_range(ended - started, 3000, 60000);
+    jobq_info_free(info);
+
+    jobq__clock_shift(INT64_C(25) * 3600000, INT64_C(25) * 3600000);
+    expect_recent_count(queue, NULL, 0);
+}
+
+static void count_attempt(jobq_queue *queue, const char *queue_name, const char *name,
+                          jobq_outcome outcome, int64_t run_us)
+{
+    const jobq__ended_attempt attempt = {.queue = jobq__slice_text(queue_name),
+                                         .id = jobq__slice_text(name),
+                                         .name = jobq__slice_text(name),
+                                         .ended_at_ms = jobq__clock_wall_ms(),
+                                         .run_us = run_us};
+
+    jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, &(jobq__disposition){0});
+}
+
+static void flood_keeps_recent_jobs_of_other_queues(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_list *list;
+
+    count_attempt(queue, "quiet", "rare", JOBQ_OUTCOME_DONE, 0);
+    for (int i = 1; i <= 9000; i++) {
+        count_attempt(queue, "q", i == 9000 ? "last" : "flood", JOBQ_OUTCOME_DONE, 0);
+        if (i % 3000 == 0) {
+            assert_ok(jobq__metrics_buffer_flush(&queue->metrics, queue->store));
+            jobq__clock_shift(i, i);
+        }
+    }
+    expect_recent_count(queue, "q", JOBQ_RECENT_PER_QUEUE);
+    expect_recent_count(queue, "quiet", 1);
+    assert_ok(jobq_queue_recent(queue, NULL, 1, &list));
+    assert_int_equal(jobq_list_count(list), 1);
+    assert_string_equal(jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_NAME, NULL), "last");
+    jobq_list_free(list);
+}
+
+static void metrics_per_name_are_bounded(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_name_metrics *list;
+    int64_t span_ms;
+    size_t count;
+    char name[16];
+
+    count_attempt(queue, "q", "a", JOBQ_OUTCOME_DONE, 500);
+    assert_ok(jobq__metrics_buffer_flush(&queue->metrics, queue->store));
+    count_attempt(queue, "q", "a", JOBQ_OUTCOME_CRASHED, 100);
+    count_attempt(queue, "q", "a", JOBQ_OUTCOME_UNDECODABLE, -1);
+    for (int i = 1; i < JOBQ_NAMES_PER_QUEUE + 50; i++) {
+        snprintf(name, sizeof(name), "n%d", i);
+        count_attempt(queue, "q", name, JOBQ_OUTCOME_DONE, 1);
+    }
+    assert_ok(jobq__metrics_buffer_flush(&queue->metrics, queue->store));
+    assert_ok(jobq_queue_name_metrics(queue, NULL, 60, &list, &count, &span_ms));
+    assert_int_equal(count, JOBQ_NAMES_PER_QUEUE + 1);
+    assert_null(list[0].name);
+    assert_int_equal(list[0].done, 50);
+    assert_string_equal(list[1].name, "a");
+    assert_int_equal(list[1].done, 1);
+    assert_int_equal(list[1].failed, 1);
+    assert_int_equal(list[1].runs, 2);
+    assert_int_equal(list[1].run_sum_us, 600);
+    assert_int_equal(list[1].run_max_us, 500);
+    assert_in_range(span_ms, 60 * 60000, 70 * 60000);
+    jobq_name_metrics_free(list);
+}
+
+static void backlog_is_recorded_once_per_minute(void **state)
+{
+    static const int64_t expected[] = {-1, 2, 2, 3, 3, 3, 3, 3, 3, -1};
+    const jobq_slice name = jobq__slice_text("q");
+    const int64_t minute = jobq__clock_wall_ms() / 60000 + 1;
+    const int64_t shift_ms = minute * 60000 - jobq__clock_wall_ms();
+    jobq_queue *queue = *state;
+    jobq__activity other_worker = {0};
+    int64_t values[10];
+
+    push(queue, "n", "delay", "3600", NULL);
+    push(queue, "n", "delay", "3600", NULL);
+    assert_null(reserve(queue));
+    jobq__clock_shift(shift_ms, 60000);
+    assert_null(reserve(queue));
+    push(queue, "n", "delay", "3600", NULL);
+    jobq__activity_sample_backlog(
+        &other_worker, queue->store, name,
+        jobq__activity_sample_backlog(&other_worker, queue->store, name, 1));
+    jobq__activity_free(&other_worker);
+    jobq__clock_shift(120000, 3600000);
+    assert_null(reserve(queue));
+    assert_ok(jobq_queue_backlogs(queue, NULL, minute - 1, 10, values));
+    assert_memory_equal(values, expected, sizeof(expected));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         on_both(counts_by_minute),
         cmocka_unit_test(flushes_metrics_on_close),
+        on_both(completed_job_is_listed_without_its_data),
+        on_memory(flood_keeps_recent_jobs_of_other_queues),
+        on_both(metrics_per_name_are_bounded),
+        on_both(backlog_is_recorded_once_per_minute),
         on_both(audit_counts_jobs_by_state),
         on_sqlite(audit_reports_orphaned_jobs),
         on_both(doctor_reports_full_queue),

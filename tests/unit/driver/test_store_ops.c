@@ -140,8 +140,18 @@ FAKE(cancel, jobq_cancel_params)
 FAKE(clear, jobq_clear_params)
 FAKE(capacity, jobq_capacity_params)
 FAKE(read_metrics, jobq_read_metrics_params)
+FAKE(read_activity, jobq_activity_range)
+FAKE(trim_activity, const jobq_activity_range)
 FAKE(audit, jobq_audit)
 FAKE(diagnose, jobq_diagnose_params)
+
+static int fake_add_activity(void *store, const jobq_activity *entries, size_t n)
+{
+    (void)store;
+    (void)entries;
+    (void)n;
+    return 0;
+}
 
 static int fake_add_metrics(void *store, const jobq_metrics_record *records, size_t n)
 {
@@ -205,6 +215,9 @@ static const jobq_driver fake = {
     .capacity = fake_capacity,
     .add_metrics = fake_add_metrics,
     .read_metrics = fake_read_metrics,
+    .add_activity = fake_add_activity,
+    .read_activity = fake_read_activity,
+    .trim_activity = fake_trim_activity,
     .audit = fake_audit,
     .diagnose = fake_diagnose,
     .kv_read = fake_kv_read,

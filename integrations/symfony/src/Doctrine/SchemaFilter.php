@@ -19,7 +19,7 @@ final class SchemaFilter
 {
     /** The tables and sequences in PostgreSQL's schema "jobqueue", where the application may have its own. Elsewhere, names have a prefix. */
     public const POSTGRES_NAMES = [
-        'blocked', 'blocked_gap', 'capacity', 'commit_barrier', 'control', 'coordinator', 'delayed', 'job', 'job_detail', 'job_seq_seq',
+        'activity', 'blocked', 'blocked_gap', 'capacity', 'commit_barrier', 'control', 'coordinator', 'delayed', 'job', 'job_detail', 'job_seq_seq',
         'journal', 'journal_seq_seq', 'kv', 'listener', 'metric', 'pause', 'ready', 'rescued', 'reserved', 'scan_epoch', 'schema_version',
         'size_delta', 'worker', 'worker_key',
     ];

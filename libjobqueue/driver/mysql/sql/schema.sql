@@ -152,6 +152,24 @@ CREATE TABLE IF NOT EXISTS jobqueue_metric (
     KEY jobqueue_metric_age (minute)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
+-- The activity log: recent jobs, metrics per job name and past backlogs. The columns are the
+-- members of jobq_activity.
+CREATE TABLE IF NOT EXISTS jobqueue_activity (
+    kind   SMALLINT NOT NULL,
+    queue  VARBINARY(129) NOT NULL,
+    at     BIGINT NOT NULL,
+    label  VARBINARY(255) NOT NULL,
+    weight BIGINT NOT NULL,
+    sum1   BIGINT NOT NULL,
+    sum2   BIGINT NOT NULL,
+    sum3   BIGINT NOT NULL,
+    sum4   BIGINT NOT NULL,
+    peak   BIGINT NOT NULL,
+    data   MEDIUMBLOB NOT NULL,
+    PRIMARY KEY (kind, queue, at, label),
+    KEY jobqueue_activity_at (kind, at)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
 -- The state of a queue's coordinator, which implements schedules, limits and flows
 -- (doc/internals/coordination.md). The first claim of the queue creates the row.
 CREATE TABLE IF NOT EXISTS jobqueue_coordinator (

@@ -215,6 +215,24 @@ CREATE TABLE @.metric (
 ) WITH (fillfactor = 50);
 CREATE INDEX {PREFIX}metric_minute ON @.metric (minute);
 
+-- The activity log: recent jobs, metrics per job name and past backlogs. The columns are the
+-- members of jobq_activity.
+CREATE TABLE @.activity (
+    kind bigint NOT NULL,
+    at bigint NOT NULL,
+    weight bigint NOT NULL,
+    sum1 bigint NOT NULL,
+    sum2 bigint NOT NULL,
+    sum3 bigint NOT NULL,
+    sum4 bigint NOT NULL,
+    peak bigint NOT NULL,
+    queue text COLLATE "C" NOT NULL,
+    label bytea NOT NULL,
+    data bytea NOT NULL,
+    PRIMARY KEY (kind, queue, at, label)
+) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
+CREATE INDEX {PREFIX}activity_at ON @.activity (kind, at);
+
 -- The coordinator's keys and values (doc/internals/coordination.md).
 CREATE TABLE @.kv (
     queue text COLLATE "C" NOT NULL,

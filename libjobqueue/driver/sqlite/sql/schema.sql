@@ -197,6 +197,24 @@ CREATE TABLE jobqueue_metric(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
 
+-- The activity log: recent jobs, metrics per job name and past backlogs. The columns are the
+-- members of jobq_activity.
+CREATE TABLE jobqueue_activity(
+    kind INTEGER NOT NULL,
+    queue TEXT NOT NULL,
+    at INTEGER NOT NULL,
+    label BLOB NOT NULL,
+    weight INTEGER NOT NULL,
+    sum1 INTEGER NOT NULL,
+    sum2 INTEGER NOT NULL,
+    sum3 INTEGER NOT NULL,
+    sum4 INTEGER NOT NULL,
+    peak INTEGER NOT NULL,
+    data BLOB NOT NULL
+);
+CREATE UNIQUE INDEX jobqueue_activity_queue ON jobqueue_activity(kind, queue, at, label);
+CREATE INDEX jobqueue_activity_at ON jobqueue_activity(kind, at);
+
 -- The coordinator's data: schedules, limits and flows. Values can be large, so they are not stored
 -- in the index.
 CREATE TABLE jobqueue_kv(

@@ -71,6 +71,19 @@ FROM @.now_ms() now_ms
 LEFT JOIN @.get_metrics(:queue, :from_minute) m ON true
 ORDER BY m.minute;
 
+-- name: add_activity
+-- params: queues, labels, data, numbers
+SELECT @.add_activity(:queues, :labels, :data, :numbers);
+
+-- name: get_activity
+-- params: kind, queue, since, weight
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data
+FROM @.get_activity(:kind, :queue, :since, :weight);
+
+-- name: trim_activity
+-- params: kind, queue, since, weight, max_expired
+SELECT @.trim_activity(:kind, :queue, :since, :weight, :max_expired);
+
 -- name: audit
 -- params: phase, queue, limit, after_rank, after_time, after_seq, after_group
 SELECT * FROM @.audit(:phase, :queue, :limit, :after_rank, :after_time, :after_seq, :after_group);

@@ -77,6 +77,8 @@ FROM (VALUES
     ('size_delta', 'INDEX', 'size_delta_queue', 'queue', NULL),
     ('metric', 'PRIMARY KEY', NULL, 'queue, minute', NULL),
     ('metric', 'INDEX', 'metric_minute', 'minute', NULL),
+    ('activity', 'PRIMARY KEY', NULL, 'kind, queue, at, label', NULL),
+    ('activity', 'INDEX', 'activity_at', 'kind, at', NULL),
     ('kv', 'PRIMARY KEY', NULL, 'queue, key', NULL),
     ('journal', 'PRIMARY KEY', NULL, 'queue, is_arrival, txid, seq', NULL),
     ('journal', 'INDEX', 'journal_order', 'queue, seq, txid', '(kind <> {JOURNAL_ARRIVAL})'),

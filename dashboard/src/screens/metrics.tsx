@@ -1,0 +1,90 @@
+// Throughput, failures and run times for each job name.
+import { Timer } from "lucide-preact";
+import { Filters, Tabs, useQueueFilter } from "../components/form";
+import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
+import { Card, PageHeader } from "../components/page";
+import { Empty, Loaded } from "../components/states";
+import { Count, Pager, Table, type Column } from "../components/table";
+import { duration, NONE, number, percent, plural } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { link, queueLink, route } from "../lib/router";
+import type { NameList, NameMetrics } from "../lib/types";
+
+const INTERVAL_MS = 10_000;
+const ORDERS = [
+    { value: "run_mean", label: "Slowest" },
+    { value: "run_total", label: "Most time" },
+    { value: "done", label: "Most done" },
+    { value: "failed", label: "Most failed" },
+];
+
+function columns(span: number): Column<NameMetrics>[] {
+    return [
+        {
+            title: "Job",
+            kind: "text",
+            cell: ({ display_name: search, queue }) =>
+                search === null ? (
+                    "(other names)"
+                ) : (
+                    <a href={link("jobs", { queue, search })}>{search}</a>
+                ),
+        },
+        {
+            title: "Queue",
+            kind: "text",
+            cell: ({ queue }) => <a href={queueLink(queue)}>{queue}</a>,
+        },
+        { title: "Done", kind: "number", cell: (row) => <Count value={row.done} /> },
+        { title: "Per hour", kind: "number", cell: (row) => number((3600 * row.done) / span) },
+        { title: "Failed", kind: "number", cell: (row) => <Count value={row.failed} danger /> },
+        {
+            title: "Failure rate",
+            kind: "number",
+            cell: (row) => {
+                const rate = failureRate(row);
+                return rate === null ? NONE : percent(rate);
+            },
+        },
+        { title: "Average", kind: "number", cell: (row) => duration(row.run_mean) },
+        { title: "Longest", kind: "number", cell: (row) => duration(row.run_max) },
+        { title: "Total time", kind: "number", cell: (row) => duration(row.run_total) },
+    ];
+}
+
+export function MetricsScreen() {
+    const { queue, sort = "run_mean" } = route.value.query;
+    const period = currentPeriod();
+    const list = usePoll<NameList>("names", { minutes: period.value, queue, sort }, INTERVAL_MS);
+    const filters = [useQueueFilter()];
+    return (
+        <>
+            <PageHeader title="Job metrics">
+                <Tabs label="Order" param="sort" current={sort} tabs={ORDERS} />
+                <PeriodTabs />
+            </PageHeader>
+            <Filters filters={filters} />
+            <Card>
+                <Loaded resource={list}>
+                    {({ names, total, span }) => (
+                        <>
+                            <Table
+                                label="Job names"
+                                columns={columns(span)}
+                                rows={names}
+                                rowKey={(row) => `${row.queue},${row.name ?? ""}`}
+                                empty={
+                                    <Empty icon={Timer} title={`No jobs ran in ${period.label}`} />
+                                }
+                            />
+                            <Pager next={null}>
+                                {total > names.length &&
+                                    `The first ${names.length} of ${plural(total, "name")}.`}
+                            </Pager>
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Writes the store's activity log (jobq_activity in driver/interface.h): the recently completed
+ * jobs, the metrics per job name and the past backlogs of each queue. Entries are buffered and
+ * written with the metrics (metrics.h), and like those they are best effort. admin/activity.c reads
+ * them.
+ */
+#ifndef JOBQ_CORE_ACTIVITY_H
+#define JOBQ_CORE_ACTIVITY_H
+
+#include <jobqueue/inspect.h>
+
+#include "driver/driver.h"
+
+/* The kinds of entries. */
+enum {
+    /* The summaries of some completed jobs, oldest first. The time is when the last one finished,
+     * the label is random, and the weight is their number. */
+    JOBQ__ACTIVITY_RECENT,
+    /* The attempts of one job name, which is the label, in the period that starts at the entry's
+     * time. The peak is the longest run time in microseconds. An empty label stands for the names
+     * beyond the limit. */
+    JOBQ__ACTIVITY_NAME,
+    /* The peak is the backlog in the minute that starts at the entry's time. */
+    JOBQ__ACTIVITY_BACKLOG,
+    JOBQ__ACTIVITY_KINDS
+};
+/* The sums of a JOBQ__ACTIVITY_NAME entry. */
+enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
+
+/* A backlog stands for this many minutes after its own, unless there is a newer one. */
+enum { JOBQ__BACKLOG_GAP_MINUTES = 5 };
+enum { JOBQ__ACTIVITY_RETENTION_MS = 24 * 3600000, JOBQ__NAME_PERIOD_MS = 10 * 60000 };
+
+/* An attempt whose outcome the store has confirmed. Without its queue, this is also the summary of
+ * a completed job. */
+typedef struct {
+    jobq_slice queue, id, name, header, group; /* the last two may be absent */
+    jobq_counters counters;
+    int64_t version, priority;
+    int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
+    int64_t wait_ms;                     /* how long the job had been ready at the start */
+    int64_t run_us;                      /* -1 if the handler never started */
+} jobq__ended_attempt;
+
+typedef struct jobq__queue_activity jobq__queue_activity;
+typedef struct {
+    jobq__queue_activity **queues; /* sorted by name */
+    size_t count;
+    int64_t now_ms;    /* when the last attempt ended */
+    int64_t period;    /* the number of the period of the last flush */
+    jobq__arena arena; /* temporary memory for decoding a header */
+    jobq__buf header;  /* likewise for encoding one */
+} jobq__activity;      /* zero-initialise */
+
+/* Nothing is recorded if memory runs out. */
+void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,
+                        bool is_failure);
+/* Writes the buffered entries and discards them, even if that fails. Returns 0 or an error code. */
+int jobq__activity_flush(jobq__activity *activity, jobq__store *store);
+/* Records the queue's backlog if that is due, which it is about once a minute, and first a few
+ * seconds after the first call. Returns when it is due next. Times are on the monotonic clock.
+ * Errors are ignored and do not change the last error. */
+int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *store,
+                                      jobq_slice queue, int64_t mono_ms);
+void jobq__activity_free(jobq__activity *activity); /* it can be reused */
+
+/* Decodes the first summary in `data`, without the queue, and advances `data`. The slices point
+ * into it. Returns false at the end, or if the data is damaged. */
+bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out);
+
+#endif

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The activity log (jobq_activity in driver/interface.h).
+ */
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/activity.sql.inc"
+
+enum { KIND, QUEUE, AT, LABEL, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA, ROW_SIZE };
+
+typedef struct {
+    const jobq_activity *entries;
+    size_t count;
+} entry_list;
+
+static int insert_entries(mysql_store *store, void *context)
+{
+    const entry_list *list = context;
+    mysql_arg *args = jobq_batch_alloc(&store->scratch, list->count * ROW_SIZE * sizeof(*args));
+
+    if (!args)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < list->count; i++) {
+        const jobq_activity *entry = &list->entries[i];
+        mysql_arg *row = args + i * ROW_SIZE;
+
+        row[KIND] = int_arg(entry->kind);
+        row[QUEUE] = bytes_arg(entry->queue);
+        row[AT] = int_arg(entry->at_ms);
+        row[LABEL] = bytes_arg(entry->label);
+        row[WEIGHT] = int_arg(entry->weight);
+        for (int k = 0; k < JOBQ_ACTIVITY_SUMS; k++)
+            row[SUMS + k] = int_arg(entry->sums[k]);
+        row[PEAK] = int_arg(entry->peak);
+        row[DATA] = bytes_arg(entry->data);
+    }
+    return jobq__mysql_insert_rows(store, SQL_ACTIVITY_ADD, args, ROW_SIZE, list->count);
+}
+
+int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count)
+{
+    entry_list list = {entries, count};
+
+    return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
+                                     insert_entries, &list);
+}
+
+static int select_entries(mysql_store *store, void *context)
+{
+    jobq_activity_range *range = context;
+    jobq__sql_rows *rows;
+    const int rc = jobq__mysql_select(store, SQL_ACTIVITY_GET,
+                                      ARGS(int_arg(range->kind), bytes_arg(range->queue),
+                                           int_arg(range->from_ms), int_arg(range->weight)),
+                                      &rows);
+
+    return rc ? rc : jobq__sql_read_activity(rows, range);
+}
+
+int jobq__mysql_read_activity(void *handle, jobq_activity_range *range)
+{
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, select_entries, range);
+}
+
+static int delete_entries(mysql_store *store, void *context)
+{
+    const jobq_activity_range *range = context;
+    const mysql_arg kind = int_arg(range->kind), queue = bytes_arg(range->queue);
+    jobq__sql_rows *row;
+    jobq_slice label;
+    int rc = jobq__mysql_run(store, SQL_OLD_ACTIVITY_DELETE,
+                             ARGS(kind, int_arg(range->from_ms), int_arg(JOBQ__EXPIRED_PER_TRIM)));
+
+    if (rc == 0 && range->queue.p)
+        rc = jobq__mysql_select_row(store, SQL_EXCESS_ACTIVITY_GET,
+                                    ARGS(kind, queue, int_arg(range->weight)), &row);
+    if (rc <= 0)
+        return rc;
+    if (!row->copy(row, 1, &store->scratch, &label))
+        return jobq__error_nomem();
+    return jobq__mysql_run(store, SQL_EXCESS_ACTIVITY_DELETE,
+                           ARGS(kind, queue, int_arg(row->integer(row, 0)), bytes_arg(label)));
+}
+
+int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range)
+{
+    jobq_activity_range copy = *range;
+
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, delete_entries, &copy);
+}

@@ -1,0 +1,46 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The activity log (jobq_activity in driver/interface.h).
+
+-- name: activity_add
+-- params: kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data
+INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
+VALUES [(:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data),]
+ON DUPLICATE KEY UPDATE sum1 = sum1 + VALUES(sum1), sum2 = sum2 + VALUES(sum2),
+    sum3 = sum3 + VALUES(sum3), sum4 = sum4 + VALUES(sum4), peak = GREATEST(peak, VALUES(peak));
+
+-- name: activity_get
+-- No weight is below 1, so the weight also limits the number of rows.
+-- params: kind, queue, since, weight
+SELECT a.queue, a.label, a.at, a.weight, a.sum1, a.sum2, a.sum3, a.sum4, a.peak, a.data
+FROM (
+    SELECT queue, at, label,
+        SUM(weight) OVER (ORDER BY at DESC, queue DESC, label DESC) - weight AS newer
+    FROM (
+        (SELECT queue, at, label, weight FROM jobqueue_activity FORCE INDEX (PRIMARY)
+         WHERE kind = :kind AND queue = :queue AND at >= :since
+         ORDER BY at DESC, label DESC LIMIT :weight)
+        UNION ALL
+        (SELECT queue, at, label, weight FROM jobqueue_activity FORCE INDEX (jobqueue_activity_at)
+         WHERE kind = :kind AND :queue IS NULL AND at >= :since ORDER BY at DESC LIMIT :weight)
+    ) newest
+) w STRAIGHT_JOIN jobqueue_activity a FORCE INDEX (PRIMARY)
+    ON a.kind = :kind AND a.queue = w.queue AND a.at = w.at AND a.label = w.label
+WHERE w.newer < :weight ORDER BY w.newer;
+
+-- name: excess_activity_get
+-- Returns the newest entry that is not to be kept. Unlike a DELETE, this query locks nothing.
+-- params: kind, queue, weight
+SELECT at, label FROM (
+    SELECT at, label, SUM(weight) OVER (ORDER BY at DESC, label DESC) - weight AS newer
+    FROM jobqueue_activity FORCE INDEX (PRIMARY) WHERE kind = :kind AND queue = :queue
+) w WHERE newer >= :weight ORDER BY newer LIMIT 1;
+
+-- name: excess_activity_delete
+-- params: kind, queue, at, label
+DELETE FROM jobqueue_activity
+WHERE kind = :kind AND queue = :queue AND (at < :at OR (at = :at AND label <= :label));
+
+-- name: old_activity_delete
+-- params: kind, since, limit
+DELETE FROM jobqueue_activity WHERE kind = :kind AND at < :since LIMIT :limit;

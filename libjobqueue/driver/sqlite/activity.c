@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The activity log (jobq_activity in driver/interface.h). Its writes are not worth an fsync.
+ */
+#include "driver/sqlite/sql/queries/activity.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t count)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
+    for (const jobq_activity *e = entries; e < entries + count && rc == 0; e++)
+        rc = jobq__sqlite_execute(store, SQL_ADD_ACTIVITY,
+                                  ARGS(INTEGER(e->kind), STRING(e->queue), INTEGER(e->at_ms),
+                                       BLOB(e->label), INTEGER(e->weight), INTEGER(e->sums[0]),
+                                       INTEGER(e->sums[1]), INTEGER(e->sums[2]),
+                                       INTEGER(e->sums[3]), INTEGER(e->peak), BLOB(e->data)));
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
+}
+
+static int select_entries(sqlite_store *store, const char *sql, sqlite_args args,
+                          jobq_activity_range *range)
+{
+    sqlite_rows rows = jobq__sqlite_query(store, sql, args);
+
+    return jobq__sqlite_end_query(&rows, jobq__sql_read_activity(&rows.base, range));
+}
+
+int jobq__sqlite_read_activity(void *store, jobq_activity_range *range)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    if (range->queue.p)
+        rc = select_entries(
+            store, SQL_GET_QUEUE_ACTIVITY,
+            ARGS(INTEGER(range->kind), INTEGER(range->from_ms), STRING(range->queue)), range);
+    else
+        rc = select_entries(store, SQL_GET_ALL_ACTIVITY,
+                            ARGS(INTEGER(range->kind), INTEGER(range->from_ms)), range);
+    return jobq__sqlite_leave(store, rc);
+}
+
+int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
+    if (rc == 0)
+        rc = jobq__sqlite_execute(
+            store, SQL_DELETE_OLD_ACTIVITY,
+            ARGS(INTEGER(range->kind), INTEGER(range->from_ms), INTEGER(JOBQ__EXPIRED_PER_TRIM)));
+    if (rc == 0 && range->queue.p)
+        rc = jobq__sqlite_execute(
+            store, SQL_DELETE_EXCESS_ACTIVITY,
+            ARGS(INTEGER(range->kind), STRING(range->queue), INTEGER(range->weight)));
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
+}

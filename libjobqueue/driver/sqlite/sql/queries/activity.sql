@@ -1,0 +1,33 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The activity log (jobq_activity in driver/interface.h).
+
+-- name: add_activity
+-- params: kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data
+INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
+VALUES (:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data)
+ON CONFLICT DO UPDATE SET sum1 = sum1 + excluded.sum1, sum2 = sum2 + excluded.sum2,
+    sum3 = sum3 + excluded.sum3, sum4 = sum4 + excluded.sum4, peak = max(peak, excluded.peak);
+
+-- name: get_queue_activity
+-- params: kind, since, queue
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data FROM jobqueue_activity
+WHERE kind = :kind AND queue = :queue AND at >= :since ORDER BY at DESC, label DESC;
+
+-- name: get_all_activity
+-- params: kind, since
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data FROM jobqueue_activity
+WHERE kind = :kind AND at >= :since ORDER BY at DESC;
+
+-- name: delete_excess_activity
+-- params: kind, queue, weight
+DELETE FROM jobqueue_activity WHERE rowid IN (
+    SELECT id FROM (
+        SELECT rowid AS id, total(weight) OVER (ORDER BY at DESC, label DESC) - weight AS newer
+        FROM jobqueue_activity WHERE kind = :kind AND queue = :queue)
+    WHERE newer >= :weight);
+
+-- name: delete_old_activity
+-- params: kind, since, limit
+DELETE FROM jobqueue_activity WHERE rowid IN (
+    SELECT rowid FROM jobqueue_activity WHERE kind = :kind AND at < :since LIMIT :limit);
