@@ -145,7 +145,7 @@ run_suites() {
     [[ " $* " != *' dashboard '* ]] || need_packages browser
     locked configure_tree
     build_for_suites "$@"
-    [[ " $* " != *' frameworks '* ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
+    [[ ! " $* " =~ \ (frameworks|dashboard)\  ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
     [[ " $* " != *' frameworks '* ]] || conda_environment "$BUILD/interpreters/php-8.5" php=8.5
 
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0

@@ -109,7 +109,7 @@ function UserData({ job }: { job: Job }) {
         return (
             <Card title="Payload">
                 <Empty icon={EyeOff} title="Payloads are hidden">
-                    The server was started with --hide-payloads.
+                    This dashboard is configured not to show them.
                 </Empty>
             </Card>
         );

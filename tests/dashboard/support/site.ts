@@ -1,7 +1,7 @@
 // A "site" is one installation under test: an empty store, and the workers and servers that use it.
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -11,6 +11,8 @@ import { expect } from "@playwright/test";
 const PROGRAM = process.env.JOBQUEUE_BIN ?? "jobqueue";
 const PYTHON = process.env.PYTHON ?? "/usr/bin/python3";
 const WORKER = fileURLToPath(new URL("worker.py", import.meta.url));
+const DJANGO_PYTHON = join(process.env.JOBQ_SRCDIR ?? "../..", "build/frameworks/bin/python");
+const DJANGO_SITE = fileURLToPath(new URL("django_site.py", import.meta.url));
 const ASSETS = join(process.env.JOBQ_SRCDIR ?? "../..", "dashboard/dist");
 
 export const TOKEN = "token+of/the=browser-tests";
@@ -104,6 +106,18 @@ export class Site {
             server.once("exit", (code) => reject(new Error(`serve exited with ${code}`)));
         });
         this.url = JSON.parse(firstLine).url;
+    }
+
+    /** Starts django_site.py and returns its origin. */
+    async serveDjango(): Promise<string> {
+        const server = this.start(DJANGO_PYTHON, [DJANGO_SITE, this.directory]);
+        const port = await new Promise<string>((resolve, reject) => {
+            createInterface(server.stdout).once("line", resolve);
+            server.once("exit", () =>
+                reject(new Error(readFileSync(join(this.directory, "django.log"), "utf8"))),
+            );
+        });
+        return `http://127.0.0.1:${port}`;
     }
 
     async stopProcesses() {

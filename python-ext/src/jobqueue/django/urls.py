@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""The dashboard, for users with the permission jobqueue.view_dashboard or change_dashboard.
+
+    path("jobs/", include("jobqueue.django.urls"))
+
+A third argument to path() can set "backend" (an alias in TASKS) and "hide_payloads". Everybody has
+full access while DEBUG is true.
+"""
+from __future__ import annotations
+
+import logging
+from typing import Any
+from urllib.parse import quote
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured, PermissionDenied
+from django.db import transaction
+from django.http import HttpResponse
+from django.middleware.csrf import get_token
+from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
+from django.urls import path
+from django.views.decorators.csrf import csrf_protect
+
+from ..dashboard import Dashboard
+from .backend import Backend
+
+_logger = logging.getLogger("jobqueue.dashboard")
+
+
+def _may(user: Any, action: str) -> bool:
+    return bool(settings.DEBUG or (user and user.has_perm(f"jobqueue.{action}_dashboard")))
+
+
+def _serve(
+    request: Any,
+    subpath: str = "",
+    backend: str = DEFAULT_TASK_BACKEND_ALIAS,
+    hide_payloads: bool = False,
+) -> Any:
+    user = getattr(request, "user", None)  # missing without AuthenticationMiddleware
+    may_change = _may(user, "change")
+    if not may_change and not _may(user, "view"):
+        if user and not user.is_authenticated and not subpath:
+            # This import needs django.contrib.auth in INSTALLED_APPS.
+            from django.contrib.auth.views import redirect_to_login
+
+            return redirect_to_login(request.get_full_path())
+        raise PermissionDenied("the dashboard requires the permission jobqueue.view_dashboard")
+    if not isinstance(task_backends[backend], Backend):
+        raise ImproperlyConfigured(f'TASKS["{backend}"] does not use "jobqueue.django.Backend"')
+
+    target = quote(subpath)
+    if query := request.META.get("QUERY_STRING"):
+        target += "?" + quote(query, safe="%&=+")
+    status, headers, body = Dashboard(
+        task_backends[backend].queue, read_only=not may_change, hide_payloads=hide_payloads
+    ).handle(
+        request.method,
+        target,
+        quote(request.path.removesuffix(subpath)),
+        settings.CSRF_HEADER_NAME.removeprefix("HTTP_").replace("_", "-"),
+        get_token(request),
+    )
+    if request.method == "POST":
+        name = user.get_username() if user and user.is_authenticated else None
+        # Django's default configuration discards lower levels.
+        _logger.warning("dashboard change: user=%r status=%d POST %s", name, status, target)
+    return HttpResponse(body, status=status, headers=headers)
+
+
+_view = csrf_protect(_serve)
+# With ATOMIC_REQUESTS on SQLite, a change would wait for the request's own write lock.
+for _alias in settings.DATABASES:
+    _view = transaction.non_atomic_requests(using=_alias)(_view)
+
+app_name = "jobqueue"
+urlpatterns = [path("", _view, name="dashboard"), path("<path:subpath>", _view)]
