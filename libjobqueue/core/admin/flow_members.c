@@ -161,6 +161,17 @@ static const char *state_without_job(jobq_slice result, jobq__node node)
     return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)) ? "skipped" : NULL;
 }
 
+static void read_completion(listing *list, jobq_flow_member *member, jobq_slice result)
+{
+    jobq__stored_result stored;
+
+    member->run_ms = -1;
+    if (!jobq__stored_result_read(result, &list->txn.batch.arena, &stored) || !stored.name.p)
+        return;
+    member->name = stored.name.p;
+    member->run_ms = stored.run_ms;
+}
+
 /* May leave the state NULL if it is not the selected one. */
 static void read_state(listing *list, jobq_flow_member *member)
 {
@@ -173,11 +184,12 @@ static void read_state(listing *list, jobq_flow_member *member)
     const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
     const bool is_held = node.push.n > 0;
 
+    read_completion(list, member, result);
     member->state = member->state ? member->state : state_without_job(result, node);
     if (member->state || (selects_failures(list) && !has_failed))
         return;
-    /* The job of a done member is needed only for its name. */
-    if (!is_held && !(is_done && member->name) && find_job(list, member, index))
+    /* The job of a done member is needed only for its queue and id. */
+    if (!is_held && !(is_done && member->queue) && find_job(list, member, index))
         return;
     if (has_failed)
         member->state = "deleted";

@@ -156,6 +156,12 @@ static jobq_slice result_key(jobq__txn *txn, const jobq__flow_event *event)
     return jobq__member_result_key(txn, event->flow, event->key, event->index);
 }
 
+/* The stored result of such a member of a batch is kept for its name and run time. */
+static bool is_listed(int64_t index)
+{
+    return index < JOBQ_FLOW_LISTED_MEMBERS;
+}
+
 static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
                             const jobq__flow_event *event)
 {
@@ -166,7 +172,7 @@ static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
     if (event->data.n == 0)
         jobq__member_result_put(txn, result_key(txn, event),
                                 jobq__slice_text(JOBQ__RESULT_UNKNOWN));
-    else if (!is_batch || !is_nil_result(txn, event->data))
+    else if (!is_batch || is_listed(event->index) || !is_nil_result(txn, event->data))
         jobq__member_result_put(txn, result_key(txn, event), event->data);
     if (is_batch || event->index >= JOBQ__FIRST_ADDED_INDEX)
         return;

@@ -11,6 +11,7 @@
 
 #include "core/job/job.h"
 #include "core/job/statement.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "util/sha256.h"
 #include "util/str.h"
@@ -123,6 +124,11 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
         stored.body = result;
     if (with_result && job->has_result_error)
         stored.error = result;
+    if (with_result && job->policy.in_flow) {
+        stored.name = job->name;
+        stored.run_ms = jobq__clock_mono_ms() -
+                        (job->started_mono_ms ? job->started_mono_ms : job->delivered_mono_ms);
+    }
     jobq__buf_reset(out);
     /* A flow is told even that there is no result, so that it can recognize one that was lost. */
     if (stored.has_percent || stored.body.p || stored.error.p || job->policy.in_flow)

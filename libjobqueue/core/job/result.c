@@ -8,8 +8,8 @@
 #include <jobqueue/payload.h>
 #include <string.h>
 
-enum { FIELD_COUNT = 5 };
-enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, STR_32 = 0xdb };
+enum { FIELD_COUNT = 5, FLOW_FIELD_COUNT = 7 };
+enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, INT_64 = 0xd3, STR_32 = 0xdb };
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -46,12 +46,17 @@ static void put_percent(jobq__buf *out, const jobq__stored_result *result)
 void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, (char)(FIXARRAY | FIELD_COUNT));
+    jobq__buf_addc(out, (char)(FIXARRAY | (result->name.p ? FLOW_FIELD_COUNT : FIELD_COUNT)));
     put_percent(out, result);
     put_slice(out, STR_32, result->note);
     jobq__buf_addc(out, (char)result->format);
     put_slice(out, BIN_32, result->body);
     put_slice(out, STR_32, result->error);
+    if (result->name.p) {
+        put_slice(out, STR_32, result->name);
+        jobq__buf_addc(out, (char)INT_64);
+        put_big_endian(out, (uint64_t)result->run_ms, 8);
+    }
     if (out->failed)
         jobq__buf_reset(out);
 }
@@ -75,10 +80,23 @@ static bool read_slice(jobq_reader *r, jobq_kind kind, jobq__arena *arena, jobq_
     return out->p != NULL;
 }
 
-static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
+/* Reads the remaining values, and ignores those that it does not know. */
+static bool read_appended(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
 {
     jobq_token token;
     int rc;
+
+    for (size_t i = 0; (rc = jobq_reader_next(r, &token)) == 1; i++)
+        if (i == 0 && token.kind == JOBQ_STR)
+            out->name = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
+        else if (i == 1 && token.kind == JOBQ_INT && out->name.p)
+            out->run_ms = token.as.integer;
+    return rc == 0;
+}
+
+static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
+{
+    jobq_token token;
 
     if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST || token.as.count < FIELD_COUNT)
         return false;
@@ -94,9 +112,7 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result 
     if (!read_slice(r, JOBQ_BYTES, arena, &out->body) ||
         !read_slice(r, JOBQ_STR, arena, &out->error))
         return false;
-    while ((rc = jobq_reader_next(r, &token)) == 1) {
-    }
-    return rc == 0;
+    return read_appended(r, arena, out);
 }
 
 bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)

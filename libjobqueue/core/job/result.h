@@ -5,8 +5,9 @@
  *     msgpack list [percent | nil, note | nil, format, result | nil, error | nil]
  *
  * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
- * (JOBQ_FORMAT_*). `error` says why the result could not be stored. Later versions may append
- * values.
+ * (JOBQ_FORMAT_*). `error` says why the result could not be stored. A job of a flow appends its
+ * name and its run time in ms, which the flow keeps after the job is deleted. Later versions may
+ * append further values.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H
@@ -23,6 +24,8 @@ typedef struct {
     int format;
     jobq_slice body;  /* absent if there is no result */
     jobq_slice error; /* why the result could not be stored, or absent */
+    jobq_slice name;  /* absent unless the job is in a flow */
+    int64_t run_ms;   /* valid if there is a name */
 } jobq__stored_result;
 
 /* Stored instead of a result that the store has rejected. */

@@ -145,13 +145,17 @@ JOBQ_API int jobq_queue_check_flows(jobq_queue *queue,
 
 /* ---- listing members ------------------------------------------------------------------------- */
 
+/* A batch records the name and run time of this many of its first members, and of those that have a
+ * result. Chains and graphs record them for all members. */
+#define JOBQ_FLOW_LISTED_MEMBERS 200
+
 typedef struct jobq_flow_members jobq_flow_members; /* a page of members; it owns their strings */
 
 typedef struct {
     int64_t position; /* counts from 0 in the order in which the members were added */
     const char *key;
-    /* The member's job. A flow does not record these for the members of a batch and for members
-     * that were added while it ran, so they may be NULL once such a job has been deleted. */
+    /* The member's job. For a member of a batch, or one that was added while the flow ran, these
+     * may be NULL once the job has been deleted. */
     const char *name, *queue, *job_id;
     /* "waiting" (not enqueued yet), "skipped" (the flow ended without it), "deleted" (it failed and
      * its job is gone), "unreadable" (its record is damaged), or a name from jobq_state_name. The
@@ -160,6 +164,7 @@ typedef struct {
     const char *error;        /* the start of the job's last error, as "Class: message", or NULL */
     const char *const *after; /* the keys of the members that it depends on; at most 100 */
     size_t after_count;
+    int64_t run_ms; /* of the attempt that completed it, or -1 if unknown */
 } jobq_flow_member;
 
 /* Lists up to `limit` (1 to 1000) members of a flow by position. `state` is NULL, or selects the

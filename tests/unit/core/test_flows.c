@@ -496,7 +496,7 @@ static void test_failure_can_cancel_the_flow(void **state)
 /* ---- growing flows --------------------------------------------------------------------------- */
 
 /* Rule V7. */
-static void test_large_batch_stores_nothing_per_member(void **state)
+static void test_large_batch_stores_only_its_first_members(void **state)
 {
     (void)state;
     begin(JOBQ_FLOW_BATCH);
@@ -507,7 +507,8 @@ static void test_large_batch_stores_nothing_per_member(void **state)
     commit();
     assert_int_equal(run(), 902);
     assert_status("done 0 1400 0 0");
-    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), 1); /* the unused callback */
+    /* The additional key is the unused callback. */
+    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), JOBQ_FLOW_LISTED_MEMBERS + 1);
 }
 
 /* Rule V7. */
@@ -1091,7 +1092,7 @@ static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
     assert_ok(jobq_job_add_members(job, &added, 1));
     jobq_message_free(added);
     finish(job, NULL);
-    assert_members(0, 9, "0=?@?:done 1=bad@a:ready #0=extra@b:ready");
+    assert_members(0, 9, "0=good@?:done 1=bad@a:ready #0=extra@b:ready");
     run();
     assert_members(0, 9, "0=?@?:done 1=bad@a:dead #0=?@?:done");
 }
@@ -1114,7 +1115,7 @@ int main(void)
         TEST(test_no_retry_runs_a_member_of_a_cancelled_flow),
         TEST(test_member_waits_while_its_flow_cannot_be_read),
         TEST(test_failure_can_cancel_the_flow),
-        TEST(test_large_batch_stores_nothing_per_member),
+        TEST(test_large_batch_stores_only_its_first_members),
         TEST(test_unfinished_batch_is_abandoned),
         TEST(test_running_member_adds_members),
         TEST(test_flow_is_kept_while_a_job_needs_it),
