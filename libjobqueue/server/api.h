@@ -33,6 +33,11 @@ int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Cancels the job or flow whose id is the request's segment, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
 
+/* Writes the fields of a job that lists show, as an object. */
+void jobq__api_write_summary(jobq__json *json, const jobq_info *job);
+/* The handler of /api/newest. */
+int jobq__api_list_newest(jobq__request *request);
+
 /* The handlers of the background tasks (background.h). They do not use request->server. */
 int jobq__api_write_dead_groups(jobq__request *request);
 int jobq__api_write_findings(jobq__request *request);

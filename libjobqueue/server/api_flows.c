@@ -105,6 +105,7 @@ static void write_member(jobq__json *json, const jobq_flow_member *member)
     jobq__json_string(json, "name", jobq_display_name(member->name));
     jobq__json_string(json, "state", strcmp(member->state, "deleted") ? member->state : "failed");
     jobq__json_string(json, "job_id", member->job_id);
+    jobq__json_seconds(json, "run_time", member->run_ms);
     jobq__json_open(json, "after", '[');
     for (size_t i = 0; i < member->after_count; i++)
         jobq__json_string(json, NULL, member->after[i]);

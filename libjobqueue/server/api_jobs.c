@@ -38,6 +38,17 @@ static void write_completion(jobq__json *json, const jobq_info *job)
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
+static void write_tags(jobq__json *json, const jobq_info *job)
+{
+    const char *tag;
+    size_t n;
+
+    jobq__json_open(json, "tags", '[');
+    for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
+        jobq__json_string_n(json, NULL, tag, n);
+    jobq__json_close(json, ']');
+}
+
 /* A field visitor that passes on only the fields of a summary. */
 typedef struct {
     jobq__json *json;
@@ -70,7 +81,7 @@ static void visit_summary_field(void *user_data, const jobq_field *field)
     filter->depth -= field->type == JOBQ_FIELD_LIST_END || field->type == JOBQ_FIELD_MAP_END;
 }
 
-static void write_summary(jobq__json *json, const jobq_info *job)
+void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
 {
     summary_filter filter = {.json = json};
     const char *class_name, *message;
@@ -87,6 +98,7 @@ static void write_summary(jobq__json *json, const jobq_info *job)
     } else {
         jobq__json_null(json, "last_error");
     }
+    write_tags(json, job);
     jobq__json_close(json, '}');
 }
 
@@ -142,7 +154,7 @@ static int list_job_with_id(jobq__request *request, const char *id)
     if (rc < 0)
         return rc;
     jobq__json_open(json, "jobs", '[');
-    write_summary(json, job);
+    jobq__api_write_summary(json, job);
     jobq__json_close(json, ']');
     jobq__json_int(json, "scanned", 1);
     jobq__json_bool(json, "complete", true);
@@ -172,7 +184,7 @@ static int list_matching_jobs(jobq__request *request, const job_query *query)
             continue;
         if (count++ == query->limit)
             break;
-        write_summary(request->json, job);
+        jobq__api_write_summary(request->json, job);
     }
     jobq__json_close(request->json, ']');
     return jobq__scan_finish(&scan);
@@ -293,6 +305,7 @@ static int get_job(jobq__request *request)
     jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
     write_display_name(json, job);
     write_completion(json, job);
+    write_tags(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
     jobq_info_body(job, &size, NULL);
     jobq__json_int(json, "payload_size", (int64_t)size);
@@ -365,6 +378,7 @@ static int cancel_job(jobq__request *request)
 
 const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/jobs", .handle = list_jobs},
+    {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
     {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .changes = true},

@@ -303,6 +303,14 @@ void jobq__scan_advance(jobq__scan *scan)
     scan->scanned++;
 }
 
+void jobq__scan_skip_queue(jobq__scan *scan)
+{
+    jobq_list_free(scan->page);
+    scan->page = NULL;
+    scan->index = 0;
+    start_next_listing(scan);
+}
+
 int jobq__scan_finish(jobq__scan *scan)
 {
     jobq__json *json = scan->request->json;
@@ -314,9 +322,14 @@ int jobq__scan_finish(jobq__scan *scan)
     jobq__json_string(json, "next", scan->is_complete ? NULL : next);
     if (scan->sampled_at_ms)
         jobq__json_time(json, "sampled_at", scan->sampled_at_ms);
+    jobq__scan_free(scan);
+    return scan->error;
+}
+
+void jobq__scan_free(jobq__scan *scan)
+{
     jobq_list_free(scan->page);
     jobq_list_free(scan->recent);
     free(scan->recent_by_id);
     jobq_names_free(scan->names, scan->name_count);
-    return scan->error;
 }

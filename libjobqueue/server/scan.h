@@ -57,5 +57,9 @@ void jobq__scan_advance(jobq__scan *scan);
 /* Writes `scanned`, `complete`, `next` and perhaps `sampled_at`, and frees the scan. Returns 0 or
  * the scan's error. */
 int jobq__scan_finish(jobq__scan *scan);
+/* Frees the scan without writing anything. */
+void jobq__scan_free(jobq__scan *scan);
+/* Moves past the current job and the rest of its queue's jobs in that state. */
+void jobq__scan_skip_queue(jobq__scan *scan);
 
 #endif

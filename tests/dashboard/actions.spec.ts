@@ -104,7 +104,7 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
     );
     const names = ui.main.getByRole("link", { name: /^(index|remind|sync)$/ });
 
-    await ui.open("jobs?queue=default");
+    await ui.open("jobs?queue=default&state=ready");
     await expect(names).toHaveCount(50);
     await ui.link("Next page").click();
     await expect(names).toHaveCount(10);

@@ -420,3 +420,48 @@ def test_a_listing_does_not_hold_all_payloads_in_memory(serve, queue, query):
         # ASan does not reuse freed memory at once, and TSan needs several times as much.
         if not re.search("lib[at]san", maps.read()):
             assert peak_megabytes() - before < 20
+
+
+@every_store
+def test_a_finished_flow_has_the_names_and_run_times_of_its_members(api: Api, queue: Queue) -> None:
+    flows = [queue.batch(["slow", "fast"]), queue.chain(["slow", "fast"])]
+    worker = Worker(queue).handle("slow", lambda job, payload: time.sleep(0.02))
+    worker.handle("fast", lambda job, payload: None)
+
+    def are_done() -> bool:
+        worker.run_next()
+        return all(api.get("flows/{id}", flow)["state"] == "done" for flow in flows)
+
+    wait_for(are_done)
+    for flow in flows:
+        slow, fast = api.get("flows/{id}", flow)["members"]
+        assert (slow["name"], fast["name"]) == ("slow", "fast")
+        assert slow["run_time"] >= 0.019 and fast["run_time"] >= 0
+
+
+@every_store
+def test_the_newest_jobs_of_all_states_come_first(api: Api, queue: Queue) -> None:
+    ids = []
+    for push in (
+        lambda: push_dead(queue, "a", ValueError("old")),
+        lambda: queue.push("a", queue="mail"),
+        lambda: queue.push("a", delay=60, tags=["user:7"]),
+        lambda: push_dead(queue, "a", ValueError("new")),
+        lambda: queue.push("a", queue="mail"),
+    ):
+        ids.append(push())
+        time.sleep(0.002)
+    newest = api.get("newest", limit=4)
+    assert [job["id"] for job in newest["jobs"]] == ids[:0:-1] and newest["complete"]
+    assert [job["id"] for job in api.get("newest", queue="mail")["jobs"]] == [ids[4], ids[1]]
+    assert [job["tags"] for job in api.get("jobs", search="USER:7")["jobs"]] == [["user:7"]]
+
+
+def test_a_long_backlog_does_not_hide_the_newest_jobs_of_other_queues(
+    api: Api, queue: Queue
+) -> None:
+    queue.push_many([("a", None)] * 1001)
+    time.sleep(0.002)
+    last = queue.push("a", delay=60, queue="mail")
+    newest = api.get("newest")
+    assert (newest["jobs"][0]["id"], newest["complete"]) == (last, False)

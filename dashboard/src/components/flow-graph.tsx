@@ -99,7 +99,7 @@ function curve(points: Point[]): string {
 }
 
 function Member({ member, position }: { member: FlowMember; position: Point }) {
-    // The store forgets the name of a batch's member once it is done.
+    // A batch does not record the name of a member that did not complete.
     const name = member.name ?? `Member ${member.key}`;
     const description = `${member.key}: ${name}, ${member.state}`;
     const box = (

@@ -6,6 +6,7 @@ import type { JobSummary } from "../lib/types";
 import { StateBadge } from "./badge";
 import { Progress } from "./progress";
 import { Table, type Column } from "./table";
+import { Tags } from "./tags";
 import { Time } from "./time";
 
 const BLOCKED_BY = {
@@ -84,6 +85,7 @@ const COLUMNS: Column<JobSummary>[] = [
             <>
                 <a href={jobLink(job.id)}>{job.display_name || "(no name)"}</a>
                 <code class="id">{job.id}</code>
+                <Tags tags={job.tags} />
             </>
         ),
     },

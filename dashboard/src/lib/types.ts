@@ -22,6 +22,7 @@ export type JobSummary = Schemas["JobSummary"];
 export type Limit = Schemas["Limit"];
 export type NameList = Schemas["NameList"];
 export type NameMetrics = Schemas["NameMetrics"];
+export type NewestJobs = Schemas["NewestJobs"];
 export type Overview = Schemas["Overview"];
 export type Queue = Schemas["Queue"];
 export type QueueList = Schemas["QueueList"];

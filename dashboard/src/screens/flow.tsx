@@ -10,7 +10,7 @@ import { Loaded, Notice } from "../components/states";
 import { Table, type Column } from "../components/table";
 import { Time } from "../components/time";
 import { post } from "../lib/api";
-import { compact, label, NONE, number, percent, plural, truncate } from "../lib/format";
+import { compact, duration, label, NONE, number, percent, plural, truncate } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link } from "../lib/router";
 import type { Cancelled, Flow, FlowDetails, FlowMember, Retried } from "../lib/types";
@@ -82,6 +82,7 @@ const COLUMNS: Column<FlowMember>[] = [
             job_id ? <a href={jobLink(job_id)}>{name ?? job_id}</a> : (name ?? NONE),
     },
     { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+    { title: "Run time", cell: ({ run_time }) => duration(run_time) },
     {
         title: "Depends on",
         kind: "text",

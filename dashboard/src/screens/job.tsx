@@ -8,6 +8,7 @@ import { JobProgress } from "../components/job-table";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Empty, Loaded, Notice } from "../components/states";
+import { Tags } from "../components/tags";
 import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
 import { post } from "../lib/api";
@@ -133,6 +134,7 @@ function Details({ job }: { job: Job }) {
                     ["Queue", <a href={queueLink(queue)}>{queue}</a>],
                     ["Handler", `${job.name}@${job.version}`],
                     ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
+                    ["Tags", job.tags.length > 0 && <Tags tags={job.tags} />],
                     ["Unique key", job.unique],
                     ["Priority", job.priority],
                     ["Deliveries", job.deliveries],
@@ -150,8 +152,9 @@ function Details({ job }: { job: Job }) {
     );
 }
 
+/** The only list among the options is the tags, which the details show. */
 function MapCard({ title, map }: { title: string; map: object | null }) {
-    const entries = Object.entries(map ?? {});
+    const entries = Object.entries(map ?? {}).filter(([, value]) => !Array.isArray(value));
     if (entries.length === 0) return null;
     return (
         <Card title={title}>

@@ -10,7 +10,7 @@ import { serverInfo } from "../lib/api";
 import { label, plural } from "../lib/format";
 import { ONCE, usePoll } from "../lib/poll";
 import { route } from "../lib/router";
-import type { JobList, State } from "../lib/types";
+import type { JobList, NewestJobs, State } from "../lib/types";
 
 const INTERVAL_MS = 5000;
 const STATES: State[] = ["ready", "delayed", "blocked", "reserved", "done", "dead"];
@@ -31,7 +31,32 @@ function NoJobs({ list, searching }: { list: JobList; searching: boolean }) {
     );
 }
 
-export function JobsScreen() {
+function Newest() {
+    const list = usePoll<NewestJobs>("newest", { queue: route.value.query.queue }, INTERVAL_MS);
+    return (
+        <>
+            {list.data?.complete === false && (
+                <Notice tone="info">
+                    Newer jobs may be waiting behind a long backlog. Use the search to find one.
+                </Notice>
+            )}
+            <Card>
+                <Loaded resource={list}>
+                    {({ jobs }) => (
+                        <>
+                            <JobTable jobs={jobs} empty={<Empty icon={Inbox} title="No jobs" />} />
+                            <Pager next={null}>
+                                {jobs.length > 0 && "The newest jobs. Choose a state to see more."}
+                            </Pager>
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}
+
+function Listing() {
     const { state = "", queue, search, group, after } = route.value.query;
     const searching = Boolean(search || group);
     // A search is not repeated automatically, because it reads many jobs.
@@ -40,19 +65,9 @@ export function JobsScreen() {
         { state, queue, search, group, after },
         searching ? ONCE : INTERVAL_MS,
     );
-    const fields = serverInfo.value?.hide_payloads ? "group or error" : "group, error or payload";
-    const filters = [
-        { name: "search", label: "Search jobs", placeholder: `Id, name, ${fields}` },
-        useQueueFilter(),
-        { name: "group", label: "Group", placeholder: "All groups" },
-    ];
 
     return (
         <>
-            <PageHeader title="Jobs">
-                <Tabs label="Job state" param="state" current={state} tabs={TABS} />
-            </PageHeader>
-            <Filters filters={filters} />
             {searching && list.data?.complete === false && (
                 <Notice tone="info" title="Partial results.">
                     This page covers {plural(list.data.scanned, "job")}. More jobs may match;
@@ -84,6 +99,26 @@ export function JobsScreen() {
                     )}
                 </Loaded>
             </Card>
+        </>
+    );
+}
+
+export function JobsScreen() {
+    const { state = "", search, group } = route.value.query;
+    const fields = serverInfo.value?.hide_payloads ? "group or error" : "group, error or payload";
+    const filters = [
+        { name: "search", label: "Search jobs", placeholder: `Id, name, tag, ${fields}` },
+        useQueueFilter(),
+        { name: "group", label: "Group", placeholder: "All groups" },
+    ];
+
+    return (
+        <>
+            <PageHeader title="Jobs">
+                <Tabs label="Job state" param="state" current={state} tabs={TABS} />
+            </PageHeader>
+            <Filters filters={filters} />
+            {state || search || group ? <Listing /> : <Newest />}
         </>
     );
 }

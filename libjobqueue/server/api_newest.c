@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handler that lists the most recently enqueued jobs of all states. The stores list waiting
+ * jobs only in the order of execution, so it reads the start of every listing and sorts the jobs.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/scan.h"
+
+enum { JOBS_PER_LISTING = 1000 };
+
+typedef struct {
+    int64_t enqueued_at_ms;
+    char id[JOBQ_ID_SIZE];
+    char *summary; /* JSON */
+    size_t length;
+} entry;
+
+typedef struct {
+    entry entries[JOBQ__API_MAX_ITEMS + 1]; /* newest first; the extra one is about to be dropped */
+    size_t count, limit;
+    bool is_complete; /* no job that could be newer was left unread */
+} newest_jobs;
+
+static bool is_newer(const entry *a, const entry *b)
+{
+    return a->enqueued_at_ms != b->enqueued_at_ms ? a->enqueued_at_ms > b->enqueued_at_ms
+                                                  : strcmp(a->id, b->id) > 0;
+}
+
+static bool render_summary(entry *e, const jobq_info *job)
+{
+    jobq__json json = {.out = open_memstream(&e->summary, &e->length), .depth = 1};
+    bool is_written;
+
+    if (!json.out)
+        return false;
+    jobq__api_write_summary(&json, job);
+    is_written = !ferror(json.out);
+    return fclose(json.out) == 0 && is_written;
+}
+
+static int add_job(newest_jobs *list, const jobq_info *job)
+{
+    entry added = {.enqueued_at_ms = jobq_info_number(job, JOBQ_INFO_ENQUEUED_AT_MS)};
+    size_t position = 0;
+
+    snprintf(added.id, sizeof(added.id), "%s", jobq_info_text(job, JOBQ_INFO_ID, NULL));
+    for (; position < list->count && !is_newer(&added, &list->entries[position]); position++)
+        if (strcmp(added.id, list->entries[position].id) == 0)
+            return 0; /* it has changed its state during the request */
+    if (position == list->limit)
+        return 0;
+    if (!render_summary(&added, job)) {
+        free(added.summary);
+        return JOBQ_ENOMEM;
+    }
+    memmove(list->entries + position + 1, list->entries + position,
+            (list->count - position) * sizeof(added));
+    list->entries[position] = added;
+    if (list->count == list->limit)
+        free(list->entries[list->count].summary);
+    else
+        list->count++;
+    return 0;
+}
+
+/* These states are listed newest first, and for all queues together. */
+static int add_finished(jobq__scan *scan, newest_jobs *list)
+{
+    const jobq_info *job;
+    int rc = 0;
+
+    for (size_t i = 0; i < list->limit && rc == 0 && (job = jobq__scan_current(scan)); i++) {
+        rc = add_job(list, job);
+        jobq__scan_advance(scan);
+    }
+    return rc;
+}
+
+/* A long queue must not use up the time of the others. */
+static int add_unfinished(jobq__scan *scan, newest_jobs *list)
+{
+    char queue[JOBQ__SCAN_QUEUE_SIZE] = "";
+    const jobq_info *job;
+    int count = 0, rc = 0;
+
+    while (rc == 0 && (job = jobq__scan_current(scan)) != NULL) {
+        count = strcmp(queue, scan->queue) == 0 ? count + 1 : 1;
+        memcpy(queue, scan->queue, sizeof(queue));
+        if (count > JOBS_PER_LISTING) {
+            list->is_complete = false;
+            jobq__scan_skip_queue(scan);
+            continue;
+        }
+        rc = add_job(list, job);
+        jobq__scan_advance(scan);
+    }
+    list->is_complete &= scan->is_complete && !scan->sampled_at_ms;
+    return rc;
+}
+
+static int add_state(jobq__request *request, newest_jobs *list, jobq_state state)
+{
+    const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;
+    jobq__scan scan = {
+        .state = (int)state, .expected = is_finished ? list->limit : 0, .may_use_sample = true};
+    int rc = jobq__scan_start(&scan, request);
+
+    if (rc < 0)
+        return rc;
+    rc = is_finished ? add_finished(&scan, list) : add_unfinished(&scan, list);
+    jobq__scan_free(&scan);
+    return rc < 0 ? rc : scan.error;
+}
+
+int jobq__api_list_newest(jobq__request *request)
+{
+    int rc = jobq__api_limit(request);
+    newest_jobs *list = rc < 0 ? NULL : calloc(1, sizeof(*list));
+
+    if (!list)
+        return rc < 0 ? rc : JOBQ_ENOMEM;
+    list->limit = (size_t)rc;
+    list->is_complete = true;
+    for (int state = 0; state < JOBQ_STATES && rc >= 0; state++)
+        rc = add_state(request, list, (jobq_state)state);
+    jobq__json_open(request->json, "jobs", '[');
+    for (size_t i = 0; i < list->count; i++) {
+        jobq__json_raw(request->json, NULL, list->entries[i].summary, list->entries[i].length);
+        free(list->entries[i].summary);
+    }
+    jobq__json_close(request->json, ']');
+    jobq__json_bool(request->json, "complete", list->is_complete);
+    free(list);
+    return rc;
+}
