@@ -205,6 +205,7 @@ def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site)
         for path in "", "api/jobs":
             assert Visitor(port).request(path)[0] == 401
             assert Visitor(port, "customer").request(path)[0] == 403
+        assert "SendInvoice" in support.request("api/jobs?state=done")[1]
         assert "The shop is closed" in support.request("api/jobs?state=dead")[1]
         pause = "api/queues/mail/pause"
         assert support.change(pause) == 403
