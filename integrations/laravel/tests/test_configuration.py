@@ -8,7 +8,8 @@ from urllib.parse import urlsplit
 import pytest
 from application import wait_until
 
-PDO_MYSQL_SSL_CA, PDO_MYSQL_SSL_VERIFY = "1009", "1014"
+# The values of PDO's constants depend on the PHP build.
+PDO_MYSQL_SSL_CA, PDO_MYSQL_SSL_VERIFY = "ATTR_SSL_CA", "ATTR_SSL_VERIFY_SERVER_CERT"
 SERVER = {"host": "db", "port": 5, "database": "shop", "username": "app", "password": "p@ss/word"}
 LOGIN = "app:p%40ss%2Fword@"
 
@@ -97,7 +98,8 @@ def test_connections_become_dsns_that_the_extension_accepts(pool):
     cases = [("database:own", {"database.connections.own": entry}) for entry, _ in DATABASES]
     cases += [("redis:own", {"database.redis": entry}) for entry, _ in REDIS]
     pool.php(
-        f"""foreach (json_decode('{json.dumps(cases)}', true) as [$store, $config]) {{
+        f"""$constant = fn ($name) => constant((PHP_VERSION_ID < 80400 ? 'PDO::MYSQL_' : 'Pdo\\Mysql::') . $name[0]);
+        foreach (json_decode(preg_replace_callback('/ATTR_\\w+/', $constant, '{json.dumps(cases)}'), true) as [$store, $config]) {{
             config($config);
             record($dsn = app(JobQueue\\Laravel\\Store::class)->dsn(['store' => $store]));
             new JobQueue\\Queue($dsn);
@@ -148,10 +150,8 @@ def test_a_replaced_redis_connection_is_drained_and_its_failures_run_on_jobqueue
         "old failure 1",
         "rest of the chain 1",
     ]
-    assert (pool.failed_jobs(), pool.php("echo Queue::connection('redis-old')->size();")) == (
-        [],
-        "0",
-    )
+    assert pool.failed_jobs() == []
+    assert "[0] OK" in pool.artisan("queue:monitor", "redis-old:default")
 
 
 def test_a_batch_completes_in_the_applications_sqlite_file(pool):

@@ -158,13 +158,12 @@ def test_batches_and_chains_do_not_lose_a_member_to_a_duplicate(app):
         dispatch(job('owner', class: 'Once'))->delay(3600);
         Bus::batch([job('a', class: 'Once'), job('b', class: 'Debounced'), job('c', class: 'Debounced')])
             ->then(fn () => record('batch done'))->dispatch();
-        Bus::chain([job('d', class: 'Once'), job('e', class: 'Urgent'), job('f')])->dispatch();
-        dispatch(job('g'));
+        $priority = fn ($job) => record(store()->find($job->job->getJobId())->priority);
+        Bus::chain([job('d', class: 'Once'), job('e', $priority, 'Urgent'), job('f')])->dispatch();
         """
     )
     app.work()
-    assert app.notes()[:5] == ["a 1", "b 1", "c 1", "batch done", "d 1"]
-    assert sorted(app.notes()[5:]) == ["e 1", "f 1", "g 1"]
+    assert app.notes() == ["a 1", "b 1", "c 1", "batch done", "d 1", "e 1", 5, "f 1"]
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
