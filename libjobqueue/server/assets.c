@@ -75,7 +75,7 @@ static bool write_file(const char *directory, const char *name, FILE *out)
     return complete;
 }
 
-/* ---- the dashboard inside an application ------------------------------------------------------ */
+/* ---- the dashboard inside an application ----------------------------------------------------- */
 
 static void write_escaped(const char *text, size_t n, FILE *out)
 {

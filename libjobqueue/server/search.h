@@ -7,8 +7,8 @@
 
 #include <jobqueue/inspect.h>
 
-/* Returns true if `text` occurs in the job's id, name, group, tags or last error, ignoring the
- * case of ASCII letters. Unless `reader` is NULL, it is used to search the keys, strings and integers of
+/* Returns true if `text` occurs in the job's id, name, group, tags or last error, ignoring the case
+ * of ASCII letters. Unless `reader` is NULL, it is used to search the keys, strings and integers of
  * the payload and result as well. */
 bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *reader);
 

@@ -13,6 +13,8 @@ from django.core.servers.basehttp import run
 from django.core.wsgi import get_wsgi_application
 from django.urls import include, path
 
+LOGIN_PAGE = "<form method=post>{% csrf_token %}{{ form }}<button>Log in</button></form>"
+
 directory = sys.argv[1]
 sys.stderr = open(f"{directory}/django.log", "w", buffering=1)
 settings.configure(
@@ -38,9 +40,7 @@ settings.configure(
                 "loaders": [
                     (
                         "django.template.loaders.locmem.Loader",
-                        {
-                            "registration/login.html": "<form method=post>{% csrf_token %}{{ form }}<button>Log in</button></form>"
-                        },
+                        {"registration/login.html": LOGIN_PAGE},
                     )
                 ]
             },
