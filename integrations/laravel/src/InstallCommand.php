@@ -28,8 +28,14 @@ final class InstallCommand extends Command
 
             return self::INVALID;
         }
-        $name = $this->option('store') ?? $this->currentStore();
-        $config = $isNew ? ['store' => $name] + require __DIR__ . '/../config/jobqueue.php' : require $path;
+        $oldName = $this->laravel['config']['queue.default'];
+        $old = $this->laravel['config']['queue.connections'][$oldName] ?? [];
+        $inherited = [
+            'store' => $this->option('store') ?? $this->storeOf($old),
+            'queue' => (string) ($old['queue'] ?? 'default'),
+            'after_commit' => (bool) ($old['after_commit'] ?? false),
+        ];
+        $config = $isNew ? $inherited + require __DIR__ . '/../config/jobqueue.php' : require $path;
         try {
             $this->laravel['config']['jobqueue'] = $config;
             $settings->registerConnection();
@@ -44,9 +50,10 @@ final class InstallCommand extends Command
             return self::INVALID;
         }
         if ($isNew) {
-            $template = file_get_contents(__DIR__ . '/../config/jobqueue.php');
-            file_put_contents($path, str_replace("'JOBQUEUE_STORE', 'database'", "'JOBQUEUE_STORE', " . var_export($name, true), $template));
-            $this->components->info("Created config/jobqueue.php with the store [$name].");
+            $this->writeFile($path, $inherited);
+            if (isset($old['queue']) && $old['driver'] !== 'jobqueue') {
+                $this->components->warn("Jobs on the [$oldName] connection are not moved. Run them with \"php artisan queue:work $oldName\".");
+            }
         }
         array_map($this->selectDrivers(...), array_filter([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')], is_file(...)));
         if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
@@ -57,9 +64,21 @@ final class InstallCommand extends Command
         return self::SUCCESS;
     }
 
-    private function currentStore(): string
+    /** @param array{store: string, queue: string, after_commit: bool} $values */
+    private function writeFile(string $path, array $values): void
     {
-        $current = $this->laravel['config']['queue.connections'][$this->laravel['config']['queue.default']] ?? [];
+        ['store' => $store, 'queue' => $queue, 'after_commit' => $afterCommit] = array_map(fn($value) => var_export($value, true), $values);
+        file_put_contents($path, strtr(file_get_contents(__DIR__ . '/../config/jobqueue.php'), [
+            "'JOBQUEUE_STORE', 'database'" => "'JOBQUEUE_STORE', $store",
+            "\n    'queue' => 'default'" => "\n    'queue' => $queue",
+            "'queues' => ['default']" => "'queues' => [$queue]",
+            "'after_commit' => false" => "'after_commit' => $afterCommit",
+        ]));
+        $this->components->info("Created config/jobqueue.php with the store [{$values['store']}] and the default queue [{$values['queue']}].");
+    }
+
+    private function storeOf(#[\SensitiveParameter] array $current): string
+    {
         $driver = $current['driver'] ?? null;
 
         return in_array($driver, ['redis', 'database'], true) ? rtrim("$driver:" . ($current['connection'] ?? ''), ':') : 'database';

@@ -71,6 +71,26 @@ def test_install_keeps_an_sqlite_store_out_of_git(app):
     assert ignored.split() == files
 
 
+def test_install_keeps_the_default_queue_and_after_commit_of_the_old_connection(app):
+    old = "queue.connections.database"
+    app.configure({f"{old}.queue": "shop's", f"{old}.after_commit": True})
+    output = app.artisan("jobqueue:install", "--store=sqlite")
+    app.configure({f"{old}.queue": "unused", f"{old}.after_commit": False})
+    app.php(
+        """DB::beginTransaction();
+        dispatch(job('rolled back'));
+        DB::rollBack();
+        DB::transaction(fn () => Queue::push(job('committed')));
+        record(Queue::size("shop's"));"""
+    )
+    assert app.notes() == [1]
+    supervisor = app.start("jobqueue:start")
+    app.wait_for("committed 1")
+    supervisor.terminate()
+    assert supervisor.status() == 0
+    assert "queue:work database" in output
+
+
 def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(app):
     app.artisan("jobqueue:install")
     (app.skeleton / "routes/web.php").write_text(
