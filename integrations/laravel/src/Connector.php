@@ -29,16 +29,23 @@ final class Connector implements ConnectorInterface
             throw new \InvalidArgumentException('queue connection: tracing needs the packages jobqueue/jobqueue and open-telemetry/sdk');
         }
         $dsn = $this->store->dsn($config);
-        $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config['options'] ?? []));
         $database = $this->store->databaseOf($config);
+        $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $database, $config['options'] ?? []));
 
         return new Queue($native, $config, $database, emulatesDatabase: $database !== null && $dsn === 'memory:');
     }
 
-    /** Laravel's own drivers limit neither crashes nor payload size, so lift both limits unless the DSN or the options set them. */
-    private function nativeOptions(#[\SensitiveParameter] string $dsn, array $options): array
+    /**
+     * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes nor payload size,
+     * and wait for SQLite's write lock as long as any query does.
+     */
+    private function nativeOptions(#[\SensitiveParameter] string $dsn, ?string $database, array $options): array
     {
-        foreach (['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES] as $name => $value) {
+        $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
+        if ($database !== null && str_starts_with($dsn, 'sqlite:')) {
+            $defaults['read_timeout'] = $this->store->busyTimeout($database);
+        }
+        foreach ($defaults as $name => $value) {
             if (! isset($options[$name]) && ! preg_match("/[?&]$name=/", $dsn)) {
                 $options[Str::camel($name)] ??= $value;
             }

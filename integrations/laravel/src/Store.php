@@ -50,6 +50,15 @@ final class Store
         };
     }
 
+    /** Seconds that a query on an SQLite connection waits for a lock, within the range that suits a worker. PDO's default is 60. */
+    public function busyTimeout(string $database): float
+    {
+        $config = self::parse($this->app['config']['database.connections'][$database]);
+        $seconds = isset($config['busy_timeout']) ? (float) $config['busy_timeout'] / 1000 : $config['options'][\PDO::ATTR_TIMEOUT] ?? 60;
+
+        return min(max((float) $seconds, 5), 3600);
+    }
+
     private function database(string $name): string
     {
         $connections = $this->app['config']['database.connections'];

@@ -3,6 +3,9 @@
 import json
 import os
 import re
+import sqlite3
+import time
+from contextlib import closing
 from urllib.parse import urlsplit
 
 import pytest
@@ -152,6 +155,19 @@ def test_a_replaced_redis_connection_is_drained_and_its_failures_run_on_jobqueue
     ]
     assert pool.failed_jobs() == []
     assert "[0] OK" in pool.artisan("queue:monitor", "redis-old:default")
+
+
+def test_a_dispatch_waits_for_sqlites_write_lock_as_long_as_a_query_does(pool):
+    use_file(pool)
+    pool.php("dispatch(job('creates the tables'));")
+    script = pool.storage / "dispatch.php"
+    script.write_text("<?php record('dispatching'); Queue::push(job('a')); echo Queue::size();")
+    with closing(sqlite3.connect(pool.storage / "app.db")) as db:
+        db.execute("BEGIN IMMEDIATE")
+        command = pool.start("script", script)
+        pool.wait_for("dispatching")
+        time.sleep(6)  # longer than the library's default read_timeout
+    assert command.output() == "2"
 
 
 def test_a_batch_completes_in_the_applications_sqlite_file(pool):
