@@ -41,6 +41,7 @@ typedef struct {
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
     int64_t wait_ms;                     /* how long the job had been ready at the start */
     int64_t run_us;                      /* -1 if the handler never started */
+    bool has_error;                      /* an error was recorded, whatever the outcome */
 } jobq__ended_attempt;
 
 typedef struct jobq__queue_activity jobq__queue_activity;

@@ -133,7 +133,9 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
                                  jobq_outcome outcome, const jobq__disposition *disposition)
 {
     const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
-    const unsigned kind = kinds[outcome];
+    /* A handler completes a job with an error when it has moved the failed work elsewhere. */
+    const unsigned kind =
+        outcome == JOBQ_OUTCOME_DONE && attempt->has_error ? IS_FAILURE : kinds[outcome];
     jobq_metrics_record *cell =
         kind || duration_us >= 0
             ? find_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms)

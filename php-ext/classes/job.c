@@ -223,11 +223,19 @@ ZEND_METHOD(JobQueue_Job, fail)
 
 ZEND_METHOD(JobQueue_Job, delete)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
+    zend_object *error = NULL;
+    ZEND_PARSE_PARAMETERS_START(0, 1)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
+    ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_undecided(ZEND_THIS, "delete");
-    if (job) {
-        set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
+    if (!job) {
+        RETURN_THROWS();
     }
+    if (error) {
+        php_jobq_record_exception(job->job, error);
+    }
+    set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
 }
 
 static php_jobq_job *require_reserved(zval *self, const char *method)

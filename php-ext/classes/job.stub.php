@@ -68,8 +68,13 @@ final class Job
     /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 
-    /** Marks the job as done, even if the handler throws afterwards. */
-    public function delete(): void {}
+    /**
+     * Marks the job as done, even if the handler throws afterwards.
+     *
+     * With $error, the metrics count the attempt as failed, and the job is not listed among the
+     * recent done jobs. This is for code that has moved a failed job's work somewhere else.
+     */
+    public function delete(?\Throwable $error = null): void {}
 
     /**
      * Registers a cleanup that runs after the handler returns or throws, before the outcome is

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: e0ce13213cdcb9413db2df1b380b8d98a1a2c269 */
+ * Stub hash: a155fca62742d4bdd5340cdbde0920584f9bec9f */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -14,6 +14,7 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_fail, 0, 1, I
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_delete, 0, 0, IS_VOID, 0)
+	ZEND_ARG_OBJ_INFO_WITH_DEFAULT_VALUE(0, error, Throwable, 1, "null")
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_defer, 0, 1, IS_VOID, 0)
@@ -24,16 +25,17 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_onInterrupt, 
 	ZEND_ARG_TYPE_INFO(0, callback, IS_CALLABLE, 0)
 ZEND_END_ARG_INFO()
 
-#define arginfo_class_JobQueue_Job_extend arginfo_class_JobQueue_Job_delete
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_extend, 0, 0, IS_VOID, 0)
+ZEND_END_ARG_INFO()
 
-#define arginfo_class_JobQueue_Job_keepAlive arginfo_class_JobQueue_Job_delete
+#define arginfo_class_JobQueue_Job_keepAlive arginfo_class_JobQueue_Job_extend
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_isCancelled, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Job_isStopping arginfo_class_JobQueue_Job_isCancelled
 
-#define arginfo_class_JobQueue_Job_checkpoint arginfo_class_JobQueue_Job_delete
+#define arginfo_class_JobQueue_Job_checkpoint arginfo_class_JobQueue_Job_extend
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_age, 0, 0, IS_DOUBLE, 0)
 ZEND_END_ARG_INFO()

@@ -17,6 +17,9 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal the error with which a rejected message becomes a dead job instead of being deleted */
     public ?\Throwable $failure = null;
 
+    /** @internal the error of the attempt, if it failed */
+    public ?\Throwable $error = null;
+
     /** @internal the error of the attempt, while Messenger's retry listener runs */
     public ?\Throwable $retrying = null;
 

@@ -62,7 +62,7 @@ final class OutcomeListener implements EventSubscriberInterface
         if (! $stamp || $stamp->settled) {
             return;
         }
-        $stamp->retrying = $event->getThrowable();
+        $stamp->error = $stamp->retrying = $event->getThrowable();
         try {
             // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
             $note = Transport::noteOf($event->getEnvelope());

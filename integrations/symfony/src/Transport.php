@@ -216,7 +216,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $failure = self::causeOf($stamp->failure);
         $this->settle($stamp, fn() => match (true) {
             $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
-            $stamp->job !== null => $stamp->job->delete(),
+            $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
             $stamp->dead => $this->store->forget($stamp->id),
             // The store deletes only dead jobs by id, and cancelling a waiting job makes it dead.
             default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),

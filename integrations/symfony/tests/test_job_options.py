@@ -78,3 +78,21 @@ def test_an_ordered_group_waits_for_a_retry(pool):
     )
     pool.work("async", stop_after=3).output()
     assert pool.notes() == [1, 1, 2]
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_an_attempt_that_threw_is_a_failure_even_if_a_copy_replaces_the_job(make_app, worker):
+    """The stamp makes each retry a copy, and Doctrine's failure transport stores the last one."""
+    add_stamp = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
+        fn ($event) => $event->addStamps(new Stamp\\ValidationStamp([])))"""
+    with make_app(worker) as app:
+        app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+        app.send("throw new DomainException('boom')", stamps="new JobOptions(unique: 'a')")
+        app.work("async", on_boot=add_stamp, stop_after=3).output()
+        counts = app.run(
+            f"""$stats = {STORE}->stats('async');
+            $sum = fn ($name) => array_sum(array_column($stats->perMinute, $name));
+            return ['failed' => $sum('failed'), 'done' => $sum('done'), 'dead' => $stats->dead,
+                'copies' => $this->transports->get('failed')->getMessageCount()]"""
+        )
+        assert counts == {"failed": 3, "done": 0, "dead": 0, "copies": 1}

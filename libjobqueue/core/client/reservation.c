@@ -80,6 +80,7 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
         .enqueued_at_ms = job->enqueued_at_ms,
         .ended_at_ms = now_ms,
         .wait_ms = res->waited_ms,
+        .has_error = !jobq__job_error_is_empty(&job->job_error),
         .run_us = jobq__outcome_was_started(outcome) ? (now_ms - job->delivered_at_ms) * 1000 : -1};
     jobq_queue *queue = res->queue;
 

@@ -51,6 +51,7 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .enqueued_at_ms = delivery->enqueued_at_ms,
         .ended_at_ms = jobq__scheduler_store_now(scheduler),
         .wait_ms = delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0),
+        .has_error = inflight->job_error.n > 0,
         .run_us = inflight->ran_us};
     int counter = counter_of[inflight->outcome];
 
