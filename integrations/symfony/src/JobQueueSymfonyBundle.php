@@ -47,7 +47,8 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 ->args([service('doctrine')->nullOnInvalid()])
             ->set('jobqueue.abort_middleware', AbortMiddleware::class)
             ->set('jobqueue.limits', Limits::class)
-                ->args([service('jobqueue.transports'), $config['limits']])
+                ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
+                ->tag('monolog.logger', ['channel' => 'messenger'])
                 ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
             // By default, the application's logger drops everything below an error in production.
             ->set('jobqueue.audit_log', Logger::class)

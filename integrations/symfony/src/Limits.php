@@ -5,6 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\QueueException;
+use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 
@@ -18,11 +20,30 @@ final class Limits
     private const COMMANDS = ['jobqueue:work', 'messenger:consume'];
 
     /** @param list<array{transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool}> $limits */
-    public function __construct(private readonly Transports $transports, private readonly array $limits) {}
+    public function __construct(private readonly Transports $transports, private readonly array $limits, private readonly LoggerInterface $logger) {}
 
     public function __invoke(ConsoleCommandEvent $event): void
     {
-        foreach (in_array($event->getCommand()?->getName(), self::COMMANDS, true) ? $this->limits : [] as $index => $limit) {
+        $command = $event->getCommand()?->getName();
+        while (in_array($command, self::COMMANDS, true)) {
+            try {
+                $this->save();
+
+                return;
+            } catch (QueueException $e) {
+                // A pool waits for a store that is down, whereas messenger:consume ends.
+                if ($command !== 'jobqueue:work' || ! $e->isRetryable()) {
+                    throw $e;
+                }
+                $this->logger->error('Cannot save the limits yet: {error}', ['error' => $e->getMessage()]);
+                sleep(1);
+            }
+        }
+    }
+
+    private function save(): void
+    {
+        foreach ($this->limits as $index => $limit) {
             try {
                 $transport = $this->transports->get($limit['transport']);
                 unset($limit['transport']);

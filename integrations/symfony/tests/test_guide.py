@@ -259,3 +259,14 @@ def test_switching_drains_the_old_transport_and_its_failed_messages(site):
     assert site.shell(drain).count("sending invoice 7") == 1
     with closing(sqlite3.connect(site.directory / "var/app.db")) as database:
         assert database.execute("SELECT * FROM messenger_messages").fetchall() == []
+
+
+def test_a_pool_with_limits_waits_for_a_store_that_is_down(site):
+    config = "jobqueue: {limits: [{transport: async, concurrency: 1}]}"
+    site.write(
+        {**first_example(), "config/packages/jobqueue.yaml": config},
+        lambda text: re.sub(r"jobqueue:sqlite:[^']*", "jobqueue:redis://127.0.0.1:1", text),
+    )
+    with site.start("bin/console", "jobqueue:work", "async") as log:
+        wait_until(lambda: "critical" in log() or log().count("Cannot save") > 1)
+    assert "critical" not in log()
