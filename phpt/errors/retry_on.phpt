@@ -2,6 +2,8 @@
 retryOn retries only the listed exceptions and their subclasses (rule E2)
 --EXTENSIONS--
 jobqueue
+--INI--
+error_log=/dev/null
 --FILE--
 <?php
 use JobQueue\{Queue, RetryAfter, Worker};

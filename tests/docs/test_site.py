@@ -18,8 +18,8 @@ def test_source_paths_exist():
     for page in pages():
         for path in re.findall(r"`(\w[\w-]*/[\w./*-]*)`", page.read_text(encoding="utf-8")):
             top = path.split("/")[0]
-            # Skip build output and placeholders.
-            if top == "build" or "dist" in path.split("/") or "NAME" in path:
+            # Skip build output, an application's configuration and placeholders.
+            if top in ("build", "config") or "dist" in path.split("/") or "NAME" in path:
                 continue
             bases = [d for d in (ROOT, ROOT / "libjobqueue", page.parent) if (d / top).is_dir()]
             if bases and not any(any(base.glob(path)) for base in bases):

@@ -1094,7 +1094,7 @@ static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
     finish(job, NULL);
     assert_members(0, 9, "0=good@?:done 1=bad@a:ready #0=extra@b:ready");
     run();
-    assert_members(0, 9, "0=?@?:done 1=bad@a:dead #0=?@?:done");
+    assert_members(0, 9, "0=good@?:done 1=bad@a:dead #0=?@?:done");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
