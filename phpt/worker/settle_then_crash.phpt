@@ -26,6 +26,7 @@ work($worker);
 show('deleted job', $queue->find($deleted));
 show('state of the released job', $queue->find($released)->state);
 show('reason of the failed job', $queue->find($failed)->reason);
+show('error of the failed job', $queue->find($failed)->lastError['message']);
 ?>
 --EXPECTF--
 error: a child died after settling job %s: killed by signal 9 (SIGKILL)
@@ -34,3 +35,4 @@ error: a child died after settling job %s: killed by signal 9 (SIGKILL)
 deleted job: null
 state of the released job: \JobQueue\State::Delayed
 reason of the failed job: "failed_by_handler"
+error of the failed job: "no"

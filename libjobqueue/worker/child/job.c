@@ -181,12 +181,28 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     return 0;
 }
 
+static void record_error(const jobq_job *job)
+{
+    struct jobq__child *child = child_of(job);
+    jobq__slot *slot = child->slot;
+
+    atomic_store(&slot->recorded_error_delivery, 0);
+    jobq__job_error_write(&child->job_error, &job->job_error);
+    if (child->job_error.n == 0 || child->job_error.n > sizeof(slot->recorded_error))
+        return;
+    memcpy(slot->recorded_error, child->job_error.p, child->job_error.n);
+    atomic_store(&slot->recorded_error_n, (uint32_t)child->job_error.n);
+    atomic_store(&slot->recorded_error_delivery, delivery_of(job));
+}
+
 static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__run *run = run_of(job);
 
     if (jobq__worker_is_forked(job->owner))
         return;
+    if (!jobq__job_error_is_empty(&job->job_error))
+        record_error(job);
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
     atomic_store(&run->recorded_delivery, delivery_of(job));

@@ -233,6 +233,19 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
     return (jobq_outcome)atomic_load(&run->recorded_outcome);
 }
 
+/* Prefers the error that the handler recorded with its outcome. That error is not copied, because
+ * the slot is cleared only when the job is settled. */
+static void set_error(const jobq__slot *slot, jobq__inflight *inflight, const char *cause)
+{
+    const uint32_t n = atomic_load(&slot->recorded_error_n);
+
+    if (atomic_load(&slot->recorded_error_delivery) == inflight->delivery->number &&
+        n <= sizeof(slot->recorded_error))
+        inflight->job_error = jobq__slice(slot->recorded_error, n);
+    else
+        jobq__inflight_set_error_message(inflight, cause);
+}
+
 static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
                             jobq__inflight *inflight, bool had_concurrent_jobs)
 {
@@ -253,7 +266,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
         outcome != JOBQ_OUTCOME_RELEASED)
-        jobq__inflight_set_error_message(inflight, text);
+        set_error(slot, inflight, text);
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);

@@ -73,7 +73,7 @@ enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4
 /* Why the master killed a child (kill_kind). */
 enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP };
 
-enum { JOBQ__FATAL_SIZE = 8192 };
+enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536 };
 
 /* A "run entry": one running job. The child writes it and the master reads it. */
 typedef struct {
@@ -112,6 +112,9 @@ typedef struct {
      * wakeup pipe (-1 = none). */
     uint32_t concurrency;
     int wakeup_fd;
+    /* Child: the encoded error of the latest recorded outcome. It comes before `started` because
+     * clearing it would allocate its pages. */
+    char recorded_error[JOBQ__RECORDED_ERROR_SIZE];
     jobq__atomic_u32 started;          /* child: the child.started listeners have finished */
     _Atomic int32_t pid;               /* master */
     _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
@@ -133,6 +136,9 @@ typedef struct {
     jobq__atomic_u64 killed_delivery; /* the delivery that caused the kill */
     jobq__atomic_u32 fatal_n;         /* child: length of the message below, written last */
     char fatal[JOBQ__FATAL_SIZE];
+    /* Child: the length and delivery number of recorded_error. The number is written last. */
+    jobq__atomic_u32 recorded_error_n;
+    jobq__atomic_u64 recorded_error_delivery;
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
     jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY];
     jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY]; /* dispatcher */
