@@ -84,9 +84,7 @@ final class Job extends Base implements JobContract
     public function release($delay = 0)
     {
         parent::release($delay);
-        // A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already.
-        $error = fn() => $this->thrown && ! $this->native->isCancelled() ? $this->thrown : null;
-        $release = fn() => $this->settle(fn() => $this->native->release(max(0, $this->secondsUntil($delay)), $error()));
+        $release = fn() => $this->releaseInStore($this->secondsUntil($delay));
         $this->isInTransaction() ? $this->postponed ??= $release : $release();
     }
 
@@ -142,7 +140,7 @@ final class Job extends Base implements JobContract
     {
         $this->running && $this->endRun();
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
-        $this->settle(fn() => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
+        $this->releaseInStore($this->driver->retryAfter - $elapsed);
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */
@@ -196,6 +194,12 @@ final class Job extends Base implements JobContract
         // If delete() was rolled back with its transaction, Laravel has to retry or fail the job.
         $this->deleted = $this->deleted && $this->settled;
         $postponed?->__invoke();
+    }
+
+    /** A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already. */
+    private function releaseInStore(int|float $seconds): void
+    {
+        $this->settle(fn() => $this->native->release(max(0, $seconds), $this->thrown && ! $this->native->isCancelled() ? $this->thrown : null));
     }
 
     private function isInTransaction(): bool

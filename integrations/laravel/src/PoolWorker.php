@@ -261,6 +261,7 @@ final class PoolWorker extends Worker
     {
         try {
             if ($timedOut && $this->runningJob) {
+                $this->runningJob->thrown = $this->timeoutExceededException($this->runningJob);
                 $this->runTimeoutHandler($this->runningJob);
             }
         } catch (\Throwable $e) {

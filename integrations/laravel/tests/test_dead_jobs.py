@@ -208,3 +208,13 @@ def test_fail_on_timeout_applies_again_after_a_retry_in_the_store(view):
     view.php(RETRY_IN_STORE)
     view.supervise()
     assert view.notes() == ["a 1", "a failed: TimeoutExceededException"] * 2
+
+
+def test_each_attempt_that_times_out_is_a_failure_with_laravels_exception(view):
+    view.redeliver_soon()
+    job_id = view.php("echo Queue::push(job('a', fn () => wait_for_gate(), timeout: 1, tries: 2));")
+    view.supervise()
+    history = json.loads(view.php(f"echo json_encode({STORE}->find('{job_id}')->history);"))
+    timeout = r"Illuminate\Queue\TimeoutExceededException"
+    assert [attempt["class"] for attempt in history] == [timeout] * 2
+    assert listed(view)[0]["exception"].startswith(timeout)
