@@ -99,8 +99,22 @@ final class WorkCommand
         bool $rollingRestart = false,
     ): int {
         $given = array_filter(compact(
-            'processes', 'maxProcesses', 'scaleDownAfter', 'weights', 'timeout', 'limit', 'failureLimit', 'timeLimit', 'memoryLimit',
-            'sleep', 'drain', 'longWait', 'bus', 'reset', 'preload', 'readyFile',
+            'processes',
+            'maxProcesses',
+            'scaleDownAfter',
+            'weights',
+            'timeout',
+            'limit',
+            'failureLimit',
+            'timeLimit',
+            'memoryLimit',
+            'sleep',
+            'drain',
+            'longWait',
+            'bus',
+            'reset',
+            'preload',
+            'readyFile',
         ), static fn(mixed $value) => $value !== null) + array_filter(compact('stopWhenEmpty', 'rollingRestart'));
         if (($processes ?? 1) < 1) {
             throw new InvalidOptionException("--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.");
