@@ -644,6 +644,10 @@ typedef struct {
     uint8_t flags;         /* JOBQ_QUEUE_* */
     const jobq_kv *writes; /* the keys are distinct; an absent value deletes its key */
     size_t write_count;
+    /* Optional, with a claim: one of the keys in `writes`, and the value that was read (empty if
+     * there was none). The claim does not exclude an application's transaction, so a driver with a
+     * tx_dialect waits for that, and reports JOBQ_COMMIT_CLAIM_LOST if it has changed the key. */
+    jobq_kv expected;
     /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
     const jobq_journal_entry *entries, *arrivals;
     size_t entry_count, arrival_count;

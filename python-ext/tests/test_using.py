@@ -150,6 +150,23 @@ def test_open_transaction_delays_only_the_same_flow_id(dsn: str, queue: Queue) -
     second.close()
 
 
+@pytest.mark.parametrize("end", ["commit", "rollback"])
+@pytest.mark.parametrize("store", SERVERS)
+def test_flow_id_of_an_open_transaction_is_not_used_twice(dsn: str, queue: Queue, end: str) -> None:
+    queue.migrate()
+    database = open_database(dsn)
+    ids = {queue.using(database.connection).chain(["first"], id="same")}
+    thread = threading.Thread(
+        target=lambda: ids.add(queue.chain(["second"], id="same", idempotent=True))
+    )
+    thread.start()
+    thread.join(0.2)
+    getattr(database.connection, end)()
+    thread.join()
+    database.close()
+    assert (len(ids), drain(queue)) == ((1, ["first"]) if end == "commit" else (2, ["second"]))
+
+
 @pytest.mark.parametrize("store", [store for store in SERVERS if store == "postgres"])
 def test_statements_run_under_asyncpg(dsn: str, queue: Queue) -> None:
     async def execute(sql: str, parameters: Any) -> None:

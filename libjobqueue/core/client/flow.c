@@ -203,10 +203,14 @@ static void check_alias(jobq_flow *flow, jobq__txn *txn)
 static void store_with_alias(jobq__txn *txn, void *user_data)
 {
     jobq_flow *flow = user_data;
+    jobq_slice key, previous;
 
     check_alias(flow, txn);
     if (flow->is_repeated)
         return;
+    key = jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
+    previous = jobq__txn_get(txn, key);
+    txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};
     jobq__flow_alias_put(txn, flow->summary.alias, flow->summary.id);
     jobq__txn_merge(txn, &flow->txn);
     txn->commit.must_fit = true;

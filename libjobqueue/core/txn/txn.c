@@ -326,7 +326,8 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     if (txn->error)
         release_claim(txn, &read);
     rc = jobq__txn_commit(txn);
-    if (txn->commit.result == JOBQ_EFULL)
+    if (txn->commit.result == JOBQ_EFULL ||
+        (rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p))
         release_claim(txn, &read);
     return rc;
 }

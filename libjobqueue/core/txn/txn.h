@@ -57,7 +57,7 @@ typedef struct {
     /* Set when the claim is taken, and stored by the commit: */
     uint8_t flags;      /* JOBQ_QUEUE_* */
     int64_t wake_at_ms; /* 0 = never */
-    /* The commit so far. Callers may set `must_fit`, and read the counts and the output. */
+    /* The commit so far. Callers may set `must_fit` and `expected`, and read the other fields. */
     jobq_kv_commit commit;
     jobq__buf scratch; /* for encoding one value; see jobq__txn_encoder */
 

@@ -294,6 +294,20 @@ static int begin_without_claim(mysql_store *store, const jobq_kv_commit *c)
     return only_changes_keys ? jobq__mysql_begin_short(store) : jobq__mysql_begin(store);
 }
 
+static int check_expected_key(mysql_store *store, jobq_kv_commit *c)
+{
+    const mysql_arg queue = bytes_arg(c->queue), name = bytes_arg(c->expected.key),
+                    value = bytes_arg(c->expected.value);
+    int rc = jobq__mysql_run(store, SQL_KEY_LOCK, ARGS(queue, name, value));
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__mysql_select_row(store, SQL_KEY_HAS_VALUE, ARGS(queue, name, value), NULL);
+    if (rc == 0)
+        c->result = JOBQ_COMMIT_CLAIM_LOST;
+    return rc < 0 ? rc : 0;
+}
+
 static int push_jobs(mysql_store *store, commit_call *call)
 {
     jobq_kv_commit *c = call->c;
@@ -346,6 +360,8 @@ static int commit(mysql_store *store, void *context)
 
     c->result = 0;
     rc = c->claim ? release_claim(store, c) : begin_without_claim(store, c);
+    if (rc == 0 && c->result == 0 && c->expected.key.p)
+        rc = check_expected_key(store, c);
     if (rc == 0 && c->result == 0)
         rc = push_jobs(store, call);
     if (rc == 0 && c->result == 0)

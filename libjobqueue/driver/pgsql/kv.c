@@ -206,6 +206,8 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     add_admissions(args, commit->admissions, commit->admission_count);
     jobq__pgsql_add_int(args, required_room(commit));
     jobq__pgsql_add_push_batch(args, commit->pushes, commit->push_count);
+    jobq__pgsql_add_bytes(args, commit->expected.key);
+    jobq__pgsql_add_bytes(args, commit->expected.value);
 }
 
 static int read_commit_result(const PGresult *res, jobq_kv_commit *commit)

@@ -174,7 +174,7 @@ extern const char *const jobq__pgsql_client_options[];
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
-enum { PG_MAX_PARAMS = 28 };
+enum { PG_MAX_PARAMS = 30 };
 typedef struct {
     jobq__buf bytes;
     int count;

@@ -192,13 +192,19 @@ static int release_claim(sqlite_store *store, const queue_state *before, jobq_kv
 static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit, bool *notify)
 {
     queue_state queue;
+    int64_t has_changed = 0;
     int rc;
 
     commit->now_ms = jobq__clock_wall_ms();
     rc = read_state(store, commit->queue, /* create */ !commit->claim, commit->now_ms, &queue);
+    if (rc == 0 && commit->expected.key.p)
+        rc = jobq__sqlite_select_integer(
+            store, SQL_KEY_HAS_CHANGED,
+            ARGS(INTEGER(queue.id), BLOB(commit->expected.key), BLOB(commit->expected.value)),
+            &has_changed);
     if (rc < 0)
         return rc;
-    if (commit->claim && commit->claim != queue.claim) {
+    if (has_changed || (commit->claim && commit->claim != queue.claim)) {
         commit->result = JOBQ_COMMIT_CLAIM_LOST;
         return 0;
     }

@@ -47,6 +47,16 @@ FROM jobqueue_kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names)
 INSERT INTO jobqueue_kv (queue, name, value) VALUES [(:queue, :name, :value),]
 ON DUPLICATE KEY UPDATE value = VALUES(value);
 
+-- name: key_lock
+-- Locks the key whether or not it exists, at every isolation level.
+-- params: queue, name, value
+INSERT INTO jobqueue_kv (queue, name, value) VALUES (:queue, :name, :value)
+ON DUPLICATE KEY UPDATE value = value;
+
+-- name: key_has_value
+-- params: queue, name, value
+SELECT 1 FROM jobqueue_kv WHERE queue = :queue AND name = :name AND value = :value FOR UPDATE;
+
 -- name: keys_delete
 -- params: queue, names
 DELETE kv FROM jobqueue_kv kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names);

@@ -250,7 +250,8 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     must_fit bigint,
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
-    group_names bytea[], push_flags smallint[]
+    group_names bytea[], push_flags smallint[],
+    expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL
 ) RETURNS TABLE (result int, owner_id text, item int, summary bigint[])
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -275,6 +276,13 @@ BEGIN
         summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
     ELSIF must_fit > 0 AND @.remaining_capacity(queue_name, must_fit) < must_fit THEN
         summary := ARRAY[{EFULL}, @.now_ms()];
+    ELSIF expected_key IS NOT NULL THEN
+        -- Only an INSERT waits for a row that another transaction has inserted.
+        INSERT INTO @.kv AS k (queue, key, value) VALUES (queue_name, expected_key, expected_value)
+        ON CONFLICT (queue, key) DO UPDATE SET value = k.value WHERE k.value = expected_value;
+        IF NOT FOUND THEN
+            summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
+        END IF;
     END IF;
     IF summary IS NOT NULL THEN
         RETURN NEXT;

@@ -22,6 +22,10 @@ WHERE id = :queue;
 -- params: queue, key
 SELECT value FROM jobqueue_kv WHERE queue = :queue AND key = :key;
 
+-- name: key_has_changed
+-- params: queue, key, value
+SELECT count(*) FROM jobqueue_kv WHERE queue = :queue AND key = :key AND value <> :value;
+
 -- name: get_key_range
 -- params: queue, from, to
 SELECT key, value FROM jobqueue_kv WHERE queue = :queue AND key >= :from AND key < :to
