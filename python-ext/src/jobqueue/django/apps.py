@@ -13,6 +13,7 @@ from django.db.models.signals import post_migrate
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, default_task_backend, task_backends
 
 from ..tasks import set_default
+from ._git import exclude_sqlite_files
 from .backend import Backend
 
 
@@ -46,8 +47,14 @@ def _default_queue() -> Any:
 
 
 def _migrate_stores(using: str, **kwargs: Any) -> None:
-    """Creates or upgrades the tables that are written through Django's connection."""
+    """Creates or upgrades the tables that are written through Django's connection.
+
+    Also keeps an SQLite store out of git.
+    """
     for backend in task_backends.all():
-        if isinstance(backend, Backend) and backend.database == using and backend.in_transaction:
+        if not isinstance(backend, Backend) or backend.database != using:
+            continue
+        exclude_sqlite_files(backend.queue)
+        if backend.in_transaction:
             with backend.queue as queue:  # an open connection would block DROP DATABASE
                 queue.migrate()
