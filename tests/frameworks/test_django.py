@@ -684,6 +684,13 @@ def test_a_long_wait_sends_a_signal(project):
     )
 
 
+@on_sqlite
+def test_system_checks_do_not_open_the_store(project):
+    project.options["WORKER"] = {"processes": 2}
+    project.manage("check")
+    assert not Path(project.database["NAME"]).exists()
+
+
 def test_importing_jobqueue_does_not_import_django():
     script = "import jobqueue, sys; assert 'django' not in sys.modules"
     subprocess.run([sys.executable, "-c", script], check=True)
@@ -694,6 +701,7 @@ def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
     section = guide.split("\n## ")[1]
     environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     output = ""
+    subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
     for language, code in re.findall(r"^```(\w+).*?\n(.*?)^```", section, re.DOTALL | re.MULTILINE):
         if language == "python":  # its first line is a comment that names the file
             with open(tmp_path / code.split()[1], "a") as file:
@@ -702,6 +710,8 @@ def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
             command = ["bash", "-ec", code]
             output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
     assert output.splitlines()[-1] == "SUCCESSFUL Hello, Ada"
+    untracked = subprocess.check_output(["git", "status", "--short"], cwd=tmp_path, text=True)
+    assert "manage.py" in untracked and "sqlite3" not in untracked
 
 
 @on_sqlite

@@ -56,9 +56,9 @@ class DjangoWorker(Worker):
 
     _limits_per_child = True
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: Backend, queue: Queue | None = None) -> None:
         with setting("DSN"):
-            queue = backend.queue
+            queue = backend.queue if queue is None else queue
         with setting("WORKER"):
             super().__init__(queue, **backend.options.get("WORKER", {}))
         native = discover(backend.options.get("IMPORTS", ()))

@@ -200,11 +200,12 @@ class Backend(BaseTaskBackend):
         try:
             with setting("DSN"):
                 driver = self.queue.driver
-            worker = self.create_worker()
+            # A new worker reads from its store, and these checks precede almost every command.
+            worker = DjangoWorker(self, Queue("memory:"))
         except (ImproperlyConfigured, TypeError, ValueError) as error:
             report(checks.Error, "E003", str(error))
             return found
-        for name in getattr(worker, "unserved_queues", ()):
+        for name in worker.unserved_queues:
             key = "POOLS" if self.options.get("POOLS") else "QUEUES"
             report(checks.Warning, "W002", f'no worker serves the queue "{name}"; add it to {key}')
         connection = connections[self.database]
