@@ -85,6 +85,7 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
 int jobq__store_is_key_locked(jobq__store *store, jobq_slice queue, jobq_slice key);
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c);
+int jobq__store_attachments(jobq__store *store, jobq_attachments *a);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
 int jobq__store_advance_time(jobq__store *store, int64_t ms);
 

@@ -29,6 +29,7 @@ typedef struct {
 typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases;
+    int64_t suspensions; /* runs that ended to wait for a time, a signal or child jobs */
     int64_t stalls;  /* consecutive deliveries lost to an expired lease before the job started */
     int64_t snoozes; /* times postponed because no handler was registered */
     /* Tracks unknown_handler_timeout. The driver only stores the value, which may be negative:
@@ -204,6 +205,7 @@ typedef struct {
     const struct jobq_push *failure_hook;
     uint8_t op, reason;
     bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
+    bool awaits;         /* RETRY: the delay applies only while the job awaits an attachment */
     /* Output: 0, JOBQ_ELEASE (nothing changed) or JOBQ_EINVAL (the store rejected a value). */
     int result;
 } jobq_settlement;
@@ -413,6 +415,7 @@ enum { JOBQ_UPDATE_DEAD_RETRY = 0, JOBQ_UPDATE_DEAD_DELETE = 1 };
 typedef struct {
     int action;   /* JOBQ_UPDATE_DEAD_* */
     bool dry_run; /* compute the results without changing anything */
+    bool fresh;   /* a retry also deletes the job's attachments */
     const jobq_slice *ids;
     size_t count; /* at most max_batch */
     /* Output, one per id: 0 or JOBQ_ENOTFOUND (no such dead job). A retry can also give
@@ -671,6 +674,34 @@ typedef struct {
     jobq_queue_status status; /* after a successful commit that had a claim */
 } jobq_kv_commit;
 
+/* ---- attachments ----------------------------------------------------------------------------- */
+
+enum { JOBQ_ATTACHMENT_KEY_MAX = 255, JOBQ_ATTACHMENT_MAX_WRITES = 1024 };
+
+/* Atomically changes and then reads a job's attachments: an ordered map of opaque keys to opaque
+ * values, which is deleted with the job (doc/internals/driver-contract.md). */
+typedef struct {
+    jobq_slice queue, id;
+    /* If `worker` is present, the job must be reserved by it under `token`. */
+    jobq_slice worker;
+    jobq_lease_token token;
+    const jobq_kv *writes; /* distinct keys; an absent value deletes the key */
+    size_t write_count;
+    bool only_new; /* write nothing if one of the keys exists */
+    /* With a lease: the key that the job awaits from now on, unless that key exists. Absent = none.
+     * A later write of this key ends the wait; see jobq_settlement.awaits. */
+    jobq_slice awaited;
+    bool read; /* return all attachments */
+    jobq_batch *out;
+    /* Output. `result` is 0, or says why nothing was changed or read: JOBQ_ELEASE, JOBQ_EEXISTS
+     * (only_new) or JOBQ_ENOTFOUND (there is no such job, or a write found it done). */
+    int result;
+    jobq_slice awaited_value; /* present if the key `awaited` exists */
+    jobq_kv *items;           /* with `read`: in key order, allocated in `out` */
+    size_t item_count;
+    int64_t now_ms;
+} jobq_attachments;
+
 /* ---- opening --------------------------------------------------------------------------------- */
 
 /* A DSN option that is passed through to the client library. */
@@ -768,6 +799,7 @@ typedef struct jobq_driver {
     int (*diagnose)(void *store, jobq_diagnose_params *e);
     int (*kv_read)(void *store, jobq_kv_read *r);
     int (*kv_commit)(void *store, jobq_kv_commit *c);
+    int (*attachments)(void *store, jobq_attachments *a);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */

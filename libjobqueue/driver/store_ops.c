@@ -654,6 +654,11 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
 }
 
 /* Executes the application's statement only if the worker still owns its job. */
+int jobq__store_attachments(jobq__store *store, jobq_attachments *a)
+{
+    return CALL_DRIVER(store, attachments, a);
+}
+
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {
     int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX_BYTES);

@@ -18,6 +18,7 @@
 #include <jobqueue/schedule.h>
 #include <jobqueue/server.h>
 #include <jobqueue/statement.h>
+#include <jobqueue/steps.h>
 #include <jobqueue/worker.h>
 
 #endif

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Durable steps (doc/guides/steps.md). Every run of a job starts its handler from the top. A step
+ * whose outcome is stored returns that outcome instead of running again. Sleeps, waits for a signal
+ * and calls of child jobs are steps too.
+ *
+ * A step is identified by its name (1 to 128 bytes of UTF-8 without control characters) and its
+ * occurrence: how many steps of that name the run has begun before it.
+ *
+ * To suspend a job is to end its run without using a try, so that it continues later. Once a
+ * function has reported JOBQ_STEP_SUSPENDED, the handler should return. The job is then suspended
+ * whatever outcome it is settled with, and no further step can begin.
+ *
+ * The functions that take a job return 0, JOBQ_ELEASE if the lease is lost or the handler was
+ * interrupted, JOBQ_ELIMIT if a value or the job's steps are too large, JOBQ_EPAYLOAD, JOBQ_EINVAL
+ * or a store error. An error never discards stored steps. Calls on one job must not overlap.
+ */
+#ifndef JOBQUEUE_STEPS_H
+#define JOBQUEUE_STEPS_H
+
+#include <jobqueue/job.h>
+#include <jobqueue/queue.h>
+
+JOBQ_BEGIN_DECLS
+
+/* An encoded value. A NULL body is no value, which differs from an encoded nil. */
+typedef struct {
+    const void *body;
+    size_t n;
+    int format; /* JOBQ_FORMAT_* */
+} jobq_step_value;
+
+typedef enum {
+    JOBQ_STEP_RUNNING,   /* run the function; `value` is its last checkpoint, if it has one */
+    JOBQ_STEP_DONE,      /* `value` is the result */
+    JOBQ_STEP_FAILED,    /* see `error_class` and `error_message` */
+    JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
+    JOBQ_STEP_SUSPENDED  /* the job waits; the handler should return */
+} jobq_step_state;
+
+/* What a step has come to. Pointers are borrowed until the job is settled. */
+typedef struct {
+    jobq_step_state state;
+    size_t handle; /* identifies a running step to the functions below */
+    jobq_step_value value;
+    const char *error_class, *error_message; /* for a child job, the class is the reason */
+    const char *child_id;                    /* NULL unless this is the outcome of a child job */
+} jobq_step;
+
+/* ---- in a handler ---------------------------------------------------------------------------- */
+
+/* Begins a step. It is DONE or FAILED if its outcome is stored, SUSPENDED if the worker is
+ * stopping, and otherwise RUNNING. Only the first step of a run reads the store. @since 0.1 */
+JOBQ_API int jobq_job_step_begin(jobq_job *job, const char *name, jobq_step *step_out);
+/* Stores the cursor from which a RUNNING step continues in a later run. The step becomes SUSPENDED
+ * if the worker is stopping. @since 0.1 */
+JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor);
+/* Stores the result of a RUNNING step, which becomes DONE with a copy of it. @since 0.1 */
+JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result);
+/* Reports that the function of a RUNNING step threw. The failure becomes the step's outcome only if
+ * this run begins another step; otherwise the next attempt runs the function again. @since 0.1 */
+JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const char *error_class,
+                                  const char *error_message);
+
+/* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
+JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms,
+                            jobq_step *step_out);
+/* Takes the oldest unused signal of this name: DONE with its value, TIMED_OUT or SUSPENDED. The
+ * timeout (-1 = none) counts from when the first run reached this step. @since 0.1 */
+JOBQ_API int jobq_job_wait_for(jobq_job *job, const char *name, int64_t timeout_ms,
+                               jobq_step *step_out);
+/* Pushes `n` child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or
+ * FAILED with the error of the first child that failed. Unless it is SUSPENDED, children_out[i] is
+ * the outcome of the i-th child. A failure lasts as that of jobq_job_step_failed does; the next
+ * attempt repeats only the failed children. The default queue is the job's. @since 0.1 */
+JOBQ_API int jobq_job_call(jobq_job *job, const char *name, jobq_message *const *messages, size_t n,
+                           jobq_step *step_out, jobq_step *children_out);
+/* Returns true once a step of this run was SUSPENDED. @since 0.1 */
+JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
+
+/* ---- outside a handler ----------------------------------------------------------------------- */
+
+/* Stores a signal for the job, before or during its wait. Returns 0, JOBQ_ENOTFOUND if the job is
+ * unknown or done, JOBQ_ELIMIT, JOBQ_EPAYLOAD, JOBQ_EINVAL or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
+                               jobq_step_value value);
+
+typedef enum {
+    JOBQ_STEP_KIND_FUNCTION,
+    JOBQ_STEP_KIND_SLEEP,
+    JOBQ_STEP_KIND_WAIT,
+    JOBQ_STEP_KIND_CALL,
+    JOBQ_STEP_KIND_SIGNAL /* not a step, but a signal that no wait has taken yet */
+} jobq_step_kind;
+
+/* A stored step. Times are on the store's clock, and 0 if they do not apply. */
+typedef struct {
+    const char *name;
+    int64_t occurrence;
+    jobq_step_kind kind;
+    jobq_step step; /* SUSPENDED while the job waits for it. A call's value lists the results */
+    int64_t started_at_ms, ended_at_ms;
+    int64_t due_at_ms;   /* when a sleep ends or a wait times out */
+    const char *flow_id; /* the flow whose members are a call's children, or NULL */
+} jobq_step_info;
+
+/* Calls `visit` for each stored step of the job, in the order in which they began. The argument is
+ * borrowed during the call. Returns 0, JOBQ_ENOTFOUND or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_steps(jobq_queue *queue, const char *id,
+                              void (*visit)(const jobq_step_info *info, void *user_data),
+                              void *user_data);
+/* These return static names, such as "timed_out" and "sleep". @since 0.1 */
+JOBQ_API const char *jobq_step_state_name(jobq_step_state state);
+JOBQ_API const char *jobq_step_kind_name(jobq_step_kind kind);
+
+JOBQ_END_DECLS
+#endif
