@@ -153,7 +153,7 @@ static int apply_to_selected(jobq__request *request, bulk_action *bulk)
         ids[i] = bulk->ids[i];
     bulk->id_count = 0;
     affected = bulk->retries ? jobq_queue_retry_dead_ids(request->queue, ids, n,
-                                                         /* dry_run */ false, results)
+                                                         /* flags */ 0, results)
                              : jobq_queue_delete_dead_ids(request->queue, ids, n,
                                                           /* dry_run */ false, results);
     if (affected < 0)

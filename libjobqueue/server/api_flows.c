@@ -170,7 +170,7 @@ static int retry_flow(jobq__request *request)
                                   "them as a group of dead jobs, or run \"jobqueue retry %s\"",
                                   MAX_RETRIED_JOBS, status.id);
     rc = jobq_queue_retry_dead_ids(request->queue, &request->segment, 1,
-                                   /* dry_run */ false, /* results */ NULL);
+                                   /* flags */ 0, /* results */ NULL);
     if (rc < 0)
         return (int)rc;
     jobq__json_int(request->json, "affected", rc);

@@ -344,7 +344,7 @@ static int update_dead_job(jobq__request *request, bool retries)
 
     if (state < 0)
         return state;
-    rc = retries ? jobq_queue_retry_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result)
+    rc = retries ? jobq_queue_retry_dead_ids(request->queue, &id, 1, /* flags */ 0, &result)
                  : jobq_queue_delete_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);

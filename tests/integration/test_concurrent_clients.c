@@ -231,8 +231,7 @@ static void run_admin_operations(pool *p, int client_index)
             assert_ok(jobq_queue_delete_dead(p->queue, NULL, /* dry_run */ false, NULL, NULL));
             break;
         default:
-            assert_ok(
-                jobq_queue_retry_dead(p->queue, NULL, /* dry_run */ false, &skipped, NULL, NULL));
+            assert_ok(jobq_queue_retry_dead(p->queue, NULL, /* flags */ 0, &skipped, NULL, NULL));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }
@@ -721,7 +720,7 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
     while ((requested_ms = jobq__clock_wall_ms()) < deadline_ms + after_ms)
         usleep(500);
     if (abort_on_error(jobq_queue_retry_dead_ids(p->queue, &id, 1,
-                                                 /* dry_run */ false, NULL)) == 0) {
+                                                 /* flags */ 0, NULL)) == 0) {
         assert_true(jobq__clock_wall_ms() >= deadline_ms);
         return false;
     }

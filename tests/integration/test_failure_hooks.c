@@ -376,7 +376,7 @@ static void test_hook_runs_after_manual_retry(void **state)
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(p->queue, ids, 1,
-                                                         /* dry_run */ false, NULL)),
+                                                         /* flags */ 0, NULL)),
                      1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "failed_by_handler", id);

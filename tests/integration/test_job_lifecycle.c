@@ -228,7 +228,7 @@ static void test_retry_dead_job(void **state)
         assert_string_equal(message, "it went wrong");
         jobq_info_free(info);
         assert_int_equal(jobq_queue_retry_dead_ids(p->queue, ids, 1,
-                                                   /* dry_run */ false, NULL),
+                                                   /* flags */ 0, NULL),
                          1);
         assert_int_equal(strncmp(summarize_job(p, id), "ready - 0 0 0:", 14), 0);
         assert_int_equal(job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
@@ -288,7 +288,7 @@ static void test_undecodable_job_is_buried(void **state)
         assert_code(jobq_info_check(info), JOBQ_EPAYLOAD);
         jobq_info_free(info);
         assert_int_equal(jobq_queue_retry_dead_ids(p->queue, ids, 1,
-                                                   /* dry_run */ false, NULL),
+                                                   /* flags */ 0, NULL),
                          1);
     }
 }

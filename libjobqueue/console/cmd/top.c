@@ -230,7 +230,7 @@ static void retry_dead(top_view *t, const char *queue)
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
     int64_t skipped = 0;
     int64_t done = jobq_queue_retry_dead(t->cli->queue, &filter,
-                                         /* dry_run */ false, &skipped, NULL, NULL);
+                                         /* flags */ 0, &skipped, NULL, NULL);
 
     if (done < 0)
         set_error_status(t);

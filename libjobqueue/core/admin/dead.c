@@ -72,8 +72,7 @@ int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, 
 
 typedef struct {
     jobq_queue *queue;
-    int action; /* JOBQ_UPDATE_DEAD_* */
-    bool dry_run;
+    jobq_update_dead_params update; /* without the ids */
     int (*progress)(void *user_data, int64_t done);
     void *user_data;
     int64_t done, skipped;
@@ -98,12 +97,11 @@ int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
 /* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
 static int apply_to_ids(const bulk_action *bulk, const jobq_slice *ids, size_t n, int *results)
 {
-    jobq_update_dead_params params = {.action = bulk->action,
-                                      .dry_run = bulk->dry_run,
-                                      .ids = ids,
-                                      .count = n,
-                                      .results = results};
+    jobq_update_dead_params params = bulk->update;
 
+    params.ids = ids;
+    params.count = n;
+    params.results = results;
     return jobq__store_update_dead(bulk->queue->store, &params);
 }
 
@@ -157,8 +155,7 @@ static int apply_to_flows(bulk_action *bulk, const id_entry *list, size_t n, int
 
         if (list[i].duplicate || !is_flow(&list[i]))
             continue;
-        affected = jobq__flow_update_dead(bulk->queue, jobq__slice_text(list[i].id), bulk->action,
-                                          bulk->dry_run);
+        affected = jobq__flow_update_dead(bulk->queue, jobq__slice_text(list[i].id), bulk->update);
         if (affected < 0)
             return (int)affected;
         bulk->done += affected;
@@ -194,10 +191,22 @@ static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, 
     return rc;
 }
 
-static int64_t update_by_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
-                             bool dry_run, int *results)
+static jobq_update_dead_params retry_with(unsigned flags)
 {
-    bulk_action bulk = {.queue = queue, .action = action, .dry_run = dry_run};
+    return (jobq_update_dead_params){.action = JOBQ_UPDATE_DEAD_RETRY,
+                                     .dry_run = flags & JOBQ_RETRY_DRY_RUN,
+                                     .fresh = flags & JOBQ_RETRY_FRESH};
+}
+
+static jobq_update_dead_params deletion(bool dry_run)
+{
+    return (jobq_update_dead_params){.action = JOBQ_UPDATE_DEAD_DELETE, .dry_run = dry_run};
+}
+
+static int64_t update_by_ids(jobq_queue *queue, jobq_update_dead_params update,
+                             const char *const *ids, size_t n, int *results)
+{
+    bulk_action bulk = {.queue = queue, .update = update};
     id_entry *list;
     int rc = 0;
 
@@ -212,16 +221,16 @@ static int64_t update_by_ids(jobq_queue *queue, int action, const char *const *i
     return rc < 0 ? rc : bulk.done;
 }
 
-int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n, bool dry_run,
-                                  int *results)
+int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                  unsigned flags, int *results)
 {
-    return update_by_ids(queue, JOBQ_UPDATE_DEAD_RETRY, ids, n, dry_run, results);
+    return update_by_ids(queue, retry_with(flags), ids, n, results);
 }
 
 int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                    bool dry_run, int *results)
 {
-    return update_by_ids(queue, JOBQ_UPDATE_DEAD_DELETE, ids, n, dry_run, results);
+    return update_by_ids(queue, deletion(dry_run), ids, n, results);
 }
 
 /* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
@@ -248,15 +257,12 @@ static int apply_to_page(void *context, const jobq_batch *batch)
     return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
 }
 
-static int64_t update_by_filter(jobq_queue *queue, int action, const jobq_filter *filter,
-                                bool dry_run, int64_t *skipped_out,
+static int64_t update_by_filter(jobq_queue *queue, jobq_update_dead_params update,
+                                const jobq_filter *filter, int64_t *skipped_out,
                                 int (*progress)(void *user_data, int64_t done), void *user_data)
 {
-    bulk_action bulk = {.queue = queue,
-                        .action = action,
-                        .dry_run = dry_run,
-                        .progress = progress,
-                        .user_data = user_data};
+    bulk_action bulk = {
+        .queue = queue, .update = update, .progress = progress, .user_data = user_data};
     jobq_list_params listing;
     int rc;
 
@@ -275,17 +281,15 @@ static int64_t update_by_filter(jobq_queue *queue, int action, const jobq_filter
     return bulk.done;
 }
 
-int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, unsigned flags,
                               int64_t *skipped_out, int (*progress)(void *user_data, int64_t done),
                               void *user_data)
 {
-    return update_by_filter(queue, JOBQ_UPDATE_DEAD_RETRY, filter, dry_run, skipped_out, progress,
-                            user_data);
+    return update_by_filter(queue, retry_with(flags), filter, skipped_out, progress, user_data);
 }
 
 int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                int (*progress)(void *user_data, int64_t done), void *user_data)
 {
-    return update_by_filter(queue, JOBQ_UPDATE_DEAD_DELETE, filter, dry_run, NULL, progress,
-                            user_data);
+    return update_by_filter(queue, deletion(dry_run), filter, NULL, progress, user_data);
 }

@@ -154,10 +154,10 @@ static void catch_up_queues(const dead_walk *walk)
     jobq__error_clear();
 }
 
-int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run)
+int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, jobq_update_dead_params update)
 {
     jobq_flow_status status = {0};
-    dead_walk walk = {.store = queue->store, .id = id, .update = {.dry_run = dry_run}};
+    dead_walk walk = {.store = queue->store, .id = id, .update = update};
     int rc = jobq__flow_find(queue, id, &status);
 
     if (rc == JOBQ_ENOTFOUND)
@@ -165,9 +165,9 @@ int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, int action, boo
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     walk.home = jobq__slice_text(status.queue);
-    walk.skips_members = action == JOBQ_UPDATE_DEAD_RETRY && (status.state == JOBQ_FLOW_CANCELLED ||
-                                                              status.state == JOBQ_FLOW_ABANDONED);
-    walk.update.action = action;
+    walk.skips_members =
+        update.action == JOBQ_UPDATE_DEAD_RETRY &&
+        (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
     do {
         jobq__txn txn;
 
@@ -177,7 +177,7 @@ int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, int action, boo
     } while (rc > 0);
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
-    if (walk.affected > 0 && !dry_run)
+    if (walk.affected > 0 && !update.dry_run)
         catch_up_queues(&walk);
     return walk.affected;
 }

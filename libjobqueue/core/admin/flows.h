@@ -29,9 +29,9 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
 /* Implements jobq_queue_cancel for a flow id. */
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
-/* Applies a JOBQ_UPDATE_DEAD_* action to the dead jobs of a flow. Returns the number of affected
+/* Applies `update`, which has no ids, to the dead jobs of a flow. Returns the number of affected
  * jobs, which is 0 if there is no such flow, or an error code. */
-int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run);
+int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, jobq_update_dead_params update);
 
 /* ---- flow_health.c --------------------------------------------------------------------------- */
 

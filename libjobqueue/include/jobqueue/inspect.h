@@ -168,6 +168,12 @@ typedef struct {
 JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit,
                              const char *after, jobq_list **list_out);
 
+/* The `flags` of a retry. */
+enum {
+    JOBQ_RETRY_DRY_RUN = 1,
+    JOBQ_RETRY_FRESH = 2 /* discard the job's stored steps and signals (steps.h) */
+};
+
 /* These retry or delete the `n` dead jobs in `ids`. Each job is changed atomically, and jobs in
  * other states are never affected. A dry run only reports what would happen.
  * `results` (may be NULL) receives one code for each id:
@@ -180,7 +186,7 @@ JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_
  * The id of a flow stands for all of its dead jobs. Returns the number of affected jobs or an error
  * code. */
 JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
-                                           bool dry_run, int *results);
+                                           unsigned flags, int *results);
 JOBQ_API int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                             bool dry_run, int *results);
 /* Summarises the `results` of the two functions above as one error, whose message gives the
@@ -200,7 +206,7 @@ JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids,
  *
  * `progress` (may be NULL) is called after each page. If it returns non-zero, the call stops and
  * fails with JOBQ_ECALLBACK. */
-JOBQ_API int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+JOBQ_API int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, unsigned flags,
                                        int64_t *skipped_out,
                                        int (*progress)(void *user_data, int64_t done),
                                        void *user_data);

@@ -107,18 +107,17 @@ static void resolves_dead_jobs_by_id(void **state)
     {
         const char *const ids[] = {id, "unknown", ""};
 
-        assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3,
-                                                             /* dry_run */ true, results)),
-                         1);
+        assert_int_equal(
+            assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3, JOBQ_RETRY_DRY_RUN, results)), 1);
         assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* a dry run changes nothing */
         assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 3,
-                                                             /* dry_run */ false, results)),
+                                                             /* flags */ 0, results)),
                          1);
         assert_int_equal(results[0], 0);
         assert_int_equal(results[1], JOBQ_ENOTFOUND);
         assert_int_equal(results[2], JOBQ_ENOTFOUND);
         assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, 1,
-                                                             /* dry_run */ false, results)),
+                                                             /* flags */ 0, results)),
                          0); /* the job is no longer dead */
         job = reserve(queue);
         assert_string_equal(jobq_job_id(job), id);
@@ -165,7 +164,7 @@ static void resolves_repeated_id_once(void **state)
         assert_int_equal(results[i], i != 0 && first ? JOBQ_ENOTFOUND : 0);
     }
     assert_int_equal(assert_ok(jobq_queue_retry_dead_ids(queue, ids, JOBS,
-                                                         /* dry_run */ false, NULL)),
+                                                         /* flags */ 0, NULL)),
                      0);
 }
 
@@ -192,17 +191,17 @@ static void resolves_dead_jobs_by_filter(void **state)
         jobq_job_free(job);
     }
     push(queue, "n", "unique", "k", NULL);
-    assert_int_equal(assert_ok(jobq_queue_retry_dead(queue, &filter,
-                                                     /* dry_run */ true, &skipped, NULL, NULL)),
-                     JOBS);
+    assert_int_equal(
+        assert_ok(jobq_queue_retry_dead(queue, &filter, JOBQ_RETRY_DRY_RUN, &skipped, NULL, NULL)),
+        JOBS);
     assert_int_equal(skipped, 1);
-    assert_code(jobq_queue_retry_dead(queue, &filter, /* dry_run */ false, NULL,
-                                      abort_after_first_page, NULL),
-                JOBQ_ECALLBACK);
+    assert_code(
+        jobq_queue_retry_dead(queue, &filter, /* flags */ 0, NULL, abort_after_first_page, NULL),
+        JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
                      JOBS + 1 - 499); /* one page of 500, minus the job with the key conflict */
     assert_int_equal(assert_ok(jobq_queue_retry_dead(queue, &filter,
-                                                     /* dry_run */ false, &skipped, NULL, NULL)),
+                                                     /* flags */ 0, &skipped, NULL, NULL)),
                      JOBS - 499);
     assert_int_equal(skipped, 1);
     assert_int_equal(stat(queue, JOBQ_STAT_READY), JOBS + 1);

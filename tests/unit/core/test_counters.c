@@ -159,7 +159,7 @@ static void preserves_enqueue_time(void **state)
     expect_pushed_at(queue, pushed_at, 120000, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     ids[0] = id;
     assert_int_equal(assert_ok((int)jobq_queue_retry_dead_ids(queue, ids, 1,
-                                                              /* dry_run */ false, NULL)),
+                                                              /* flags */ 0, NULL)),
                      1);
     expect_pushed_at(queue, pushed_at, 180000, JOBQ_OUTCOME_DONE);
 }

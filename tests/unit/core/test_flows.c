@@ -199,7 +199,7 @@ static size_t count_keys(const char *name, jobq__key_kind kind)
 
 static int64_t retry_dead(void)
 {
-    return jobq_queue_retry_dead_ids(queue, &(const char *){id}, 1, false, NULL);
+    return jobq_queue_retry_dead_ids(queue, &(const char *){id}, 1, /* flags */ 0, NULL);
 }
 
 static int64_t delete_dead(void)
@@ -442,7 +442,8 @@ static void test_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
     assert_runs("catch finally");
     assert_int_equal(retry_dead(), 1);
     assert_runs("catch");
-    assert_int_equal(jobq_queue_retry_dead_ids(queue, &(const char *){member}, 1, false, NULL), 1);
+    assert_int_equal(
+        jobq_queue_retry_dead_ids(queue, &(const char *){member}, 1, /* flags */ 0, NULL), 1);
     assert_runs("");
     assert_status("cancelled 0 0 0 1");
 }

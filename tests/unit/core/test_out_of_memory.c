@@ -204,7 +204,7 @@ static int64_t inspect_jobs(fixture *f)
 
 static int64_t retry_dead_jobs(fixture *f)
 {
-    return jobq_queue_retry_dead(f->queue, NULL, /* dry_run */ true, NULL, NULL, NULL);
+    return jobq_queue_retry_dead(f->queue, NULL, JOBQ_RETRY_DRY_RUN, NULL, NULL, NULL);
 }
 
 /* The rate changes with every call, so that there is always something to write. */
