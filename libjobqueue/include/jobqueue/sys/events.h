@@ -3,8 +3,8 @@
  * Worker events for a binding's listeners.
  *
  * The binding itself emits worker.starting, worker.stopping, child.*, job.processing,
- * job.processed, job.released, job.exception and (on JOBQ_STEP_HOOK) job.failed. jobq_worker_next
- * delivers the following events, in order and at most once:
+ * job.processed, job.released, job.suspended, job.exception and (on JOBQ_STEP_HOOK) job.failed.
+ * jobq_worker_next delivers the following events, in order and at most once:
  *
  *     event             job   data
  *     looping           -     none; before each job, and while idle at the interval of the
@@ -43,6 +43,7 @@ JOBQ_BEGIN_DECLS
     X("job.processing", "child")            \
     X("job.processed", "child")             \
     X("job.released", "child")              \
+    X("job.suspended", "child")             \
     X("job.exception", "child")             \
     X("job.retrying", "next free child")    \
     X("job.timed_out", "next free child")   \
