@@ -61,6 +61,7 @@ static const int8_t counter_of[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_UNKNOWN_NAME] = JOBQ__COUNT_REQUEUED,
     [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = JOBQ__COUNT_REQUEUED,
     [JOBQ_OUTCOME_UNSTARTED] = JOBQ__COUNT_REQUEUED,
+    [JOBQ_OUTCOME_SUSPENDED] = -1,
 };
 
 static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
@@ -86,11 +87,12 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
 
     jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, disposition);
     jobq__queue_flush_due_metrics(queue);
-    queue->counters[counter_of[outcome]]++;
+    if (counter_of[outcome] >= 0)
+        queue->counters[counter_of[outcome]]++;
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
     else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
-             outcome != JOBQ_OUTCOME_RELEASED)
+             outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
@@ -353,6 +355,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
     access->store = res->queue->store;
+    access->lease_ms = res->lease_ms;
     access->worker = jobq__slice_text(res->worker_id);
     return 0;
 }

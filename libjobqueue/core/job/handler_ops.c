@@ -79,10 +79,14 @@ static int set_result(jobq_job *job, bool is_error, const void *p, size_t n)
     return job->result.failed ? jobq__error_nomem() : 0;
 }
 
+int64_t jobq__job_max_result(const jobq_job *job)
+{
+    return job && job->max_result > 0 ? job->max_result : DEFAULT_MAX_RESULT_BYTES;
+}
+
 int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
 {
-    const int64_t max_size =
-        job && job->max_result > 0 ? job->max_result : DEFAULT_MAX_RESULT_BYTES;
+    const int64_t max_size = jobq__job_max_result(job);
     int rc;
 
     jobq__error_clear();
@@ -137,16 +141,21 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
+int jobq__job_check_uninterrupted(const jobq_job *job)
+{
+    if (jobq__job_interruption(job) == JOBQ_INTERRUPT_NONE)
+        return 0;
+    return jobq__error_set_subject(
+        JOBQ_ELEASE, job->id, strlen(job->id),
+        "job \"%s\" has timed out or was stopped and cannot start a statement or step", job->id);
+}
+
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     int rc = check_reserved(job);
 
-    if (rc < 0)
+    if (rc < 0 || (rc = jobq__job_check_uninterrupted(job)) < 0)
         return rc;
-    if (jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE)
-        return jobq__error_set_subject(
-            JOBQ_ELEASE, job->id, strlen(job->id),
-            "job \"%s\" has timed out or was stopped and cannot start a statement", job->id);
     if (!job->ops->acquire_store)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job has no access to the store");
     jobq__batch_reset(&job->scratch);
@@ -217,6 +226,9 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
     const jobq_statement *statement = NULL;
     int rc;
 
+    if (job && job->suspended)
+        return jobq__error_set(JOBQ_EINVAL, "job \"%s\" is suspended and cannot be completed",
+                               job->id);
     if ((rc = jobq__placeholders_check(placeholders)) < 0 ||
         (rc = jobq__job_acquire_store(job, &access)) < 0)
         return rc;

@@ -6,6 +6,7 @@
  */
 #include "core/job/job.h"
 
+#include <jobqueue/steps.h>
 #include <jobqueue/sys/worker.h>
 #include <string.h>
 
@@ -236,15 +237,51 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     return 0;
 }
 
+/* A suspension replaces whatever the handler does afterwards, and nothing else suspends a job. */
+static void apply_suspension(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
+{
+    static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
+
+    if (job->suspended) {
+        const int64_t left_ms =
+            job->suspended_for_ms - (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
+
+        *outcome = JOBQ_OUTCOME_SUSPENDED;
+        *delay_ms = left_ms > 0 ? left_ms : 0;
+        job->job_error = (jobq__job_error){0};
+    } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
+        *outcome = JOBQ_OUTCOME_FAILED;
+        jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);
+    }
+}
+
+/* Recording the outcome makes it survive the death of a child process. */
+void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
+{
+    if (job->suspended)
+        return;
+    job->suspended = true;
+    job->suspended_mono_us = jobq__clock_mono_us();
+    job->suspended_for_ms = delay_ms;
+    jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, /* delay_ms */ -1);
+}
+
+bool jobq_job_is_suspended(const jobq_job *job)
+{
+    return job && job->suspended;
+}
+
 int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
 
     jobq__error_clear();
     rc = check_settle_args(job, outcome, delay_ms);
-    if (rc == 0 && job->ops->record_outcome)
-        job->ops->record_outcome(job, outcome, delay_ms);
-    return rc;
+    if (rc < 0 || !job->ops->record_outcome)
+        return rc;
+    apply_suspension(job, &outcome, &delay_ms);
+    job->ops->record_outcome(job, outcome, delay_ms);
+    return 0;
 }
 
 int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
@@ -255,6 +292,8 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     rc = check_settle_args(job, outcome, delay_ms);
     if (rc < 0)
         return rc;
+    job->handler_outcome = outcome;
+    apply_suspension(job, &outcome, &delay_ms);
     rc = job->ops->settle(job, outcome, delay_ms);
     if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
         job->settled = true;
@@ -340,6 +379,9 @@ jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
     const int interruption = jobq__job_interruption(job);
     char message[128];
 
+    if (jobq_job_is_suspended(job) &&
+        (outcome == JOBQ_OUTCOME_DONE || outcome == JOBQ_OUTCOME_FAILED))
+        return JOBQ_OUTCOME_SUSPENDED;
     if (interruption == JOBQ_INTERRUPT_NONE ||
         (outcome != JOBQ_OUTCOME_DONE && outcome != JOBQ_OUTCOME_FAILED &&
          outcome != JOBQ_OUTCOME_EXITED))
@@ -379,6 +421,7 @@ void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposit
         .delay_ms = disposition->delay_ms,
         .keep_ms = disposition->keep_ms,
         .keep_tombstone = disposition->keep_tombstone,
+        .awaits = disposition->awaits,
         .counters = disposition->counters,
     };
 }

@@ -20,6 +20,7 @@
 typedef struct {
     jobq__store *store;
     jobq_slice worker; /* id of the worker that reserved the job */
+    int64_t lease_ms;  /* the worker's option `lease` */
     int result;        /* return code of the operation, set before the access is released */
 } jobq__job_store_access;
 
@@ -69,13 +70,17 @@ struct jobq_job {
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
     int result_format;
-    jobq__buf note, result; /* `result` is the body, or the reason why it cannot be stored */
-    jobq_batch scratch;     /* memory that the caller borrows until the next call */
-    char fingerprint[65];   /* computed on first use */
-    bool cooperative;       /* see jobq_job_set_cooperative */
-    bool settled;           /* the attempt has ended with the outcome below */
-    bool lease_lost;        /* the store rejected the settlement because the lease was lost */
+    jobq__buf note, result;       /* `result` is the body, or the reason why it cannot be stored */
+    jobq_batch scratch;           /* memory that the caller borrows until the next call */
+    char fingerprint[65];         /* computed on first use */
+    bool cooperative;             /* see jobq_job_set_cooperative */
+    jobq_outcome handler_outcome; /* set before ops->settle; a suspension does not replace it */
+    bool settled;                 /* the attempt has ended with the outcome below */
+    bool lease_lost;              /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;
+    struct jobq__steps *steps; /* in the arena; NULL until the first step (core/steps/run.h) */
+    bool suspended;            /* the run has ended at a step, whatever the handler does next */
+    int64_t suspended_mono_us, suspended_for_ms;
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
@@ -87,6 +92,11 @@ int jobq__job_check_open(const jobq_job *job, int code);
 int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */
 /* JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume the interruption. */
 int jobq__job_interruption(const jobq_job *job);
+/* Returns JOBQ_ELEASE if the handler was interrupted, and otherwise 0. */
+int jobq__job_check_uninterrupted(const jobq_job *job);
+/* Ends the run: the job will continue after `delay_ms`. Only the first call has an effect. */
+void jobq__job_suspend(jobq_job *job, int64_t delay_ms);
+int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
  * `out` is empty if there is nothing to store or memory ran out. */
 void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);

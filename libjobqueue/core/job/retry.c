@@ -28,7 +28,7 @@ bool jobq__outcome_was_started(jobq_outcome outcome)
 
 bool jobq__job_was_attempted(const jobq_counters *counters)
 {
-    return counters->failures || counters->crashes || counters->releases;
+    return counters->failures || counters->crashes || counters->releases || counters->suspensions;
 }
 
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
@@ -36,6 +36,8 @@ bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *sett
     if (outcome == JOBQ_OUTCOME_DONE)
         return settlement->keep_ms > 0 && !settlement->keep_tombstone;
     if (outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
+        return settlement->op == JOBQ_OP_DEAD;
+    if (outcome == JOBQ_OUTCOME_SUSPENDED)
         return settlement->op == JOBQ_OP_DEAD;
     return outcome != JOBQ_OUTCOME_UNSTARTED;
 }
@@ -174,6 +176,8 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     }
     if (!started) /* retry_until does not apply to the first attempt */
         return JOBQ__START_RUN;
+    if (counters->suspensions) /* it may continue an attempt; see enforce_deadline */
+        now_ms = 0;
     /* Limits are normally enforced when an attempt ends. This check catches crashes that the store
      * counted when it requeued a dead worker's jobs, and limits that have been lowered since. */
     if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
@@ -203,7 +207,7 @@ static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *
     out->op = JOBQ_OP_DEAD;
     out->reason = (uint8_t)reason;
     out->delay_ms = 0;
-    out->keep_tombstone = false;
+    out->keep_tombstone = out->awaits = false;
     out->keep_ms = policy->keep_dead_ms;
     if (out->keep_ms > 0)
         out->keep_ms = max_ms(out->keep_ms,
@@ -337,6 +341,26 @@ static void decide_release(decision *d)
         schedule_retry(d, d->end->delay_ms);
 }
 
+static void decide_suspension(decision *d)
+{
+    reset_streaks(d);
+    d->out->counters.suspensions++;
+    d->out->awaits = true;
+    schedule_retry(d, d->end->delay_ms);
+}
+
+/* retry_until does not end an attempt that continues after a suspension. The counters do not show
+ * whether a start is such a continuation, so a retry that would start too late is refused here. */
+static void enforce_deadline(decision *d)
+{
+    const jobq__disposition *out = d->out;
+
+    if (out->counters.suspensions && out->op == JOBQ_OP_RETRY && !out->awaits &&
+        jobq__outcome_was_started(d->end->outcome) && d->end->outcome != JOBQ_OUTCOME_LEASE_LOST &&
+        is_past(d->policy->retry_until_at_ms, d->now_ms + out->delay_ms))
+        bury(d, JOBQ__REASON_DEADLINE_PASSED);
+}
+
 static void decide_requeue(decision *d)
 {
     d->out->op = JOBQ_OP_REQUEUE;
@@ -401,6 +425,7 @@ static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
     [JOBQ_OUTCOME_UNKNOWN_NAME] = decide_unknown,
     [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = decide_unknown,
     [JOBQ_OUTCOME_UNSTARTED] = decide_requeue,
+    [JOBQ_OUTCOME_SUSPENDED] = decide_suspension,
 };
 
 void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
@@ -415,6 +440,7 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
         deciders[end->outcome](&d);
     else
         decide_requeue(&d);
+    enforce_deadline(&d);
     if (end->cancelled && out->op != JOBQ_OP_DONE)
         bury(&d, JOBQ__REASON_CANCELLED);
 }

@@ -62,6 +62,7 @@ typedef struct {
     uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */
     int64_t delay_ms, keep_ms;
     bool keep_tombstone;    /* keep only the job's id, for deduplication */
+    bool awaits;            /* RETRY: a signal or the end of child jobs ends the delay */
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
@@ -95,7 +96,7 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
 /* Returns false for outcomes that are determined before the handler starts. */
 bool jobq__outcome_was_started(jobq_outcome outcome);
-/* Whether an attempt of the job has ended since it was pushed or retried manually. */
+/* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
 /* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
  * history. */

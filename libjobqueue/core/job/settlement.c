@@ -104,6 +104,7 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .delay_ms = disposition->delay_ms,
                              .keep_ms = disposition->keep_ms,
                              .keep_tombstone = disposition->keep_tombstone,
+                             .awaits = disposition->awaits,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
     if (out->op == JOBQ_OP_BLOCK)

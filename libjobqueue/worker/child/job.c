@@ -165,7 +165,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         if (!is_failure_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
-    result.after_exit = retire_if_unsafe(worker, job, outcome);
+    result.after_exit = retire_if_unsafe(worker, job, job->handler_outcome);
     jobq__child_check_stdio(worker);
     jobq__child_check_limits(worker, result.ended_mono_ms);
     if (!jobq__job_error_is_empty(&job->job_error)) {

@@ -180,6 +180,7 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
                                "child process will be replaced after this job",
                                job->id);
     access->store = worker->queue->store;
+    access->lease_ms = worker->run_conf->s.lease_ms;
     access->worker = jobq__slice_text(worker->shared.control_block->worker_id);
     if (is_open(worker) && !connection->opened_by_library) /* opened by the application */
         return 0;

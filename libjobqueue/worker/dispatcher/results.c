@@ -265,7 +265,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         describe_death(slot, text, sizeof(text));
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
-        outcome != JOBQ_OUTCOME_RELEASED)
+        outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)
         set_error(slot, inflight, text);
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;

@@ -175,7 +175,8 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     jobq__inflight *inflight = state->current;
 
     set_timer(state, 0);
-    stop_if_unsafe(state, outcome);
+    stop_if_unsafe(state, outcome == JOBQ_OUTCOME_SUSPENDED ? scheduler->worker->job.handler_outcome
+                                                            : outcome);
     jobq__heartbeat_stop(state->heartbeat);
     state->heartbeat = NULL;
     state->current = NULL;
@@ -295,6 +296,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
         return rc;
     access->store = state->scheduler->store;
     access->worker = state->scheduler->id;
+    access->lease_ms = state->scheduler->settings->lease_ms;
     return 0;
 }
 

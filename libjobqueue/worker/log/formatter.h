@@ -54,7 +54,7 @@ struct jobq__logger {
     char timestamp[32];
     /* The current one-second window: its start, the jobs that did not fail, and how many of those
      * were summarized instead of logged. */
-    int64_t window_ms, window_jobs, summarized, summarized_released;
+    int64_t window_ms, window_jobs, summarized, summarized_released, summarized_suspended;
     bool busy; /* the previous window had too many jobs to log each one */
 };
 

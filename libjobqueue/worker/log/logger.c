@@ -191,6 +191,7 @@ static const label outcomes[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_UNKNOWN_NAME] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_UNSTARTED] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_SUSPENDED] = {"Suspended", "suspended", false},
 };
 
 static const label cancelled = {"Cancelled", "cancelled", true};
@@ -242,8 +243,9 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
     logger->window_jobs++;
     if (logger->mode == JOBQ__LOG_SUMMARY ||
         (logger->mode == JOBQ__LOG_AUTO && (logger->busy || logger->window_jobs > BUSY_LINES))) {
-        *(kind == &outcomes[JOBQ_OUTCOME_RELEASED] ? &logger->summarized_released
-                                                   : &logger->summarized) += 1;
+        *(kind == &outcomes[JOBQ_OUTCOME_RELEASED]    ? &logger->summarized_released
+          : kind == &outcomes[JOBQ_OUTCOME_SUSPENDED] ? &logger->summarized_suspended
+                                                      : &logger->summarized) += 1;
         return true;
     }
     return false;
@@ -266,16 +268,18 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
     write_line(logger, &logger->out);
 }
 
-/* Released jobs get a separate summary, so that a release loop does not look like progress. */
+/* Each outcome has its own summary, so that a release loop does not look like progress. */
 static void log_summary(jobq__logger *logger, const label *kind, int64_t n, int64_t span_ms)
 {
+    const int64_t total =
+        logger->summarized + logger->summarized_released + logger->summarized_suspended;
+
     if (n == 0)
         return;
     jobq__text_timestamp(logger);
     jobq__buf_addf(&logger->line, "%s: %lld %sjob%s in %.1f s", kind->verb, (long long)n,
-                   logger->summarized + logger->summarized_released < logger->window_jobs ? "more "
-                                                                                          : "",
-                   jobq__plural(n), (double)(span_ms < 1 ? 1 : span_ms) / 1000);
+                   total < logger->window_jobs ? "more " : "", jobq__plural(n),
+                   (double)(span_ms < 1 ? 1 : span_ms) / 1000);
     write_line(logger, &logger->out);
 }
 
@@ -285,8 +289,10 @@ static void end_window(jobq__logger *logger, int64_t mono_ms)
 
     log_summary(logger, &outcomes[JOBQ_OUTCOME_DONE], logger->summarized, span_ms);
     log_summary(logger, &outcomes[JOBQ_OUTCOME_RELEASED], logger->summarized_released, span_ms);
+    log_summary(logger, &outcomes[JOBQ_OUTCOME_SUSPENDED], logger->summarized_suspended, span_ms);
     logger->busy = logger->window_jobs > BUSY_LINES;
-    logger->summarized = logger->summarized_released = logger->window_jobs = 0;
+    logger->summarized = logger->summarized_released = logger->summarized_suspended = 0;
+    logger->window_jobs = 0;
     logger->window_ms = mono_ms;
 }
 

@@ -131,6 +131,14 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");
+    } else if (end->outcome == JOBQ_OUTCOME_SUSPENDED) {
+        /* The delay of a wait without a timeout is the maximum, less the time since the step. */
+        if (disposition->delay_ms > JOBQ__TEN_YEARS_MS / 2) {
+            jobq__buf_adds(line, " until it is woken");
+        } else {
+            jobq__buf_adds(line, " for up to ");
+            add_seconds(line, disposition->delay_ms);
+        }
     } else if (end->outcome == JOBQ_OUTCOME_RELEASED) {
         jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);

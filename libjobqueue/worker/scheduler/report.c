@@ -26,6 +26,7 @@ static const int counter_of[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_UNKNOWN_NAME] = -1,
     [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = -1,
     [JOBQ_OUTCOME_UNSTARTED] = -1,
+    [JOBQ_OUTCOME_SUSPENDED] = -1,
 };
 
 static bool is_failure(jobq_outcome outcome)
