@@ -74,6 +74,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_FAILURES] = r->counters.failures,
         [JOBQ_INFO_CRASHES] = r->counters.crashes,
         [JOBQ_INFO_RELEASES] = r->counters.releases,
+        [JOBQ_INFO_SUSPENSIONS] = r->counters.suspensions,
         [JOBQ_INFO_STALLS] = r->counters.stalls, /* deliveries lost to an expired lease */
         [JOBQ_INFO_FENCE] = r->fence,            /* increases with every delivery */
         [JOBQ_INFO_ENQUEUED_AT_MS] = r->enqueued_at_ms,
