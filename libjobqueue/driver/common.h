@@ -18,7 +18,7 @@ enum {
 };
 
 /* Pre-release versions wrote incompatible schemas with a lower number. They are not migrated. */
-enum { JOBQ__FIRST_SCHEMA_VERSION = 2 };
+enum { JOBQ__FIRST_SCHEMA_VERSION = 3 };
 
 /* Returns the index of the first migration that a schema needs. Version 0 means that there is no
  * schema. Migration 0 creates JOBQ__FIRST_SCHEMA_VERSION, and each later one adds 1. */

@@ -67,6 +67,23 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
     return rc;
 }
 
+int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *a)
+{
+    if (a->result != 0)
+        return a->result == JOBQ_ELEASE || a->result == JOBQ_EEXISTS || a->result == JOBQ_ENOTFOUND
+                   ? 0
+                   : reply_error(driver, "it has an unknown result");
+    for (size_t i = 0; i < a->item_count; i++) {
+        const jobq_kv *item = &a->items[i];
+
+        if (item->key.n == 0 || item->key.n > JOBQ_ATTACHMENT_KEY_MAX || !item->value.p)
+            return reply_error(driver, "it has an attachment without a valid key or value");
+        if (i > 0 && !sorts_before(a->items[i - 1].key, item->key))
+            return reply_error(driver, "its attachments are not sorted by key");
+    }
+    return jobq__reply_check_clock(driver, a->now_ms);
+}
+
 /* ---- sanitizing ------------------------------------------------------------------------------ */
 
 enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255, ADMISSION_FLAGS = 15 };
@@ -124,8 +141,8 @@ static void truncate_bytes(jobq_slice *bytes, size_t max)
 static void sanitize_job_numbers(jobq_record *job)
 {
     jobq_counters *c = &job->counters;
-    int64_t *const counts[] = {&c->deliveries, &c->failures, &c->crashes,
-                               &c->releases,   &c->stalls,   &c->snoozes};
+    int64_t *const counts[] = {&c->deliveries, &c->failures, &c->crashes,    &c->releases,
+                               &c->stalls,     &c->snoozes,  &c->suspensions};
     int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
                               &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms};
 

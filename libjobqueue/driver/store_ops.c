@@ -424,6 +424,47 @@ int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
     return rc ? rc : CALL_DRIVER(store, kv_commit, c);
 }
 
+/* ---- attachments ----------------------------------------------------------------------------- */
+
+static int check_attachment_writes(const jobq_driver *driver, const jobq_kv *writes, size_t count)
+{
+    int rc = check_count("attachments", count, JOBQ_ATTACHMENT_MAX_WRITES);
+
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        rc = check_length("attachment key", writes[i].key, 1, JOBQ_ATTACHMENT_KEY_MAX);
+        if (rc == 0 && writes[i].value.n > driver->max_body)
+            rc = jobq__error_set(JOBQ_ELIMIT,
+                                 "the value has %zu bytes, the %s driver accepts at most %zu",
+                                 writes[i].value.n, driver->name, driver->max_body);
+        for (size_t j = 0; j < i && rc == 0; j++)
+            if (jobq__slice_equal(writes[i].key, writes[j].key))
+                rc = jobq__error_set(JOBQ_EINVAL, "one call writes an attachment twice");
+    }
+    return rc;
+}
+
+int jobq__store_attachments(jobq__store *store, jobq_attachments *a)
+{
+    int rc = check_queue(a->queue);
+
+    a->result = 0;
+    a->awaited_value = jobq__slice(NULL, 0);
+    a->items = NULL;
+    a->item_count = 0;
+    if (!store->driver->attachments) /* a view of the application's connection */
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "steps and signals cannot be accessed through "
+                                                  "the application's connection");
+    rc = rc ? rc : check_length("id", a->id, 1, ID_MAX_BYTES);
+    if (rc == 0 && a->worker.p)
+        rc = check_length("worker", a->worker, 1, ID_MAX_BYTES);
+    if (rc == 0 && a->awaited.p)
+        rc = a->worker.p ? check_length("awaited key", a->awaited, 1, JOBQ_ATTACHMENT_KEY_MAX)
+                         : jobq__error_set(JOBQ_EINVAL, "an awaited key requires a lease");
+    rc = rc ? rc : check_attachment_writes(store->driver, a->writes, a->write_count);
+    rc = rc ? rc : CALL_DRIVER(store, attachments, a);
+    return rc ? rc : jobq__reply_check_attachments(store->driver, a);
+}
+
 /* ---- other operations ------------------------------------------------------------------------ */
 
 int jobq__store_renew(jobq__store *store, jobq_renewal *r)
@@ -654,11 +695,6 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
 }
 
 /* Executes the application's statement only if the worker still owns its job. */
-int jobq__store_attachments(jobq__store *store, jobq_attachments *a)
-{
-    return CALL_DRIVER(store, attachments, a);
-}
-
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {
     int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX_BYTES);

@@ -255,7 +255,7 @@ static void test_diagnose_reports_a_newer_schema(void **state)
             reported = true;
         }
     assert_true(reported);
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=2'");
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=3'");
     mysql_close(client);
 }
 

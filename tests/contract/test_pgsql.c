@@ -386,7 +386,7 @@ static void test_newer_schema(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 2");
+    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 3");
     assert_ok(jobq__store_push(store, &item, 1));
 }
 

@@ -1305,7 +1305,7 @@ static void test_diagnose_server_settings(void **state)
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("privileges", ""), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(severity_of("schema", "2"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("schema", "3"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);
     store_admin(dedicated, STORE_REDIS, "config set maxmemory-policy allkeys-lru");

@@ -161,6 +161,15 @@ static int capacity(void *store, jobq_capacity_params *params)
                : finish_call(&injected, real_driver->capacity(store, params));
 }
 
+static int attachments(void *store, jobq_attachments *a)
+{
+    const fault injected = next_fault(SCRIPTED_ATTACHMENTS);
+
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->attachments(store, a));
+}
+
 void scripted_install(jobq_queue *queue)
 {
     real_driver = jobq__store_driver(queue->store);
@@ -173,6 +182,7 @@ void scripted_install(jobq_queue *queue)
     scripted.maintain = maintain;
     scripted.add_metrics = add_metrics;
     scripted.capacity = capacity;
+    scripted.attachments = attachments;
     memset(faults, 0, sizeof(faults));
     memset(second_faults, 0, sizeof(second_faults));
     memset(counts, 0, sizeof(counts));

@@ -214,8 +214,11 @@ int jobq__memory_queues(void *handle, jobq_batch *out)
 
 /* ---- dead jobs ------------------------------------------------------------------------------- */
 
-static void retry_job(const mem_store *store, mem_job *job)
+static void retry_job(const mem_store *store, mem_job *job, bool fresh)
 {
+    if (fresh)
+        jobq__memory_drop_attachments(job);
+    jobq__memory_drop(&job->awaited);
     memset(&job->counters, 0, sizeof(job->counters));
     job->deadline_base_ms = job->available_at_ms = jobq__memory_now_ms(store);
     job->died_at_ms = job->keep_until_ms = 0;
@@ -240,7 +243,7 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
     if (m->dry_run)
         return 0;
     if (m->action == JOBQ_UPDATE_DEAD_RETRY) {
-        retry_job(store, job);
+        retry_job(store, job, m->fresh);
     } else {
         jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DEAD_DELETED);
         jobq__memory_remove(store, job);

@@ -110,5 +110,6 @@ const jobq_driver jobq__memory_driver = {
     .now = read_now,
     .kv_read = jobq__memory_kv_read,
     .kv_commit = jobq__memory_kv_commit,
+    .attachments = jobq__memory_attachments,
     .advance_time = advance_time,
 };

@@ -34,8 +34,10 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
         return;
     }
     jobq__memory_release_key(store, job);
-    if (s->keep_tombstone) /* keep the job only to detect a repeated push of its id */
+    if (s->keep_tombstone) { /* keep the job only to detect a repeated push of its id */
         job->body.n = 0;
+        jobq__memory_drop_attachments(job);
+    }
     job->state = JOBQ_DONE;
     job->cancel = JOBQ_CANCEL_NONE;
     job->keep_until_ms = now_ms + s->keep_ms;
@@ -46,8 +48,10 @@ static void settle_retry(const mem_store *store, mem_job *job, const jobq_settle
 {
     const uint8_t admission = job->admission & JOBQ_ADMISSION_ORDERED;
     /* A job with a pending cancel request skips the delay, so that it is cancelled promptly. */
-    const bool is_delayed = s->delay_ms > 0 && !job->cancel;
+    const bool is_delayed = s->delay_ms > 0 && !job->cancel && (!s->awaits || job->awaited.p);
 
+    if (!s->awaits)
+        jobq__memory_drop(&job->awaited);
     put_counters(job, &s->counters);
     job->was_rescued = false;
     job->available_at_ms = now_ms + (is_delayed ? s->delay_ms : 0);

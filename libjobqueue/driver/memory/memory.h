@@ -32,6 +32,11 @@ typedef struct mem_entry {
     bool was_read;
 } mem_entry;
 
+typedef struct mem_attachment {
+    struct mem_attachment *next;
+    jobq_kv kv;
+} mem_attachment;
+
 typedef struct mem_job {
     struct mem_job *next, *prev; /* in push order */
     struct mem_job *next_in_bucket;
@@ -57,6 +62,8 @@ typedef struct mem_job {
     bool journaled;
     bool goes_first; /* while blocked: the job is ahead of the others in its group */
     mem_entry *spare_change, *spare_arrival; /* see jobq__memory_prepare */
+    mem_attachment *attachments;             /* sorted by key */
+    jobq_slice awaited;                      /* the key whose write ends the job's delay */
 } mem_job;
 
 typedef struct mem_queue {
@@ -163,6 +170,9 @@ int jobq__memory_kv_read(void *handle, jobq_kv_read *r);
 int jobq__memory_kv_commit(void *handle, jobq_kv_commit *c);
 jobq_queue_status jobq__memory_status(const mem_queue *queue, int64_t now_ms); /* accepts NULL */
 void jobq__memory_free_queue(mem_queue *queue);
+/* attachments.c */
+int jobq__memory_attachments(void *handle, jobq_attachments *a);
+void jobq__memory_drop_attachments(mem_job *job); /* also the awaited key */
 /* lease.c */
 int jobq__memory_renew(void *handle, jobq_renewal *r);
 int jobq__memory_deregister(void *handle, jobq_slice worker);

@@ -63,6 +63,7 @@ static void free_job(mem_job *job)
         jobq__memory_drop(owned[i]);
     for (size_t i = 0; i < job->history_count; i++)
         jobq__memory_drop(&job->history[i]);
+    jobq__memory_drop_attachments(job);
     jobq__memory_free_spares(job);
     jobq__free(job);
 }
@@ -239,6 +240,7 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     job->was_rescued = false;
     job->cancel = JOBQ_CANCEL_NONE;
     jobq__memory_drop(&job->stored_result);
+    jobq__memory_drop_attachments(job);
     job->deadline_base_ms = now_ms;
     job->available_at_ms = due_ms;
     jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_NONE);

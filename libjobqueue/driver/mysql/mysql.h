@@ -147,7 +147,7 @@ int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-enum { MYSQL_SCHEMA_VERSION = 2, MYSQL_TABLE_COUNT = 12 };
+enum { MYSQL_SCHEMA_VERSION = 3, MYSQL_TABLE_COUNT = 12 };
 #define PROCEDURES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define PROCEDURES_ADVICE \

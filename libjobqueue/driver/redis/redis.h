@@ -25,7 +25,7 @@
 #include "driver/redis/scripts.h"
 
 enum {
-    RDS_SCHEMA = 2,          /* current schema version */
+    RDS_SCHEMA = 3,          /* current schema version */
     RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
     RDS_BATCH = 1000,        /* maximum number of jobs per script call */
     RDS_DEFAULT_PORT = 6379,

@@ -48,7 +48,8 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
                                                         &job->counters.snoozed_since_ms,
                                                         &job->fence,
                                                         &job->enqueued_at_ms,
-                                                        &job->deadline_base_ms};
+                                                        &job->deadline_base_ms,
+                                                        &job->counters.suspensions};
 
     for (int i = 0; i < JOBQ__SQL_COUNTER_COLUMNS; i++)
         *fields[i] = rows->integer(rows, first_column + i);

@@ -61,10 +61,10 @@ struct jobq__sql_rows {
 /* ---- jobs.c ---------------------------------------------------------------------------------- */
 
 /* Reads these columns of the current row, starting at `first_column`: deliveries, failures,
- * crashes, releases, stalls, snoozes, snoozed_since, fence, enqueued_at, deadline_base.
- * A stall is a delivery whose lease expired before the job started. A snooze postpones a job for
- * which the worker has no handler. */
-enum { JOBQ__SQL_COUNTER_COLUMNS = 10 };
+ * crashes, releases, stalls, snoozes, snoozed_since, fence, enqueued_at, deadline_base,
+ * suspensions. A stall is a delivery whose lease expired before the job started. A snooze postpones
+ * a job for which the worker has no handler. */
+enum { JOBQ__SQL_COUNTER_COLUMNS = 11 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
 /* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row.

@@ -11,7 +11,8 @@
 #include "driver/sqlite/sqlite.h"
 
 static const char *const phases[] = {SQL_AUDIT_JOBS,    SQL_AUDIT_READY,    SQL_AUDIT_RESCUED,
-                                     SQL_AUDIT_DELAYED, SQL_AUDIT_RESERVED, SQL_AUDIT_BLOCKED};
+                                     SQL_AUDIT_DELAYED, SQL_AUDIT_RESERVED, SQL_AUDIT_ATTACHMENTS,
+                                     SQL_AUDIT_BLOCKED};
 enum { PHASE_COUNT = JOBQ_ARRAY_LENGTH(phases), BLOCKED_PHASE = PHASE_COUNT - 1 };
 
 static int scan_phase(void *store, jobq__sql_audit *audit)

@@ -25,7 +25,10 @@ static int update_dead_job(sqlite_store *store, const jobq_update_dead_params *p
         return 0;
     if (!retry)
         return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
-    rc = jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(job[SEQ]), INTEGER(now_ms)));
+    rc = params->fresh ? jobq__sqlite_delete_attachments(store, job[SEQ]) : 0;
+    rc = rc ? rc
+            : jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB,
+                                   ARGS(INTEGER(job[SEQ]), INTEGER(now_ms)));
     rc = rc ? rc
             : jobq__sqlite_change_job(store, job[SEQ],
                                       (sqlite_change){.event = JOBQ_JOB_EVENT_RETRIED});

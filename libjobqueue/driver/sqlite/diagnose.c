@@ -284,7 +284,7 @@ static int check_integrity(sqlite_store *store, jobq_diagnose_params *report)
     static const char *const tables[] = {
         "jobqueue_job",      "jobqueue_ready",   "jobqueue_rescued", "jobqueue_delayed",
         "jobqueue_reserved", "jobqueue_error",   "jobqueue_history", "jobqueue_blocked",
-        "jobqueue_kv",       "jobqueue_journal", "jobqueue_arrival"};
+        "jobqueue_kv",       "jobqueue_journal", "jobqueue_arrival", "jobqueue_attachment"};
     int64_t deadline_us = jobq__clock_mono_us() + INTEGRITY_CHECK_US;
     char problem[200] = "ok";
     int code = SQLITE_OK;

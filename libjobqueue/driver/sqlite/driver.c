@@ -141,6 +141,7 @@ const jobq_driver jobq__sqlite_driver = {
     .trim_activity = jobq__sqlite_trim_activity,
     .kv_read = jobq__sqlite_kv_read,
     .kv_commit = jobq__sqlite_kv_commit,
+    .attachments = jobq__sqlite_attachments,
     .execute_fenced = jobq__sqlite_execute_fenced,
     .tx_statement = jobq__sqlite_tx_statement,
     .tx_dialect = &jobq__sqlite_tx_dialect,

@@ -106,14 +106,14 @@ static int delete_if_simple(sqlite_store *store, int64_t seq, bool is_reported)
  * trigger would reduce the throughput of all jobs by a fifth. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event, jobq_slice data)
 {
-    static const char *const statements[] = {SQL_RELEASE_KEY,    SQL_DELETE_ERROR,
-                                             SQL_DELETE_HISTORY, SQL_DELETE_RESULT,
-                                             SQL_DELETE_JOB,     NULL};
+    static const char *const statements[] = {SQL_RELEASE_KEY, SQL_DELETE_ERROR, SQL_DELETE_HISTORY,
+                                             SQL_DELETE_RESULT, NULL};
     const sqlite_change change = {.event = event, .data = data, .is_deletion = true};
     int rc = delete_if_simple(store, seq, /* is_reported */ false);
 
     rc = rc ? rc : jobq__sqlite_change_job(store, seq, change);
     rc = rc ? rc : delete_if_simple(store, seq, /* is_reported */ true);
     rc = rc ? rc : execute_all(store, statements, seq);
+    rc = rc ? rc : jobq__sqlite_execute_without_attachments(store, SQL_DELETE_JOB, seq);
     return rc < 0 ? rc : 0;
 }

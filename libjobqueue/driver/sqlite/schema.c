@@ -12,13 +12,13 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"
 
-static const char version_2[] =
+static const char version_3[] =
 #include "driver/sqlite/sql/schema.sql.inc"
 #include "driver/sqlite/sql/views.sql.inc"
     ;
 
 /* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
-static const char *const migrations[] = {version_2};
+static const char *const migrations[] = {version_3};
 enum {
     MIGRATION_COUNT = JOBQ_ARRAY_LENGTH(migrations),
     SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
@@ -132,7 +132,7 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .has_schema = SQL_HAS_TABLES,
     .version_get = SQL_GET_SCHEMA_VERSION,
     .version = SCHEMA_VERSION,
-    .schema = version_2,
+    .schema = version_3,
     .statement_length = statement_length,
 };
 

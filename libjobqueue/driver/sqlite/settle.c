@@ -12,7 +12,7 @@
 #define COUNTER_ARGS(counters)                                                               \
     INTEGER((counters).failures), INTEGER((counters).crashes), INTEGER((counters).releases), \
         INTEGER((counters).stalls), INTEGER((counters).snoozes),                             \
-        INTEGER((counters).snoozed_since_ms)
+        INTEGER((counters).snoozed_since_ms), INTEGER((counters).suspensions)
 
 /* A job's details are its error, history and result, which have their own tables. */
 static bool adds_detail(const jobq_settlement *settlement)
@@ -50,7 +50,7 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
                               ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)),
                                    INTEGER(now_ms + settlement->keep_ms)));
     if (rc == 0 && settlement->keep_tombstone)
-        rc = jobq__sqlite_execute(store, SQL_CLEAR_BODY, ARGS(INTEGER(seq)));
+        rc = jobq__sqlite_execute_without_attachments(store, SQL_CLEAR_BODY, seq);
     return rc;
 }
 
@@ -61,7 +61,8 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
     int rc = jobq__sqlite_select_integer(
         store, SQL_RETRY_JOB,
         ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), COUNTER_ARGS(settlement->counters),
-             INTEGER(now_ms), INTEGER(settlement->delay_ms > 0 ? settlement->delay_ms : 0)),
+             INTEGER(now_ms), INTEGER(settlement->delay_ms > 0 ? settlement->delay_ms : 0),
+             INTEGER(settlement->awaits)),
         &is_delayed);
 
     if (rc == 0)

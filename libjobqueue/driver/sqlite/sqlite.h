@@ -21,7 +21,7 @@
 
 /* STATEMENT_SLOTS, the size of a hash table, is a prime and more than twice the number of
  * queries. */
-enum { STATEMENT_SLOTS = 337, CACHED_QUEUES = 32 };
+enum { STATEMENT_SLOTS = 389, CACHED_QUEUES = 32 };
 
 typedef struct {
     const char *sql; /* NULL: the slot is free */
@@ -273,6 +273,11 @@ int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, siz
 /* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
+/* attachments.c. The job's row must still exist. */
+int jobq__sqlite_delete_attachments(sqlite_store *store, int64_t seq);
+/* attachments.c. Runs `sql`, which changes the job `seq` unless it has attachments. If it has some,
+ * deletes them and runs `sql` again. Other jobs thus need no additional statement. */
+int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sql, int64_t seq);
 /* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full and
  * `force` is not set. */
 int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue, bool force);
@@ -344,6 +349,7 @@ int jobq__sqlite_audit(void *store, jobq_audit *params);
 int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__sqlite_kv_read(void *store, jobq_kv_read *params);
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit);
+int jobq__sqlite_attachments(void *store, jobq_attachments *a);
 int jobq__sqlite_execute_fenced(void *store, jobq_fenced_params *params);
 extern const jobq_tx_dialect jobq__sqlite_tx_dialect;
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params);

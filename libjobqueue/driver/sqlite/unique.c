@@ -12,14 +12,14 @@
 
 typedef struct {
     int64_t seq, enqueued_at_ms;
-    bool is_successor, is_reserved;
+    bool is_successor, is_reserved, has_attachments;
     char id[JOBQ_ID_SIZE];
 } existing_job;
 
 static int find_job_to_replace(sqlite_store *store, const jobq_push *item, int64_t queue,
                                existing_job *job)
 {
-    enum { SEQ, ID, ENQUEUED_AT, IS_SUCCESSOR, IS_RESERVED };
+    enum { SEQ, ID, ENQUEUED_AT, IS_SUCCESSOR, IS_RESERVED, HAS_ATTACHMENTS };
     sqlite_rows rows = jobq__sqlite_query(store, SQL_FIND_JOB_TO_REPLACE,
                                           ARGS(INTEGER(queue), STRING(item->unique)));
     const int rc = jobq__sqlite_next(&rows);
@@ -31,17 +31,26 @@ static int find_job_to_replace(sqlite_store *store, const jobq_push *item, int64
     job->enqueued_at_ms = sqlite3_column_int64(rows.stmt, ENQUEUED_AT);
     job->is_successor = sqlite3_column_int(rows.stmt, IS_SUCCESSOR);
     job->is_reserved = sqlite3_column_int(rows.stmt, IS_RESERVED);
+    job->has_attachments = sqlite3_column_int(rows.stmt, HAS_ATTACHMENTS);
     return jobq__sqlite_end_query(&rows, 0);
+}
+
+static int64_t limit_postponement(const jobq_push *item, const existing_job *job, int64_t due_ms,
+                                  int64_t now_ms)
+{
+    const int64_t latest_ms = job->enqueued_at_ms + item->max_wait_ms;
+
+    if (item->max_wait_ms <= 0 || due_ms <= latest_ms)
+        return due_ms;
+    return latest_ms > now_ms ? latest_ms : now_ms;
 }
 
 static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_job *job,
                            int64_t due_ms, int64_t now_ms)
 {
-    const int64_t latest_ms = job->enqueued_at_ms + item->max_wait_ms;
     int rc = job->is_successor ? 0 : jobq__sqlite_unschedule(store, job->seq);
 
-    if (item->max_wait_ms > 0 && due_ms > latest_ms)
-        due_ms = latest_ms > now_ms ? latest_ms : now_ms;
+    due_ms = limit_postponement(item, job, due_ms, now_ms);
     if (rc == 0)
         rc = jobq__sqlite_execute(
             store, SQL_REPLACE_JOB,
@@ -50,6 +59,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
                  INTEGER(due_ms), INTEGER(now_ms), STRING(item->group)));
     rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
+    if (rc == 0 && job->has_attachments)
+        rc = jobq__sqlite_delete_attachments(store, job->seq);
     if (rc == 0 && !job->is_successor)
         rc = jobq__sqlite_schedule(store, job->seq, due_ms > now_ms ? ENTRY_DELAYED : ENTRY_READY);
     snprintf(item->key_owner, sizeof(item->key_owner), "%s", job->id);

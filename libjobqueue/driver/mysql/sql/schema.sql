@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Schema version 2. Times are milliseconds since the Unix epoch, by the server's clock.
+-- Schema version 3. Times are milliseconds since the Unix epoch, by the server's clock.
 --
 -- DDL is not transactional, so every statement must be repeatable. No table needs an initial row or
 -- a particular AUTO_INCREMENT value, so the store works after TRUNCATE or a schema-only restore.

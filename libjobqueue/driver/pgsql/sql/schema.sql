@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of schema version 2.
+-- Tables and indexes of schema version 3.
 --
 -- Conventions for all SQL files of this driver:
 --   * Times are milliseconds since 1970 on the server's clock.
@@ -13,7 +13,7 @@
 --     from finding a row again. The store layer sanitizes the others.
 
 -- Always empty. The version is the column's default, so that it is part of a schema-only dump.
-CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 2);
+CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 3);
 
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,

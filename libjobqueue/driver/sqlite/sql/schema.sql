@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of schema version 2. Times are milliseconds since 1970 unless stated
+-- Tables and indexes of schema version 3. Times are milliseconds since 1970 unless stated
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
 --
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
@@ -40,6 +40,8 @@ CREATE TABLE jobqueue_job(
     rescued INTEGER NOT NULL DEFAULT 0,
     -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
     has_detail INTEGER NOT NULL DEFAULT 0,
+    -- The job may have rows in jobqueue_attachment.
+    has_attachments INTEGER NOT NULL DEFAULT 0,
     -- A pending cancel request. 1: cooperative. 2: hard, which interrupts the handler.
     cancel INTEGER NOT NULL DEFAULT 0,
     version INTEGER NOT NULL,
@@ -50,6 +52,7 @@ CREATE TABLE jobqueue_job(
     failures INTEGER NOT NULL DEFAULT 0,
     crashes INTEGER NOT NULL DEFAULT 0,
     releases INTEGER NOT NULL DEFAULT 0,
+    suspensions INTEGER NOT NULL DEFAULT 0,
     -- Consecutive deliveries whose lease expired before the job started.
     stalls INTEGER NOT NULL DEFAULT 0,
     -- How often, and since when, the job was postponed because a worker had no handler for it.
@@ -69,6 +72,8 @@ CREATE TABLE jobqueue_job(
     admission INTEGER NOT NULL DEFAULT 0,
     -- 1: the end of the job is reported in jobqueue_journal.
     journaled INTEGER NOT NULL DEFAULT 0,
+    -- The key of the attachment whose write ends the job's delay.
+    awaited BLOB,
     group_name TEXT,
     id TEXT NOT NULL,
     name TEXT NOT NULL,
@@ -152,6 +157,15 @@ CREATE TABLE jobqueue_result(
     seq INTEGER PRIMARY KEY,
     result BLOB NOT NULL
 );
+
+-- A job's steps and signals. Values can be large, so they are not stored in the index.
+CREATE TABLE jobqueue_attachment(
+    queue INTEGER NOT NULL,
+    seq INTEGER NOT NULL CHECK(typeof(seq) = 'integer'),
+    key BLOB NOT NULL,
+    value BLOB NOT NULL
+);
+CREATE UNIQUE INDEX jobqueue_attachment_job ON jobqueue_attachment(queue, seq, key);
 
 CREATE TABLE jobqueue_worker(
     key INTEGER PRIMARY KEY,

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Views of schema version 2. Each is dropped first because tools that drop all tables, such as
+-- Views of schema version 3. Each is dropped first because tools that drop all tables, such as
 -- Laravel's migrate:fresh, can leave views behind.
 -- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
 -- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
-CREATE VIEW jobqueue_schema_version AS SELECT 2 AS version;
+CREATE VIEW jobqueue_schema_version AS SELECT 3 AS version;
 
 -- The current time. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;
@@ -34,7 +34,7 @@ SELECT j.id, q.name AS queue, j.name,
     w.id AS reserved_by, {TOP_PRIORITY} - j.rank AS priority, j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries + (r.seq IS NOT NULL) AS deliveries,
-    j.failures, j.crashes, j.releases, j.stalls,
+    j.failures, j.crashes, j.releases, j.suspensions, j.stalls,
     j.fence + (r.seq IS NOT NULL) AS fence,
     strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
     strftime('%Y-%m-%d %H:%M:%f',
@@ -94,6 +94,8 @@ BEGIN
     DELETE FROM jobqueue_error WHERE seq = (SELECT seq FROM jobqueue_push_result);
     DELETE FROM jobqueue_history WHERE seq = (SELECT seq FROM jobqueue_push_result);
     DELETE FROM jobqueue_result WHERE seq = (SELECT seq FROM jobqueue_push_result);
+    DELETE FROM jobqueue_attachment WHERE (queue, seq) = (
+        SELECT queue, seq FROM jobqueue_job WHERE seq = (SELECT seq FROM jobqueue_push_result));
     DELETE FROM jobqueue_job WHERE seq = (SELECT seq FROM jobqueue_push_result);
 
     INSERT INTO jobqueue_queue(name)
@@ -169,6 +171,8 @@ BEGIN
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced') AND admission <> 0;
     DELETE FROM jobqueue_result
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
+    DELETE FROM jobqueue_attachment
+    WHERE (queue, seq) = (SELECT queue, seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
         name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority,
         body = new.body, group_name = ifnull(group_name, new.group_name), admission = 0,
@@ -182,7 +186,8 @@ BEGIN
             ELSE new.header
         END,
         rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-        snoozes = 0, snoozed_since = 0, cancel = 0,
+        snoozes = 0, snoozed_since = 0, suspensions = 0, cancel = 0,
+        has_attachments = 0, awaited = NULL,
         deadline_base = (SELECT now FROM jobqueue_clock),
         available_at = (SELECT due FROM jobqueue_push_result)
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
@@ -252,6 +257,10 @@ BEGIN
         CASE WHEN journaled THEN id END, CASE WHEN journaled THEN header END,
         CASE WHEN journaled THEN new.result END
     FROM jobqueue_job WHERE seq = new.seq AND (admission <> 0 OR journaled);
+
+    DELETE FROM jobqueue_attachment WHERE (queue, seq) = (
+        SELECT queue, seq FROM jobqueue_job
+        WHERE seq = new.seq AND has_attachments AND (new.keep_ms <= 0 OR new.tombstone));
 
     -- Keep the job as done if keep_ms is positive.
     INSERT OR REPLACE INTO jobqueue_result(seq, result)

@@ -79,7 +79,7 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 -- fragment: counter_columns
 -- The columns that jobq__sql_read_counters() reads. ../schema.sql describes them.
 deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, fence,
-enqueued_at, deadline_base
+enqueued_at, deadline_base, 0
 
 -- fragment: reset_counters
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,

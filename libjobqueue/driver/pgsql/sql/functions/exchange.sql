@@ -37,7 +37,8 @@ CREATE OR REPLACE FUNCTION @.exchange(
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
     name text, version int, unique_key bytea, deliveries bigint, failures bigint, crashes bigint,
     releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint,
-    fence bigint, enqueued_at bigint, deadline_base bigint, rescued boolean, cancel smallint,
+    fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint,
+    rescued boolean, cancel smallint,
     header bytea, body bytea, group_name bytea, admission smallint, journaled boolean
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -165,8 +166,8 @@ BEGIN
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
         j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
-        j.deadline_base, j.rescued, j.cancel, j.header, j.body, j.group_name, j.admission,
-        j.journaled
+        j.deadline_base, 0::bigint, j.rescued, j.cancel, j.header, j.body, j.group_name,
+        j.admission, j.journaled
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
         -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
         -- it stays one index lookup per row.

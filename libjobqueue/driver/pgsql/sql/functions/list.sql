@@ -25,7 +25,8 @@ RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
     stalls bigint, snoozes bigint, snoozed_since bigint, fence bigint,
-    enqueued_at bigint, deadline_base bigint, died_at bigint, reason smallint, rescued boolean,
+    enqueued_at bigint, deadline_base bigint, suspensions bigint,
+    died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
     admission smallint, journaled boolean
@@ -46,7 +47,8 @@ BEGIN
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
         j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since,
         CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
-        j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.died_at, j.reason, j.rescued,
+        j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), 0::bigint,
+        j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
         d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled

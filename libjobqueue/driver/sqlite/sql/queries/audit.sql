@@ -123,6 +123,17 @@ LEFT JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.seq IN (SELECT r.seq FROM {queue_reservations} WHERE r.seq > :after_seq)
 ORDER BY e.seq LIMIT :limit;
 
+-- name: audit_attachments
+-- Checks that attachments have a job.
+-- params: queue, limit, after_rank, after_time, after_seq
+SELECT 0, 0, e.seq, j.id, j.seq IS NOT NULL, 0, false, NULL
+FROM (
+    SELECT DISTINCT seq FROM jobqueue_attachment
+    WHERE queue = :queue AND seq > :after_seq ORDER BY seq LIMIT :limit
+) e
+LEFT JOIN jobqueue_job j ON j.seq = e.seq AND j.queue = :queue AND j.has_attachments
+ORDER BY e.seq;
+
 -- fragment: delete_stale_entries(table)
 DELETE FROM {table} AS e
 WHERE queue = :queue AND NOT EXISTS (

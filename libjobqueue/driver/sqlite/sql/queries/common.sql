@@ -83,7 +83,7 @@ WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {jo
 
 -- fragment: reset_counters
 rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-snoozes = 0, snoozed_since = 0
+snoozes = 0, snoozed_since = 0, suspensions = 0, awaited = NULL
 
 -- fragment: count_delivery
 -- The fence counts deliveries too, but is never reset. A delivery is added to the job's row when

@@ -71,12 +71,12 @@ UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED} WHERE seq = :seq AND {cl
 -- :is_reported says that the deletion is already in the journal, if it belongs there.
 -- params: seq, is_reported
 DELETE FROM jobqueue_job
-WHERE seq = :seq AND NOT has_detail AND unique_key IS NULL
+WHERE seq = :seq AND NOT has_detail AND NOT has_attachments AND unique_key IS NULL
     AND (:is_reported OR NOT (admission OR journaled));
 
 -- name: delete_job
 -- params: seq
-DELETE FROM jobqueue_job WHERE seq = :seq;
+DELETE FROM jobqueue_job WHERE seq = :seq AND NOT has_attachments;
 
 -- name: delete_error
 -- params: seq

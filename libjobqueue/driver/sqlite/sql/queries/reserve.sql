@@ -10,8 +10,8 @@
 -- fragment: first_jobs(table)
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.snoozes,
-    j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, j.admission, j.journaled,
-    j.group_name, j.header, j.body
+    j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, j.suspensions, j.admission,
+    j.journaled, j.group_name, j.header, j.body
 FROM {table} e
 CROSS JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue

@@ -26,14 +26,14 @@ UPDATE jobqueue_job SET has_detail = 1 WHERE seq = :seq AND NOT has_detail;
 
 -- name: clear_body
 -- params: seq
-UPDATE jobqueue_job SET body = x'' WHERE seq = :seq;
+UPDATE jobqueue_job SET body = x'' WHERE seq = :seq AND NOT has_attachments;
 
 -- fragment: end_delivery
 {count_delivery}, has_detail = max(has_detail, :adds_detail)
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
-snoozes = :snoozes, snoozed_since = :snoozed_since, rescued = 0
+snoozes = :snoozes, snoozed_since = :snoozed_since, suspensions = :suspensions, rescued = 0
 
 -- name: mark_done
 -- params: seq, adds_detail, keep_until
@@ -56,17 +56,19 @@ WHERE seq = :seq
 RETURNING group_name IS NOT NULL;
 
 -- name: retry_job
--- A job with a cancel request skips the delay, so that a worker cancels it promptly.
+-- A job with a cancel request skips the delay, so that a worker cancels it promptly. With
+-- :awaits, so does a job whose awaited key has been written.
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
--- params: now, delay
+-- params: suspensions, now, delay, awaits
 UPDATE jobqueue_job
-SET available_at = CASE WHEN cancel THEN :now ELSE :now + :delay END, {set_counters}, {end_delivery}
+SET available_at = :now + CASE WHEN cancel OR (:awaits AND awaited IS NULL) THEN 0 ELSE :delay END,
+    awaited = CASE WHEN :awaits THEN awaited END, {set_counters}, {end_delivery}
 WHERE seq = :seq
 RETURNING available_at > :now AS is_delayed;
 
 -- name: mark_dead
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
--- params: now, reason, keep_ms
+-- params: suspensions, now, reason, keep_ms
 UPDATE jobqueue_job
 SET state = {DEAD}, cancel = 0, died_at = :now, reason = :reason,
     keep_until = CASE WHEN :keep_ms > 0 THEN :now + :keep_ms END, {set_counters}, {end_delivery}

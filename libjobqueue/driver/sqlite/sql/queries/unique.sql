@@ -8,7 +8,7 @@
 -- Selects the key's successor if there is one, and otherwise its owner.
 -- params: queue, unique_key
 SELECT j.seq, j.id, j.enqueued_at, j.key_state = {KEY_AWAITED} AS is_successor,
-    r.seq IS NOT NULL AS is_reserved
+    r.seq IS NOT NULL AS is_reserved, j.has_attachments
 FROM jobqueue_job j
 LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
 WHERE j.queue = :queue AND j.unique_key = :unique_key
