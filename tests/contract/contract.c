@@ -1556,9 +1556,12 @@ int contract_run(const char *name, const contract_driver *tested_driver,
 int contract_main(const contract_driver *tested_driver, const struct CMUnitTest *own,
                   size_t own_count)
 {
-    static const struct CMUnitTest *const lists[] = {
-        common_tests, coordination_tests, coordination_job_tests, coordination_process_tests,
-        coordination_replay_tests};
+    static const struct CMUnitTest *const lists[] = {common_tests,
+                                                     coordination_tests,
+                                                     coordination_job_tests,
+                                                     coordination_process_tests,
+                                                     coordination_replay_tests,
+                                                     attachment_tests};
     static struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
 

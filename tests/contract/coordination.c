@@ -646,7 +646,45 @@ static void test_coordination_largest_round(void **state)
     contract_check();
 }
 
+/* Writes `value` to the key "k" and another key, provided that "k" has the value `expected`. */
+static int commit_expecting(const char *expected, const char *value)
+{
+    const jobq_kv writes[] = {{TEXT("k"), TEXT(value)}, {TEXT("other"), TEXT(value)}};
+    jobq_push item = job_item(value, "q");
+    jobq_kv_commit commit = {.claim = take_claim().claim,
+                             .writes = writes,
+                             .write_count = 2,
+                             .pushes = &item,
+                             .push_count = 1,
+                             .expected = {TEXT("k"), TEXT(expected)}};
+
+    return run_commit(&commit);
+}
+
+/* The claim does not keep an application's transaction from changing a key. */
+static void test_coordination_commit_needs_the_expected_value(void **state)
+{
+    jobq_kv keys[] = {{.key = TEXT("k")}, {.key = TEXT("other")}};
+    jobq_kv_read read;
+
+    (void)state;
+    assert_int_equal(commit_expecting("", "first"), 0);
+    assert_int_equal(commit_expecting("first", "second"), 0);
+    if (jobq__store_driver(store)->tx_dialect) {
+        assert_int_equal(commit_expecting("", "third"), JOBQ_COMMIT_CLAIM_LOST);
+        assert_int_equal(commit_expecting("first", "third"), JOBQ_COMMIT_CLAIM_LOST);
+    }
+    read = journal_read();
+    read.keys = keys;
+    read.key_count = 2;
+    assert_ok(jobq__store_kv_read(store, &read));
+    assert_true(jobq__slice_equal(keys[0].value, TEXT("second")));
+    assert_true(jobq__slice_equal(keys[1].value, TEXT("second")));
+    assert_int_equal(count_jobs("q").ready, 2);
+}
+
 const struct CMUnitTest coordination_tests[] = {
+    cmocka_unit_test(test_coordination_commit_needs_the_expected_value),
     cmocka_unit_test(test_coordination_keys),
     cmocka_unit_test(test_coordination_ranges),
     cmocka_unit_test(test_coordination_reads_stop_at_max_bytes),

@@ -9,9 +9,10 @@
 
 #include "contract/contract.h"
 
-/* The test cases of each coordination*.c file. An element whose name is NULL ends each array. */
+/* The test cases of each coordination*.c file and of attachments.c. An element whose name is NULL
+ * ends each array. */
 extern const struct CMUnitTest coordination_tests[], coordination_job_tests[],
-    coordination_process_tests[], coordination_replay_tests[];
+    coordination_process_tests[], coordination_replay_tests[], attachment_tests[];
 
 enum {
     ADMITTED = JOBQ_ADMISSION_ADMITTED,
@@ -57,5 +58,9 @@ void expect_journal_at(const char *arrivals, const char *changes, const char *ev
 int wait_for_queue(int64_t timeout_ms);
 /* Checks that a wait times out. Earlier operations may first cause spurious wake-ups. */
 void expect_idle(void);
+
+/* Runs `body(index)` in a child process, where a failed assertion aborts. */
+void start_child(void (*body)(int index), int index);
+void join_children(void); /* fails the test if a child has failed */
 
 #endif

@@ -5,7 +5,10 @@
 #include "contract/coordination.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 jobq_kv_read journal_read(void)
 {
@@ -226,4 +229,38 @@ void expect_idle(void)
         if (wait_for_queue(20) == JOBQ_WAIT_TIMEOUT)
             return;
     fail_msg("wait keeps returning although the queue has no job and needs no round");
+}
+
+/* ---- child processes ------------------------------------------------------------------------- */
+
+enum { MAX_CHILDREN = 8, CHILD_TIMEOUT_S = 120 };
+
+static pid_t children[MAX_CHILDREN];
+static int child_count;
+
+void start_child(void (*body)(int index), int index)
+{
+    const pid_t pid = fork();
+
+    assert_true(pid >= 0);
+    if (pid == 0) {
+        setenv("CMOCKA_TEST_ABORT", "1", 1);
+        alarm(CHILD_TIMEOUT_S);
+        body(index);
+        _exit(0);
+    }
+    children[child_count++] = pid;
+}
+
+void join_children(void)
+{
+    int failures = 0;
+
+    while (child_count > 0) {
+        int status = -1;
+
+        waitpid(children[--child_count], &status, 0);
+        failures += status != 0;
+    }
+    assert_int_equal(failures, 0);
 }

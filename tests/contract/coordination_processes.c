@@ -8,44 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/clock.h"
 #include "util/fd.h"
-
-enum { MAX_CHILDREN = 8, CHILD_TIMEOUT_S = 120 };
-
-static pid_t children[MAX_CHILDREN];
-static int child_count;
-
-/* Runs `body(index)` in a child process, where a failed assertion aborts. */
-static void start_child(void (*body)(int index), int index)
-{
-    const pid_t pid = fork();
-
-    assert_true(pid >= 0);
-    if (pid == 0) {
-        setenv("CMOCKA_TEST_ABORT", "1", 1);
-        alarm(CHILD_TIMEOUT_S);
-        body(index);
-        _exit(0);
-    }
-    children[child_count++] = pid;
-}
-
-static void join_children(void)
-{
-    int failures = 0;
-
-    while (child_count > 0) {
-        int status = -1;
-
-        waitpid(children[--child_count], &status, 0);
-        failures += status != 0;
-    }
-    assert_int_equal(failures, 0);
-}
 
 static void sleep_ms(int64_t ms)
 {

@@ -282,6 +282,8 @@ static void add_settlement(model *m, exchange_plan *plan)
                                .counters = m->counters[i]};
         x->counters.failures++;
         x->counters.stalls = 0;
+        x->awaits = k == 0 && op == JOBQ_OP_RETRY && keep == 2;
+        x->counters.suspensions += x->awaits;
         if (with_detail)
             x->error = x->history = TEXT(job_id(i));
     }
@@ -484,6 +486,48 @@ static void op_list(model *m)
     assert_int_equal(next[0].p != NULL, next[1].p != NULL);
 }
 
+/* ---- attachments ----------------------------------------------------------------------------- */
+
+/* Makes the same call on both stores, with the job's latest token if `is_fenced`. */
+static void compare_attachments(model *m, unsigned i, jobq_attachments call, bool is_fenced)
+{
+    static jobq_batch out[2];
+    jobq_attachments a[2] = {call, call};
+    const unsigned w = (unsigned)m->last_worker[i];
+
+    for (int s = 0; s < 2; s++) {
+        jobq__batch_reset(&out[s]);
+        a[s].id = TEXT(job_id(i));
+        a[s].queue = TEXT(queue_names[m->ledger[i].queue]);
+        a[s].worker = jobq__slice_text(is_fenced ? worker_id(w) : NULL);
+        a[s].token = m->tokens[s][i];
+        a[s].read = true;
+        a[s].out = &out[s];
+        assert_ok(jobq__store_attachments(store_at_model_time(m, s, w), &a[s]));
+    }
+    assert_int_equal(a[0].result, a[1].result);
+    assert_true(jobq__slice_equal(a[0].awaited_value, a[1].awaited_value));
+    assert_int_equal(a[0].item_count, a[1].item_count);
+    for (size_t k = 0; k < a[0].item_count; k++) {
+        assert_true(jobq__slice_equal(a[0].items[k].key, a[1].items[k].key));
+        assert_true(jobq__slice_equal(a[0].items[k].value, a[1].items[k].value));
+    }
+}
+
+static void op_attach(model *m)
+{
+    const unsigned i = random_below(m, JOBS), key = 1 + random_below(m, 3);
+    const bool is_fenced = m->ledger[i].expected_state == RESERVED && random_below(m, 4);
+    const jobq_kv item = {TEXT(unique_key(key)),
+                          jobq__slice_text(random_below(m, 3) ? worker_id(i % WORKERS) : NULL)};
+    jobq_attachments call = {.writes = &item, .write_count = 1};
+
+    call.only_new = random_below(m, 4) == 0;
+    if (is_fenced && random_below(m, 4))
+        call.awaited = jobq__slice_text(unique_key(1 + random_below(m, 3)));
+    compare_attachments(m, i, call, is_fenced);
+}
+
 /* ---- comparing ------------------------------------------------------------------------------- */
 
 static void compare_records(const jobq_record *a, const jobq_record *b)
@@ -532,6 +576,7 @@ static void compare_all(model *m)
 {
     for (unsigned i = 0; i < JOBS; i++)
         compare_job(m, i);
+    compare_attachments(m, random_below(m, JOBS), (jobq_attachments){0}, /* is_fenced */ false);
     for (int q = 0; q < QUEUES; q++)
         compare_counts(m, queue_names[q]);
     contract_check();
@@ -597,11 +642,11 @@ static void end(model *m)
 void test_model(void **state)
 {
     static void (*const operations[])(model *) = {
-        op_push,        op_push,   op_push,          op_reserve,    op_reserve,
-        op_settle,      op_settle, op_finish,        op_finish,     op_renew,
-        op_update_dead, op_list,   op_list_reserved, op_deregister, op_advance_time};
+        op_push,          op_push,       op_push,         op_reserve, op_reserve,     op_settle,
+        op_settle,        op_finish,     op_finish,       op_renew,   op_update_dead, op_list,
+        op_list_reserved, op_deregister, op_advance_time, op_attach,  op_attach};
     const char *setting = getenv("JOBQUEUE_TEST_STEPS");
-    const int steps = setting ? atoi(setting) : 3000;
+    const int steps = setting ? atoi(setting) : 3400;
     model m = {0};
 
     (void)state;

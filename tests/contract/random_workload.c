@@ -2,12 +2,13 @@
  *
  * Randomized test with three workers, two queues, four unique keys and changing capacities. It
  * mixes all kinds of pushes and settlements (job outcomes) with lease expiry and administrative
- * operations. A finished job must never be delivered again (rule C3). At the end, no jobs may
- * remain, and all unique keys (rule B6) and all capacity (rule B4) must be free.
+ * operations. A finished job must never be delivered again (rule C3). At the end, no jobs or
+ * attachments may remain, and all unique keys (rule B6) and all capacity (rule B4) must be free.
  *
  * JOBQUEUE_TEST_SEED and JOBQUEUE_TEST_STEPS override the seed and the number of steps.
  */
 #include "contract/random_workload.h"
+#include "contract/guarantees.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@ typedef enum { NOT_STORED, STORED, DEAD, FINISHED } expected_state;
 
 typedef struct {
     char id[40];
+    const char *queue;
     expected_state expected_state;
 } known_job;
 
@@ -102,7 +104,8 @@ static void push_new(void)
     else
         snprintf(job->id, sizeof(job->id), "own-%d", workload.count);
     workload.count++;
-    item = job_item(job->id, queues[random_below(2)]);
+    job->queue = queues[random_below(2)];
+    item = job_item(job->id, job->queue);
     /* fresh_id marks an id as newly generated, so the driver may skip the duplicate check. */
     item.fresh_id = strncmp(job->id, "own", 3) != 0;
     item.priority = priorities[random_below(5)];
@@ -173,6 +176,7 @@ static void choose_op(jobq_settlement *s)
         s->error = TEXT("error");
     if (s->op == JOBQ_OP_RETRY)
         s->delay_ms = random_below(2) ? 30000 : 0;
+    s->awaits = s->op == JOBQ_OP_RETRY && random_below(2);
     if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && random_below(2))
         s->keep_ms = 60000;
     /* A tombstone is a done job that is kept without its body, so that its id stays in use. */
@@ -204,6 +208,38 @@ static void settle_any(void)
         set_expected_state(picked.id, FINISHED);
     else if (rc == 0 && s.op == JOBQ_OP_DEAD)
         set_expected_state(picked.id, DEAD);
+}
+
+/* ---- attachments ----------------------------------------------------------------------------- */
+
+static void attach_to_any(void)
+{
+    const known_job *job = pick_job(STORED);
+    const jobq_kv item = {TEXT(keys[random_below(2)]), TEXT("value")};
+    jobq_attachments a = {.writes = &item, .write_count = 1, .out = &got};
+
+    if (!job)
+        return;
+    a.id = TEXT(job->id);
+    a.queue = TEXT(job->queue);
+    assert_ok(jobq__store_attachments(store, &a));
+    assert_true(a.result == JOBQ_ENOTFOUND || (a.result == 0 && job->expected_state != FINISHED));
+}
+
+static void await_in_any(void)
+{
+    const delivery *picked;
+    jobq_attachments a = {.awaited = TEXT(keys[random_below(2)]), .out = &got};
+
+    if (workload.delivery_count == 0)
+        return;
+    picked = &workload.deliveries[random_below((unsigned)workload.delivery_count)];
+    a.id = TEXT(picked->id);
+    a.queue = TEXT(picked->queue);
+    a.worker = TEXT(workers[picked->worker]);
+    a.token = picked->s.token;
+    assert_ok(jobq__store_attachments(store, &a));
+    assert_true(a.result == 0 || a.result == JOBQ_ELEASE);
 }
 
 /* ---- administrative operations --------------------------------------------------------------- */
@@ -268,10 +304,10 @@ static void advance_time(void)
 static void step(void)
 {
     static void (*const operations[])(void) = {
-        push_new,     push_new,     push_new,        push_new,   reserve_some,
-        reserve_some, reserve_some, settle_any,      settle_any, settle_any,
-        settle_any,   cancel_any,   update_any_dead, clear_some, set_random_capacity,
-        advance_time};
+        push_new,     push_new,      push_new,        push_new,    reserve_some,
+        reserve_some, reserve_some,  settle_any,      settle_any,  settle_any,
+        settle_any,   cancel_any,    update_any_dead, clear_some,  set_random_capacity,
+        advance_time, attach_to_any, attach_to_any,   await_in_any};
 
     operations[random_below(sizeof(operations) / sizeof(operations[0]))]();
 }
@@ -379,6 +415,7 @@ void run_random_workload(unsigned seed, int steps)
         check_keys_free(queues[i]);
         check_capacity_free(queues[i]);
         assert_int_equal(count_all_jobs(queues[i]), 0);
+        assert_string_equal(audit_orphans(queues[i]), "");
     }
     contract_check();
 }
@@ -397,5 +434,5 @@ void test_random_workload_leaks_nothing(void **state)
 
     (void)state;
     print_message("seed %u (JOBQUEUE_TEST_SEED)\n", seed);
-    run_random_workload(seed, env_int("JOBQUEUE_TEST_STEPS", 600));
+    run_random_workload(seed, env_int("JOBQUEUE_TEST_STEPS", 700));
 }

@@ -78,6 +78,8 @@ static void check_job_states(void)
         "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
         "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "
         "(SELECT count(*) FROM jobqueue_history WHERE seq NOT IN (SELECT seq FROM jobqueue_job)) + "
+        "(SELECT count(*) FROM jobqueue_attachment WHERE seq NOT IN "
+        "(SELECT seq FROM jobqueue_job WHERE has_attachments)) + "
         "(SELECT count(*) FROM jobqueue_error WHERE seq NOT IN (SELECT seq FROM jobqueue_job))";
 
     assert_int_equal(query_int(sql), 0);
@@ -1425,6 +1427,25 @@ static void test_prerelease_schema_is_rejected(void **state)
     assert_error_contains("pre-release");
 }
 
+static void test_attachments_without_a_job_are_reported_and_not_inherited(void **state)
+{
+    const jobq_kv items[] = {{TEXT("old"), TEXT("1")}, {TEXT("new"), TEXT("2")}};
+    jobq_attachments a = {
+        .queue = TEXT("q"), .id = TEXT("a"), .writes = items, .write_count = 1, .out = &got};
+
+    (void)state;
+    push_job("a", "q");
+    assert_ok(jobq__store_attachments(store, &a));
+    execute("DELETE FROM jobqueue_job; DELETE FROM jobqueue_ready");
+    assert_string_equal(audit_orphans("q"), "#1/0 ");
+    push_job("a", "q"); /* gets the same primary key */
+    a.writes = &items[1];
+    a.read = true;
+    assert_ok(jobq__store_attachments(store, &a));
+    assert_int_equal(a.item_count, 1);
+    assert_string_equal(audit_orphans("q"), "");
+}
+
 /* Runs `command` on every table, like a test suite that resets its database. */
 static void for_each_table(const char *command)
 {
@@ -2079,6 +2100,7 @@ int main(void)
         cmocka_unit_test(test_fenced_statement_on_full_disk),
         cmocka_unit_test(test_slow_statements_are_interrupted),
         cmocka_unit_test(test_prerelease_schema_is_rejected),
+        cmocka_unit_test(test_attachments_without_a_job_are_reported_and_not_inherited),
         cmocka_unit_test(test_truncated_and_dropped_tables),
         cmocka_unit_test(test_unused_queues_are_deleted),
         cmocka_unit_test(test_coordination_cost),
