@@ -9,6 +9,8 @@
 #include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/admin/restarts.h"
+#include "core/coordinator/round.h"
+#include "core/flows/parent.h"
 #include "core/job/cancel.h"
 #include "core/pauses.h"
 #include "core/queue.h"
@@ -121,6 +123,7 @@ static int fail_not_found(const char *id, size_t n)
 
 int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 {
+    jobq__cancelled_job job;
     int rc;
 
     jobq__error_clear();
@@ -129,7 +132,11 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
     rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
-                          queue->conf->s.keep_dead_ms);
+                          queue->conf->s.keep_dead_ms, &job);
+    /* The queue may have no worker to tell the job's flow, or to cancel its children. */
+    if (rc >= 0 &&
+        (jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard) || job.is_journaled))
+        jobq__coordinator_catch_up(queue->store, jobq__slice_text(job.queue), JOBQ__CATCH_UP_MS);
     return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
 }
 
@@ -149,5 +156,7 @@ int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
         done += rc == 0 ? (int64_t)c.cleared : 0;
         rc = rc < 0 ? rc : jobq__report_progress(progress, user_data, done);
     }
+    if (rc == 0 && done > 0) /* the queue may have no worker to tell the flows of these jobs */
+        jobq__coordinator_catch_up(queue->store, c.queue, JOBQ__CATCH_UP_MS);
     return rc < 0 ? rc : done;
 }

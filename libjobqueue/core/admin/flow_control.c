@@ -15,22 +15,6 @@
 enum { DEAD_PAGE = 500 };
 #define KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
 
-int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
-{
-    jobq__event_list list = {.count = 1};
-    jobq__txn txn;
-    int rc;
-
-    jobq__txn_init(&txn, store, event->to);
-    txn.commit.helps_to_drain = true; /* a flow may be abandoned because the store is full */
-    jobq__flow_event_encode(&list.events, event);
-    jobq__event_list_append(&list, &txn);
-    rc = jobq__txn_commit(&txn);
-    jobq__buf_free(&list.events);
-    jobq__txn_free(&txn);
-    return rc;
-}
-
 static int fail_finished(jobq_slice id, jobq_flow_state state)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,

@@ -25,8 +25,6 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 
 /* ---- flow_control.c -------------------------------------------------------------------------- */
 
-/* Appends one event to the journal of the queue `event->to`. Returns 0 or an error code. */
-int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
 /* Implements jobq_queue_cancel for a flow id. */
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
 /* Applies `update`, which has no ids, to the dead jobs of a flow. Returns the number of affected

@@ -86,17 +86,36 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 
 /* ---- full queues ----------------------------------------------------------------------------- */
 
+static int fail_full(jobq_slice name, int64_t capacity)
+{
+    char limit[48] = "";
+
+    if (capacity > 0)
+        snprintf(limit, sizeof(limit), " (capacity %lld)", (long long)capacity);
+    jobq__error_set_subject(JOBQ_EFULL, name.p, name.n, "queue \"%.*s\" is full%s", (int)name.n,
+                            (const char *)name.p, limit);
+    return jobq__error_mark_retryable(capacity);
+}
+
+int jobq__capacity_check(jobq__store *store, jobq_slice name, int64_t added)
+{
+    jobq_capacity_params params = {.queue = name, .read = true};
+    jobq_counts counts;
+    int rc;
+
+    if ((rc = jobq__store_capacity(store, &params)) < 0 || params.capacity == 0 ||
+        (rc = jobq__store_counts(store, name, &counts)) < 0)
+        return rc;
+    added += counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead;
+    return added > params.capacity ? fail_full(name, params.capacity) : 0;
+}
+
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)
 {
     jobq_capacity_params params = {.queue = name, .read = true};
-    char limit[48] = "";
 
     if (!cache->queue.p || !jobq__slice_equal(cache->queue, name))
         *cache = (jobq__full_queue){
             name, jobq__store_capacity(queue->store, &params) < 0 ? 0 : params.capacity};
-    if (cache->capacity > 0)
-        snprintf(limit, sizeof(limit), " (capacity %lld)", (long long)cache->capacity);
-    jobq__error_set_subject(JOBQ_EFULL, name.p, name.n, "queue \"%.*s\" is full%s", (int)name.n,
-                            (const char *)name.p, limit);
-    return jobq__error_mark_retryable(cache->capacity);
+    return fail_full(name, cache->capacity);
 }

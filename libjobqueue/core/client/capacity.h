@@ -20,5 +20,7 @@ typedef struct {
 int jobq__capacity_apply(jobq_queue *queue, jobq_slice name);
 /* Sets and returns a JOBQ_EFULL error that names the queue and its capacity. */
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache);
+/* Returns 0 if the queue has room for `added` jobs at the moment, JOBQ_EFULL or a store error. */
+int jobq__capacity_check(jobq__store *store, jobq_slice name, int64_t added);
 
 #endif

@@ -279,20 +279,12 @@ static jobq_slice encode_queues(jobq_flow *flow)
 static int check_capacity(jobq_flow *flow, const used_queue *used)
 {
     jobq_queue *queue = flow->queue;
-    jobq_capacity_params params = {.queue = jobq__slice_text(used->name), .read = true};
-    jobq_counts counts;
-    int rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, params.queue) : 0;
+    const jobq_slice name = jobq__slice_text(used->name);
+    const int rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, name) : 0;
 
     if (rc < 0 || (strcmp(used->name, flow->home) == 0 && !queue->parent))
         return rc;
-    if ((rc = jobq__store_capacity(queue->store, &params)) < 0 || params.capacity == 0 ||
-        (rc = jobq__store_counts(queue->store, params.queue, &counts)) < 0)
-        return rc;
-    if (counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead +
-            used->in_chunk >
-        params.capacity)
-        return jobq__capacity_error(queue, params.queue, &(jobq__full_queue){0});
-    return 0;
+    return jobq__capacity_check(queue->store, name, used->in_chunk);
 }
 
 /* Adds the callbacks and the summary to the first chunk. */

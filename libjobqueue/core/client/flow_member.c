@@ -47,9 +47,7 @@ static bool is_named(const jobq__pair *pair, const char *key)
     return jobq__slice_equal(pair->key, jobq__slice_text(key));
 }
 
-/* Copies the job's W3C trace context, so that all members of a flow belong to one trace. It is left
- * out if the message's context has no room for it. */
-static void inherit_trace(const jobq_job *job, jobq_message *m)
+void jobq__member_inherit_trace(const jobq_job *job, jobq_message *m)
 {
     for (size_t i = 0; i < m->context_count; i++)
         if (is_named(&m->context[i], "traceparent"))
@@ -72,7 +70,7 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
 
     if (!m)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
-    inherit_trace(job, m);
+    jobq__member_inherit_trace(job, m);
     rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
     m->id[0] = '\0';
     return rc;

@@ -73,7 +73,7 @@ static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
     params->committed = true;
     params->now_ms = commit->now_ms;
     params->status = commit->status;
-    params->added = commit->push_count;
+    params->added += commit->push_count;
     for (size_t i = 0; i < commit->admission_count; i++)
         params->added += (size_t)commit->admissions[i].count;
     return 0;
@@ -91,7 +91,7 @@ static int attempt(runner *self, size_t count, const jobq__input *rejected)
     jobq__txn_delete(&self->txn, failure_key(&self->txn));
     jobq__inputs_begin(&self->inputs, count, rejected, round);
     jobq__limits_run(round, &self->next_groups); /* first, because it cannot postpone its writes */
-    jobq__flows_run(round, &self->outbox, params->warning, size);
+    params->added = jobq__flows_run(round, &self->outbox, params->warning, size);
     jobq__outbox_store(&self->outbox);
     self->ticks = jobq__schedules_tick(round, params->warning, size);
     jobq__inputs_end(&self->inputs, round, params->warning, size);

@@ -27,7 +27,7 @@ typedef struct jobq__round_params {
     bool unfinished;   /* the round left work that could be done now, here or in another queue */
     bool committed;    /* false if another process had the claim or took it */
     bool unreplicated; /* other queues cannot rely on the commit yet; implies `unfinished` */
-    size_t added;      /* jobs that were admitted or pushed, and messages that were sent */
+    size_t added;      /* jobs that were admitted, pushed or woken, and sent messages */
     int64_t now_ms;    /* the store's clock */
     jobq_queue_status status; /* set if the round was committed */
     /* After an error: how long the queue's rounds should pause, and whether a claim makes all

@@ -99,7 +99,18 @@ static void stop_flow(jobq__flow_pass *pass, jobq__live_flow *flow, jobq_flow_st
 {
     if (!jobq__flow_is_stopped(&flow->summary))
         flow->summary.state = state;
+    if (flow->summary.parent.p) /* the parent may never run again to store the other members */
+        flow->summary.is_sealed = true;
     jobq__task_add(pass, (jobq__task){.type = JOBQ__TASK_STOP, .flow = flow});
+}
+
+void jobq__pass_withdraw(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    if (flow->summary.is_reported)
+        return;
+    flow->summary.is_withdrawn = true;
+    if (flow->summary.finished_at_ms == 0)
+        stop_flow(pass, flow, JOBQ_FLOW_CANCELLED);
 }
 
 void jobq__pass_abandon(jobq__flow_pass *pass, jobq__live_flow *flow)
@@ -169,11 +180,16 @@ static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
     const bool is_batch = flow->summary.kind == JOBQ_FLOW_BATCH;
 
     flow->summary.done++;
-    if (event->data.n == 0)
+    if (event->data.n == 0) {
         jobq__member_result_put(txn, result_key(txn, event),
                                 jobq__slice_text(JOBQ__RESULT_UNKNOWN));
-    else if (!is_batch || is_listed(event->index) || !is_nil_result(txn, event->data))
+    } else if (flow->summary.parent.p) {
+        const jobq_slice result = jobq__child_result_limit(txn, &flow->summary, event->data);
+
+        jobq__member_result_put(txn, result_key(txn, event), result);
+    } else if (!is_batch || is_listed(event->index) || !is_nil_result(txn, event->data)) {
         jobq__member_result_put(txn, result_key(txn, event), event->data);
+    }
     if (is_batch || event->index >= JOBQ__FIRST_ADDED_INDEX)
         return;
     flow->summary.notifying++;
@@ -188,6 +204,8 @@ static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
     flow->summary.failed++;
     jobq__member_result_put(pass->txn, result_key(pass->txn, event),
                             jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    if (flow->summary.parent.p)
+        jobq__child_failure_store(pass->txn, &flow->summary, event);
     if (jobq__flow_is_stopped(&flow->summary))
         return;
     if (!flow->summary.has_failure)
@@ -246,18 +264,6 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
 
 /* ---- events of clients ----------------------------------------------------------------------- */
 
-static void note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue)
-{
-    jobq__buf *queues = jobq__txn_encoder(txn);
-
-    if (jobq__lines_contain(summary->queues, queue.p, queue.n))
-        return;
-    jobq__buf_add(queues, summary->queues.p, summary->queues.n);
-    jobq__buf_add(queues, queue.p, queue.n);
-    jobq__buf_addc(queues, '\n');
-    summary->queues = jobq__txn_encoded(txn);
-}
-
 static void apply_chunk(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
 {
     jobq__flow_summary *summary = &flow->summary;
@@ -268,7 +274,7 @@ static void apply_chunk(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
     summary->started += event->count;
     summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
     while (jobq__flow_next_queue(&queues, &queue))
-        note_queue(pass->txn, summary, queue);
+        jobq__flow_note_queue(pass->txn, summary, queue);
     if (!summary->is_sealed && summary->last_chunk_at_ms == 0)
         jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_ABANDON, .flow = flow},
                          now_ms + JOBQ__ABANDON_AFTER_MS);
@@ -292,7 +298,7 @@ static void add_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq_
     if (jobq__flow_is_stopped(summary))
         return;
     summary->started++;
-    note_queue(pass->txn, summary, push.queue);
+    jobq__flow_note_queue(pass->txn, summary, push.queue);
     push.id = jobq__slice_text(id);
     jobq__encode_push(jobq__txn_encoder(pass->txn), &push);
     jobq__pass_send(pass, &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH,
@@ -316,6 +322,10 @@ static void apply_event(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
         flow->summary.cancels_hard |= event->count;
         if (flow->summary.finished_at_ms == 0)
             stop_flow(pass, flow, JOBQ_FLOW_CANCELLED);
+        break;
+    case JOBQ__FLOW_EVENT_WITHDRAW:
+        flow->summary.cancels_hard |= event->count;
+        jobq__pass_withdraw(pass, flow);
         break;
     case JOBQ__FLOW_EVENT_ADD:
         add_member(pass, flow, event);
@@ -341,6 +351,10 @@ static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
         summary->finished_at_ms = 0;
         return;
     }
+    /* The report cannot be undone, so it waits until this round has been committed. */
+    if (summary->finished_at_ms == 0 && summary->parent.p)
+        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
+                         pass->txn->now_ms);
     if (summary->finished_at_ms == 0)
         summary->finished_at_ms = pass->txn->now_ms;
     if (summary->state == JOBQ_FLOW_DONE)
@@ -480,7 +494,7 @@ static void visit_timers(jobq__flow_pass *pass, const jobq__round *round, bool s
     }
 }
 
-void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
+size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;
     jobq__flow_pass pass = {.txn = txn, .outbox = outbox, .has_backlog = round->has_backlog};
@@ -503,4 +517,5 @@ void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warni
     for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
         store_flow(&pass, flow);
     visit_timers(&pass, round, /* sweeps */ true, jobq__sweep_continue);
+    return pass.woken;
 }

@@ -12,8 +12,9 @@
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count,
                                  bool *is_full_out);
 /* Handles the entries and timers that concern flows. Call it before the other modules, because the
- * events may need half of the commit's pushes. Damaged records are reported in `warning`. */
-void jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size);
+ * events may need half of the commit's pushes. Damaged records are reported in `warning`.
+ * Returns the number of jobs that were woken because their children have ended. */
+size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size);
 /* Returns the id of the flow that a timer would delete, or an absent slice. */
 jobq_slice jobq__flow_deleted_by(const jobq__timer *timer);
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "core/job/id.h"
+#include "core/txn/outbox.h"
 #include "driver/queue_tag.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -170,6 +171,12 @@ jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job
     return jobq__txn_encoded(txn);
 }
 
+jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'e'), index);
+    return jobq__txn_encoded(txn);
+}
+
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
 {
     if (!key.p)
@@ -250,6 +257,7 @@ bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_sum
     out->name = jobq__decode_bytes(&in);
     out->alias = jobq__decode_bytes(&in);
     out->queues = jobq__decode_bytes(&in);
+    out->parent = jobq__decode_bytes(&in);
     out->failure.job_id = jobq__decode_bytes(&in);
     out->failure.key = jobq__decode_bytes(&in);
     out->failure.name = jobq__decode_bytes(&in);
@@ -290,6 +298,7 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
     jobq__encode_bytes(value, summary->name);
     jobq__encode_bytes(value, summary->alias);
     jobq__encode_bytes(value, summary->queues);
+    jobq__encode_bytes(value, summary->parent);
     jobq__encode_bytes(value, summary->failure.job_id);
     jobq__encode_bytes(value, summary->failure.key);
     jobq__encode_bytes(value, summary->failure.name);
@@ -301,6 +310,18 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
         jobq__encode_int(value, number);
     }
     jobq__txn_put(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
+}
+
+void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue)
+{
+    jobq__buf *queues = jobq__txn_encoder(txn);
+
+    if (jobq__lines_contain(summary->queues, queue.p, queue.n))
+        return;
+    jobq__buf_add(queues, summary->queues.p, summary->queues.n);
+    jobq__buf_add(queues, queue.p, queue.n);
+    jobq__buf_addc(queues, '\n');
+    summary->queues = jobq__txn_encoded(txn);
 }
 
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
@@ -446,4 +467,20 @@ void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
     in->failed |= !is_between((int64_t)out->to.n, 1, MAX_QUEUE_BYTES) ||
                   !(is_between(out->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED) ||
                     is_between(out->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_SWEEP));
+}
+
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
+{
+    jobq__event_list list = {.count = 1};
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, event->to);
+    txn.commit.helps_to_drain = true; /* a flow may be abandoned because the store is full */
+    jobq__flow_event_encode(&list.events, event);
+    jobq__event_list_append(&list, &txn);
+    rc = jobq__txn_commit(&txn);
+    jobq__buf_free(&list.events);
+    jobq__txn_free(&txn);
+    return rc;
 }

@@ -59,6 +59,8 @@ jobq_slice jobq__postponed_event_key(jobq__txn *txn, jobq_slice flow, int64_t nu
 jobq_slice jobq__postponed_count_key(jobq__txn *txn, jobq_slice flow);
 /* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
+/* The key of the outcome of a child job that has failed (parent.h). */
+jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 /* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
  * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED
  * or one of these strings. */
@@ -86,6 +88,7 @@ typedef struct {
     jobq_slice id, name;
     jobq_slice alias;  /* the option `id`, or absent */
     jobq_slice queues; /* the queues of all members, each followed by a newline */
+    jobq_slice parent; /* the job that has called the members (parent.h), or absent */
     jobq__flow_failure failure;
     int64_t kind, state;
     int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
@@ -103,6 +106,7 @@ typedef struct {
     int64_t triggered;                           /* a bit for each callback */
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
     int64_t changed_at_ms; /* the last round that concerned the flow; 0 = none */
+    int64_t is_withdrawn, is_reported, result_bytes; /* with a parent */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
@@ -115,6 +119,8 @@ bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
 int jobq__flow_unreadable(jobq_slice flow);
 void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
 
+/* Adds a queue to `queues`, unless it is there. */
+void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue);
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
 
@@ -133,7 +139,8 @@ static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summa
 /* A finished flow is deleted after keep_for, unless one of its jobs may still need it. */
 static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
 {
-    return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0;
+    return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0 &&
+           (!summary->parent.p || summary->is_reported);
 }
 
 /* Whether the flow is due to be deleted. Only a round of its home queue does that. */
@@ -200,10 +207,12 @@ enum {
     JOBQ__FLOW_EVENT_CHUNK = 16, /* `index` members exist, and `count` more were started */
     JOBQ__FLOW_EVENT_SEAL,       /* like CHUNK, for the last chunk */
     JOBQ__FLOW_EVENT_ABANDON,
-    JOBQ__FLOW_EVENT_CANCEL, /* `count` is 1 for a hard cancellation */
-    JOBQ__FLOW_EVENT_ADD,    /* `data` is the encoded job */
+    JOBQ__FLOW_EVENT_CANCEL,   /* `count` is 1 for a hard cancellation */
+    JOBQ__FLOW_EVENT_WITHDRAW, /* like CANCEL, on behalf of the parent */
+    JOBQ__FLOW_EVENT_ADD,      /* `data` is the encoded job */
     /* For the queue of a member: */
     JOBQ__FLOW_EVENT_PUSH, /* `data` is the encoded job */
+    JOBQ__FLOW_EVENT_POLL, /* does nothing, but its delivery runs the rounds of the queue */
     JOBQ__FLOW_EVENT_SWEEP /* `data` is the subject of a timer (sweep.c) */
 };
 
@@ -218,5 +227,7 @@ typedef struct {
 
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);
 void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out);
+/* Appends one event to the journal of the queue `event->to`. Returns 0 or an error code. */
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
 
 #endif

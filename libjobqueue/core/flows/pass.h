@@ -28,6 +28,8 @@ typedef enum {
     JOBQ__TASK_ABANDON = 'a',  /* check whether the creator is still storing chunks */
     JOBQ__TASK_EXPIRE = 'e',   /* delete the flow */
     JOBQ__TASK_REPLAY = 'r',   /* load the flow again while it has postponed events */
+    JOBQ__TASK_REPORT = 'p',   /* give the outcomes of the members to the parent */
+    JOBQ__TASK_WATCH = 'P',    /* check whether the parent still waits */
     JOBQ__TASK_SWEEP = 'w'     /* see sweep.c; its subject has a different format */
 } jobq__task_type;
 
@@ -50,6 +52,7 @@ typedef struct {
     jobq__task *tasks, **tasks_end;
     size_t read_nodes, read_bytes; /* what the tasks have prefetched */
     int64_t slow_work_until_ms;    /* see jobq__pass_has_time */
+    size_t woken;                  /* the parents that have got their report */
 } jobq__flow_pass;
 
 /* ---- advance.c ------------------------------------------------------------------------------- */
@@ -61,6 +64,8 @@ jobq__live_flow *jobq__pass_flow(jobq__flow_pass *pass, jobq_slice id);
 void jobq__pass_send(jobq__flow_pass *pass, const jobq__flow_event *event);
 /* Stops a flow whose creator has given up. Does nothing if the flow is sealed. */
 void jobq__pass_abandon(jobq__flow_pass *pass, jobq__live_flow *flow);
+/* Stops a flow that its parent no longer wants. */
+void jobq__pass_withdraw(jobq__flow_pass *pass, jobq__live_flow *flow);
 /* Reports a damaged node, and triggers the flow's `catch`. The caller must leave the node as it is
  * and continue without it. */
 void jobq__pass_set_aside(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index);
@@ -91,6 +96,17 @@ void jobq__event_postpone(jobq__flow_pass *pass, jobq__live_flow *flow,
 bool jobq__events_replay(jobq__flow_pass *pass, jobq__live_flow *flow,
                          void (*apply)(jobq__flow_pass *, jobq__live_flow *,
                                        const jobq__flow_event *));
+
+/* ---- parent.c -------------------------------------------------------------------------------- */
+
+/* Returns the stored result of a child, or one with an error if the report has no room. */
+jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored);
+/* Copies the cause of a DEAD or CLEARED event, because the dead job may be deleted. */
+void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
+                               const jobq__flow_event *event);
+/* These run the tasks REPORT and WATCH. They return false if the round has no time for them. */
+bool jobq__parent_report(jobq__flow_pass *pass, const jobq__task *task);
+bool jobq__parent_watch(jobq__flow_pass *pass, jobq__live_flow *flow);
 
 /* ---- sweep.c --------------------------------------------------------------------------------- */
 

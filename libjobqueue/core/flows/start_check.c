@@ -5,7 +5,7 @@
  */
 #include "core/flows/start_check.h"
 
-#include "core/flows/format.h"
+#include "core/flows/parent.h"
 #include "util/error.h"
 
 enum { RECHECK_MS = 1000, UNREADABLE_RECHECK_MS = 30000 };
@@ -36,12 +36,31 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     return 0;
 }
 
+/* The members of a call run only for a parent that waits for them. */
+static uint8_t check_parent(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    int rc;
+
+    if (summary->is_reported)
+        return JOBQ__FLOW_CHECK_STOPPED;
+    rc = jobq__parent_is_waiting(txn->store, txn->queue, summary);
+    if (rc == 0)
+        rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, /* hard */ false);
+    jobq__txn_fail(txn, rc);
+    return rc < 0   ? JOBQ__FLOW_CHECK_FAILED
+           : rc > 0 ? JOBQ__FLOW_CHECK_PASSED
+                    : JOBQ__FLOW_CHECK_STOPPED;
+}
+
 static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
 {
     jobq__flow_summary summary;
 
-    if (jobq__flow_summary_get(txn, flow, &summary))
-        return jobq__flow_is_stopped(&summary) ? JOBQ__FLOW_CHECK_STOPPED : JOBQ__FLOW_CHECK_PASSED;
+    if (jobq__flow_summary_get(txn, flow, &summary)) {
+        if (jobq__flow_is_stopped(&summary))
+            return JOBQ__FLOW_CHECK_STOPPED;
+        return summary.parent.p ? check_parent(txn, &summary) : JOBQ__FLOW_CHECK_PASSED;
+    }
     if (jobq__flow_exists(txn, flow)) /* it may have been cancelled */
         return JOBQ__FLOW_CHECK_UNREADABLE;
     return txn->error ? JOBQ__FLOW_CHECK_FAILED : JOBQ__FLOW_CHECK_PASSED;
@@ -51,6 +70,7 @@ static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
 static int check_home(jobq__store *store, fetched_member **list)
 {
     const jobq_slice home = (*list)->home;
+    const fetched_member *previous = NULL;
     jobq__txn txn;
     int rc = 0;
 
@@ -65,7 +85,10 @@ static int check_home(jobq__store *store, fetched_member **list)
             list = &(*list)->next;
             continue;
         }
-        member->record->flow_check = check_flow(&txn, member->flow);
+        member->record->flow_check = previous && jobq__slice_equal(previous->flow, member->flow)
+                                         ? previous->record->flow_check
+                                         : check_flow(&txn, member->flow);
+        previous = member;
         if (member->record->flow_check == JOBQ__FLOW_CHECK_UNREADABLE)
             rc = jobq__flow_unreadable(member->flow);
         *list = member->next;

@@ -7,6 +7,7 @@
  */
 #include <jobqueue/sys/array.h>
 
+#include "core/flows/parent.h"
 #include "core/flows/pass.h"
 #include "core/job/cancel.h"
 #include "util/error.h"
@@ -70,13 +71,16 @@ static void cancel_member(jobq__txn *txn, const sweep *s)
 {
     const int64_t n = s->position % (s->created + s->added);
     char id[JOBQ__MEMBER_ID_SIZE];
+    jobq__cancelled_job job;
     int rc;
 
     jobq__member_id(s->flow, n < s->created ? n : JOBQ__FIRST_ADDED_INDEX + n - s->created,
                     txn->queue, id);
     /* This is not part of the commit, but repeating it after a lost commit does no harm. */
     rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), s->is_hard,
-                             s->keep_dead_ms);
+                             s->keep_dead_ms, &job);
+    if (rc >= 0)
+        jobq__calls_withdraw(txn->store, &job, jobq__slice_text(id), s->is_hard);
     if (rc == JOBQ_EBUSY) { /* an application's transaction may hold the lock for any time */
         sweep later = *s;
 

@@ -256,6 +256,10 @@ static bool run_task(jobq__flow_pass *pass, jobq__task *task)
     case JOBQ__TASK_ABANDON:
         check_creator(pass, task);
         return true;
+    case JOBQ__TASK_REPORT:
+        return jobq__parent_report(pass, task);
+    case JOBQ__TASK_WATCH:
+        return jobq__parent_watch(pass, task->flow);
     case JOBQ__TASK_EXPIRE:
         return delete_flow(pass, task->flow);
     default:

@@ -12,6 +12,7 @@
 #include "core/job/retry.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 
 static void write_history_entry(jobq__buf *out)
 {
@@ -66,7 +67,7 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dea
 }
 
 static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                  int64_t keep_dead_ms, bool is_sweep)
+                  int64_t keep_dead_ms, bool is_sweep, jobq__cancelled_job *job_out)
 {
     jobq_cancel_params c = {.id = id, .hard = hard, .reason = JOBQ__REASON_CANCELLED};
     jobq_batch batch = {0};
@@ -74,6 +75,12 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard
     int rc = prepare_cancel(store, queue, keep_dead_ms, is_sweep, &batch, &c);
 
     if (rc == 0) {
+        const jobq_record *job = batch.first;
+
+        *job_out = (jobq__cancelled_job){.was_delivered = job->counters.deliveries > 0,
+                                         .is_journaled = job->journaled};
+        jobq__format(job_out->queue, sizeof(job_out->queue), "%.*s", (int)job->queue.n,
+                     (const char *)job->queue.p);
         write_history_entry(&entry);
         if (!entry.failed)
             c.history = jobq__slice(entry.p, entry.n);
@@ -89,13 +96,13 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard
 }
 
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                     int64_t keep_dead_ms)
+                     int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ false);
+    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ false, job_out);
 }
 
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                        int64_t keep_dead_ms)
+                        int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ true);
+    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ true, job_out);
 }

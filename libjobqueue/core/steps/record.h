@@ -19,9 +19,11 @@ enum {
 
 /* A key is one of these letters, a name, a NUL and a number. */
 enum {
-    JOBQ__KEY_STEP = 's',    /* the number is the occurrence */
-    JOBQ__KEY_SIGNAL = 'g',  /* the signals of each name are numbered from 0, without gaps */
-    JOBQ__KEY_CHILDREN = 'c' /* the outcomes of a call's children */
+    JOBQ__KEY_STEP = 's',   /* the number is the occurrence */
+    JOBQ__KEY_SIGNAL = 'g', /* the signals of each name are numbered from 0, without gaps */
+    /* These have the id of a call's flow as their name (flows/parent.h): */
+    JOBQ__KEY_MARKER = 'm',
+    JOBQ__KEY_REPORT = 'r'
 };
 typedef struct {
     char bytes[1 + JOBQ__STEP_NAME_MAX + 1 + 8];

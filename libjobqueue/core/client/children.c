@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Creates the flow of a call. A worker that has lost the parent's lease may do so at the same time
+ * as its successor. Each chunk is therefore stored with the claim, and continues from the number of
+ * started members in the summary.
+ */
+#include "core/client/children.h"
+
+#include "core/client/capacity.h"
+#include "core/client/flow.h"
+#include "core/coordinator/round.h"
+#include "core/flows/parent.h"
+#include "core/txn/index.h"
+#include "core/txn/outbox.h"
+#include "util/str.h"
+
+enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
+
+typedef struct {
+    const jobq__children *children;
+    /* Of the last chunk: */
+    bool is_sealed, has_events;
+} creator;
+
+/* A queue of the chunk, and the number of its children in the chunk. */
+typedef struct chunk_queue {
+    struct chunk_queue *next;
+    jobq_slice name;
+    int64_t count;
+} chunk_queue;
+
+int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
+                        jobq_push *push)
+{
+    const jobq_job *parent = children->parent;
+    const jobq__flow_link link = {.id = children->flow, .home = parent->queue};
+
+    jobq__member_inherit_trace(parent, children->messages[index]);
+    return jobq__member_prepare(store, children->messages[index], parent->queue.p,
+                                jobq__job_max_result(parent), link, (int64_t)index, push);
+}
+
+static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *children)
+{
+    const jobq__flow_summary summary = {
+        .id = children->flow,
+        .name = jobq__slice_text(jobq__buf_text(&children->messages[0]->name)),
+        .parent = jobq__slice_text(children->parent->id),
+        .kind = JOBQ_FLOW_BATCH,
+        .keep_for_ms = KEEP_FOR_MS,
+        .keep_dead_ms = children->parent->policy.keep_dead_ms,
+        .created = (int64_t)children->count,
+        .created_at_ms = txn->now_ms,
+        .result_bytes = (int64_t)children->result_bytes};
+
+    jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
+    jobq__parent_watch_later(txn, &summary);
+    return summary;
+}
+
+static void count_child(jobq__txn *txn, chunk_queue **list, jobq_slice name)
+{
+    while (*list && !jobq__slice_equal((*list)->name, name))
+        list = &(*list)->next;
+    if (!*list && (*list = jobq__txn_alloc(txn, sizeof(**list))) != NULL)
+        (*list)->name = name;
+    if (*list)
+        (*list)->count++;
+}
+
+/* Pushes the next child, or adds the event that takes it to its queue. Returns its size. */
+static size_t add_child(jobq__txn *txn, const jobq__children *children, size_t index,
+                        jobq__event_list *events, chunk_queue **queues)
+{
+    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_PUSH};
+    jobq_push push = {0};
+    jobq__decoder in;
+
+    jobq__txn_fail(txn, jobq__child_prepare(txn->store, children, index, &push));
+    jobq__encode_push(jobq__txn_encoder(txn), &push);
+    event.data = jobq__txn_encoded(txn);
+    if (txn->error)
+        return 0;
+    in = jobq__decoder_of(event.data); /* a copy, because the message may be used again */
+    jobq__decode_push(&in, &push);
+    count_child(txn, queues, push.queue);
+    if (jobq__slice_equal(push.queue, txn->queue)) {
+        push.ignore_capacity = true; /* the chunk as a whole is checked */
+        jobq__txn_push(txn, &push);
+    } else {
+        event.to = push.queue;
+        jobq__flow_event_encode(&events->events, &event);
+        events->count++;
+    }
+    return event.data.n;
+}
+
+static void add_chunk(jobq__txn *txn, creator *self, jobq__flow_summary *summary)
+{
+    jobq__event_list events = {0};
+    chunk_queue *queues = NULL;
+    size_t bytes = 0;
+
+    for (size_t n = 0; n < JOBQ_PUSH_CHUNK && bytes < JOBQ_PUSH_CHUNK_BYTES && !txn->error &&
+                       summary->started < summary->created;
+         n++)
+        bytes += add_child(txn, self->children, (size_t)summary->started++, &events, &queues);
+    for (; queues && !txn->error; queues = queues->next) {
+        jobq__txn_fail(txn, jobq__capacity_check(txn->store, queues->name, queues->count));
+        jobq__flow_note_queue(txn, summary, queues->name);
+    }
+    self->has_events = events.count > 0;
+    jobq__event_list_append(&events, txn);
+    jobq__buf_free(&events.events);
+}
+
+static void store_chunk(jobq__txn *txn, void *user_data)
+{
+    creator *self = user_data;
+    const jobq_slice flow = self->children->flow;
+    jobq__flow_summary summary;
+
+    self->has_events = false;
+    if (!jobq__flow_exists(txn, flow)) {
+        summary = begin_flow(txn, self->children);
+    } else if (!jobq__flow_summary_get(txn, flow, &summary) || summary.is_discarded ||
+               summary.created != (int64_t)self->children->count || summary.started < 0) {
+        jobq__txn_fail(
+            txn, jobq__error_set(
+                     JOBQ_EPAYLOAD,
+                     "flow \"%.*s\", which has the children of job \"%s\", " JOBQ__IS_UNREADABLE
+                     "; use \"retry --fresh\" to start the job again",
+                     (int)flow.n, (const char *)flow.p, self->children->parent->id));
+        return;
+    }
+    /* The event that stops a flow also seals it. */
+    self->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
+    if (self->is_sealed)
+        return;
+    add_chunk(txn, self, &summary);
+    self->is_sealed = summary.started == summary.created;
+    summary.is_sealed = self->is_sealed;
+    jobq__flow_summary_put(txn, &summary);
+}
+
+int jobq__children_push(jobq__store *store, const jobq__children *children)
+{
+    const jobq_slice home = children->parent->queue;
+    creator self = {.children = children};
+    int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, home);
+
+    while (rc == 0 && !self.is_sealed) {
+        rc = jobq__txn_run(store, home, store_chunk, &self);
+        if (rc == 0 && self.has_events)
+            jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
+    }
+    return rc;
+}
