@@ -483,6 +483,84 @@ static void test_does_not_block_others(void **state)
     reserve_one("w", "q", "free");
 }
 
+static void attach(const char *id, const char *key)
+{
+    const jobq_kv write = {TEXT(key), TEXT("value")};
+    jobq_attachments a = {
+        .queue = TEXT("q"), .id = TEXT(id), .writes = &write, .write_count = 1, .out = &statements};
+
+    assert_ok(jobq__store_attachments(store, &a));
+    assert_int_equal(a.result, 0);
+}
+
+/* These inserts are next to the rows of the job "middle". A gap lock would make them time out. */
+static void attach_to_neighbours(void)
+{
+    attach("before", "z");
+    attach("after", "a");
+    attach("last", "a");
+}
+
+static void test_deleting_attachments_in_a_transaction_blocks_no_other_job(void **state)
+{
+    jobq_batch out = {0};
+    jobq_push item = job_item("middle", "q");
+    jobq_settlement s;
+    jobq_tx_params done = {.worker = TEXT("w"), .done = &s, .out = &out};
+    jobq_tx_params replace = {.push = &item, .out = &out};
+
+    (void)state;
+    push_job("before", "q");
+    item.unique = TEXT("key");
+    assert_int_equal(push_item(&item), 0);
+    push_job("after", "q");
+    push_job("last", "q");
+    attach("middle", "a");
+    attach("middle", "b");
+
+    item.id = TEXT("replacement");
+    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
+    assert_ok(jobq__store_tx_statement(store, &replace));
+    run_in_transaction(&replace.statement, attach_to_neighbours, /* commit */ true);
+    assert_int_equal(query_int("SELECT COUNT(DISTINCT job) FROM jobqueue_attachment"), 3);
+
+    query_int("DELETE FROM jobqueue_attachment");
+    query_int("UPDATE jobqueue_job SET has_attachments = 0, `rank` = IF(id = 'middle', 0, 9)");
+    attach("middle", "a");
+    begin_worker("w", 30000);
+    s = settlement(reserve_one("w", "q", "middle"), JOBQ_OP_DONE);
+    assert_ok(jobq__store_tx_statement(store, &done));
+    run_in_transaction(&done.statement, attach_to_neighbours, /* commit */ true);
+    assert_int_equal(query_int("SELECT COUNT(DISTINCT job) FROM jobqueue_attachment"), 3);
+    jobq__batch_free(&out);
+}
+
+/* TRUNCATE makes the server use the same primary keys again. */
+static void test_attachments_without_a_job_are_reported_and_not_inherited(void **state)
+{
+    jobq_batch out = {0};
+    jobq_audit audit = {.queue = TEXT("q"), .limit = 10, .out = &out};
+    jobq_attachments read = {.queue = TEXT("q"), .id = TEXT("new"), .read = true, .out = &out};
+
+    (void)state;
+    push_job("old", "q");
+    attach("old", "a");
+    query_int("TRUNCATE jobqueue_job");
+    assert_ok(jobq__store_audit(store, &audit));
+    assert_non_null(audit.orphans);
+    assert_memory_equal(audit.orphans->id.p, "old", 3);
+
+    push_job("new", "q");
+    assert_ok(jobq__store_attachments(store, &read));
+    assert_int_equal(read.item_count, 0);
+    attach("new", "b");
+    assert_ok(jobq__store_attachments(store, &read));
+    assert_int_equal(read.item_count, 1);
+    assert_ok(jobq__store_audit(store, &audit));
+    assert_null(audit.orphans);
+    jobq__batch_free(&out);
+}
+
 /* rule O1: the application's writes and the job's completion commit atomically. */
 static void test_done_in_a_transaction(void **state)
 {
@@ -655,6 +733,8 @@ int main(void)
         cmocka_unit_test(test_snapshot_conflict_turns_isolation_off),
         cmocka_unit_test(test_does_not_block_others),
         cmocka_unit_test(test_done_in_a_transaction),
+        cmocka_unit_test(test_deleting_attachments_in_a_transaction_blocks_no_other_job),
+        cmocka_unit_test(test_attachments_without_a_job_are_reported_and_not_inherited),
         cmocka_unit_test(test_missing_routine_privilege),
         cmocka_unit_test(test_call_is_atomic),
         cmocka_unit_test(test_procedure_push_in_a_transaction),

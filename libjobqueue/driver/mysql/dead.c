@@ -7,7 +7,7 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
-enum { SEQ, KEEP_UNTIL, IS_EXPIRED, JOURNAL_COLUMNS }; /* of SQL_DEAD_JOB_GET */
+enum { SEQ, KEEP_UNTIL, IS_EXPIRED, HAS_ATTACHMENTS, JOURNAL_COLUMNS }; /* of SQL_DEAD_JOB_GET */
 
 static int journal_update(mysql_store *store, const jobq__sql_rows *row, bool retry)
 {
@@ -21,6 +21,16 @@ static int journal_update(mysql_store *store, const jobq__sql_rows *row, bool re
     if (retry)
         jobq__mysql_journal_available(store, &job);
     return 0;
+}
+
+static int retry_job(mysql_store *store, const jobq__sql_rows *job, bool fresh)
+{
+    const int64_t seq = job->integer(job, SEQ);
+    const int rc = jobq__mysql_run(store, SQL_DEAD_JOB_RETRY, ARGS(int_arg(seq)));
+
+    if (rc < 0 || !fresh || !job->integer(job, HAS_ATTACHMENTS))
+        return rc;
+    return jobq__mysql_delete_attachments(store, seq);
 }
 
 static int update_dead_job(mysql_store *store, const jobq_update_dead_params *params, jobq_slice id,
@@ -45,7 +55,8 @@ static int update_dead_job(mysql_store *store, const jobq_update_dead_params *pa
     *result_out = rc > 0 ? JOBQ_EEXISTS : 0;
     if (rc != 0 || params->dry_run)
         return rc;
-    rc = jobq__mysql_run(store, retry ? SQL_DEAD_JOB_RETRY : SQL_JOB_DELETE, ARGS(seq));
+    rc = retry ? retry_job(store, job, params->fresh)
+               : jobq__mysql_run(store, SQL_JOB_DELETE, ARGS(seq));
     if (rc == JOBQ_EEXISTS) { /* a concurrent push took the unique key */
         *result_out = JOBQ_EEXISTS;
         jobq__error_clear();

@@ -75,6 +75,7 @@ const jobq_driver jobq__mysql_driver = {
     .trim_activity = jobq__mysql_trim_activity,
     .kv_read = jobq__mysql_kv_read,
     .kv_commit = jobq__mysql_kv_commit,
+    .attachments = jobq__mysql_attachments,
     .execute_fenced = jobq__mysql_execute_fenced,
     .tx_statement = jobq__mysql_tx_statement,
     .tx_dialect = &jobq__mysql_tx_dialect,

@@ -147,7 +147,7 @@ int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-enum { MYSQL_SCHEMA_VERSION = 3, MYSQL_TABLE_COUNT = 12 };
+enum { MYSQL_SCHEMA_VERSION = 3, MYSQL_TABLE_COUNT = 13 };
 #define PROCEDURES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define PROCEDURES_ADVICE \
@@ -221,6 +221,11 @@ int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
 /* These run as separate operations. Compaction is only an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
+
+/* ---- attachments.c --------------------------------------------------------------------------- */
+
+/* Deletes the attachments of a job that remains. The current transaction must have locked it. */
+int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
 /* ---- journal.c ------------------------------------------------------------------------------- */
 
@@ -344,6 +349,7 @@ int jobq__mysql_audit(void *handle, jobq_audit *params);
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report);
 int jobq__mysql_kv_read(void *handle, jobq_kv_read *r);
 int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c);
+int jobq__mysql_attachments(void *handle, jobq_attachments *a);
 int jobq__mysql_execute_fenced(void *handle, jobq_fenced_params *params);
 int jobq__mysql_is_key_locked(void *handle, jobq_slice queue, jobq_slice key);
 extern const jobq_tx_dialect jobq__mysql_tx_dialect;

@@ -60,6 +60,7 @@ static const struct {
     {"jobqueue_coordinator", NULL},
     {"jobqueue_kv", NULL},
     {"jobqueue_journal", NULL},
+    {"jobqueue_attachment", NULL},
 };
 
 /* ---- inspection ------------------------------------------------------------------------------ */

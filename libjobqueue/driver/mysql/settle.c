@@ -5,7 +5,8 @@
  * a range, which is cheaper. Every change checks the worker and the lease token, which identifies
  * one reservation by the job's primary key (seq) and a random number (nonce).
  *
- * If these statements match fewer rows than expected, the batch is rolled back and repeated one job
+ * These statements skip jobs that have attachments or a successor (see `delivery`).
+ * If they match fewer rows than expected, the batch is rolled back and repeated one job
  * at a time, with the rows locked and each token checked. Settlements that write to the
  * coordinator's journal always lock their rows, but adjacent ones of a kind share a statement.
  */
@@ -23,7 +24,7 @@ typedef struct {
      * unique key). */
     int64_t worker;
     jobq_slice history, key;
-    bool is_cancelled;
+    bool is_cancelled, has_attachments, is_awaiting;
     mysql_journal_job journal;
 } delivery;
 
@@ -133,7 +134,17 @@ static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
  * batch->deliveries. */
 static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
 {
-    enum { SEQ, WORKER, NONCE, HISTORY, KEY, CANCEL, JOURNAL_COLUMNS };
+    enum {
+        SEQ,
+        WORKER,
+        NONCE,
+        HISTORY,
+        KEY,
+        CANCEL,
+        HAS_ATTACHMENTS,
+        IS_AWAITING,
+        JOURNAL_COLUMNS
+    };
     jobq__sql_rows *rows;
     size_t count = 0;
     int rc;
@@ -153,6 +164,8 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
         job->worker = rows->integer(rows, WORKER);
         job->nonce = rows->integer(rows, NONCE);
         job->is_cancelled = rows->integer(rows, CANCEL);
+        job->has_attachments = rows->integer(rows, HAS_ATTACHMENTS);
+        job->is_awaiting = rows->integer(rows, IS_AWAITING);
         if (!rows->copy(rows, HISTORY, &store->scratch, &job->history) ||
             jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job->journal) < 0 ||
             !rows->copy(rows, KEY, &store->scratch, &job->key))
@@ -161,9 +174,15 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
     return rc;
 }
 
+/* There is no delay if the awaited attachment was written before the settlement. */
+static int64_t retry_delay(const jobq_settlement *s, const delivery *job)
+{
+    return s->awaits && !job->is_awaiting ? 0 : s->delay_ms;
+}
+
 /* Each of these queries uses a prefix of the same argument list. With keep_tombstone, the done job
  * is kept without its body, to detect a repeated push of its id. */
-static int update_job(mysql_store *store, const jobq_settlement *s, int64_t seq, jobq_slice history)
+static int update_job(mysql_store *store, const jobq_settlement *s, const delivery *job)
 {
     static const char *const queries[] = {
         [JOBQ_OP_DONE] = SQL_JOB_RETAIN,          [JOBQ_OP_RETRY] = SQL_JOB_RETRY,
@@ -171,16 +190,20 @@ static int update_job(mysql_store *store, const jobq_settlement *s, int64_t seq,
         [JOBQ_OP_FREE_KEY] = SQL_JOB_RELEASE_KEY, [JOBQ_OP_PROGRESS] = SQL_JOB_SET_PROGRESS,
     };
     const jobq_counters *c = &s->counters;
+    jobq_slice history = job->history;
     int rc = jobq__mysql_append_history(store, &history, s->history);
     const mysql_arg *args =
-        ARGS(int_arg(seq), bytes_arg(s->stored_result), bytes_arg(s->error), bytes_arg(history),
-             int_arg(s->keep_ms), int_arg(s->keep_tombstone), int_arg(s->reason),
-             int_arg(s->delay_ms), int_arg(c->failures), int_arg(c->crashes), int_arg(c->releases),
-             int_arg(c->stalls), int_arg(c->snoozes), int_arg(c->snoozed_since_ms));
+        ARGS(int_arg(job->seq), bytes_arg(s->stored_result), bytes_arg(s->error),
+             bytes_arg(history), int_arg(s->keep_ms), int_arg(s->keep_tombstone),
+             int_arg(s->reason), int_arg(retry_delay(s, job)), int_arg(c->failures),
+             int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls), int_arg(c->snoozes),
+             int_arg(c->snoozed_since_ms), int_arg(c->suspensions), int_arg(s->awaits));
 
     rc = rc ? rc : jobq__mysql_run(store, queries[s->op], args);
     if (rc == 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
         rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, args);
+    if (rc == 0 && s->op == JOBQ_OP_DONE && s->keep_tombstone && job->has_attachments)
+        rc = jobq__mysql_delete_attachments(store, job->seq);
     return rc;
 }
 
@@ -221,7 +244,7 @@ static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement 
     if (sql != batch->shared.sql || !jobq__slice_equal(group, batch->shared.group))
         rc = run_shared_statement(store, batch);
     if (rc < 0 || !sql)
-        return rc ? rc : update_job(store, s, job->seq, job->history);
+        return rc ? rc : update_job(store, s, job);
     batch->shared.sql = sql;
     batch->shared.group = group;
     batch->seqs[batch->shared.count++] = job->seq;
@@ -237,7 +260,7 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *s, del
     if (s->op == JOBQ_OP_BLOCK && !job->group.p)
         job->group = s->group;
     if (s->op == JOBQ_OP_BLOCK ||
-        (s->op == JOBQ_OP_RETRY && (s->delay_ms <= 0 || settled->is_cancelled))) {
+        (s->op == JOBQ_OP_RETRY && (retry_delay(s, settled) <= 0 || settled->is_cancelled))) {
         jobq__mysql_journal_available(store, job);
         return;
     }

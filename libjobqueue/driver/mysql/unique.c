@@ -18,7 +18,7 @@ enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
 typedef struct {
     int64_t seq; /* 0 = no such job */
     int64_t state, ready_for_ms;
-    bool has_group;
+    bool has_group, has_attachments;
     char id[JOBQ_ID_SIZE];
 } keyed_job;
 
@@ -27,7 +27,7 @@ typedef struct {
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
-    enum { SEQ, KEY_STATE, STATE, ID, HAS_GROUP, READY_FOR };
+    enum { SEQ, KEY_STATE, STATE, ID, HAS_GROUP, HAS_ATTACHMENTS, READY_FOR };
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_KEY_JOBS_GET,
                                       ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &rows);
@@ -38,6 +38,7 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
         job->seq = rows->integer(rows, SEQ);
         job->state = rows->integer(rows, STATE);
         job->has_group = rows->integer(rows, HAS_GROUP);
+        job->has_attachments = rows->integer(rows, HAS_ATTACHMENTS);
         job->ready_for_ms = rows->integer(rows, READY_FOR);
         jobq__mysql_read_string(rows, ID, job->id, sizeof(job->id));
     }
@@ -106,13 +107,19 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
              int_arg(JOBQ__TOP_PRIORITY - item->priority), bytes_arg(item->header),
              bytes_arg(item->body), int_arg(item->at_ms),
              int_arg(item->delay_ms > 0 ? item->delay_ms : 0), int_arg(item->max_wait_ms),
-             bytes_arg(item->group), int_arg(uses_journal));
+             bytes_arg(item->group), int_arg(uses_journal), int_arg(job->has_attachments));
     int rc;
 
     yield_to_workers(store, job);
+    rc = job->has_attachments ? jobq__mysql_begin(store) : 0;
+    if (rc < 0)
+        return rc;
     rc = uses_journal ? update_with_journal(store, job->seq, sql, args)
                       : update_without_journal(store, sql, args);
     if (rc <= 0)
+        return rc;
+    rc = job->has_attachments ? jobq__mysql_delete_attachments(store, job->seq) : 0;
+    if (rc < 0)
         return rc;
     memcpy(item->key_owner, job->id, sizeof(item->key_owner));
     item->result = JOBQ_PUSH_REPLACED;

@@ -17,9 +17,9 @@ __all__: list[str] = []
 
 # The tables have no prefix in a PostgreSQL schema whose name begins with "jobqueue".
 _UNPREFIXED = frozenset(
-    "activity blocked blocked_gap capacity commit_barrier control coordinator delayed job "
-    "job_detail journal kv listener metric pause ready rescued reserved scan_epoch schema_version "
-    "size_delta worker".split()
+    "activity attachment blocked blocked_gap capacity commit_barrier control coordinator delayed "
+    "job job_detail journal kv listener metric pause ready rescued reserved scan_epoch "
+    "schema_version size_delta worker".split()
 )
 _SCHEMA_IN_SEARCH_PATH = text(
     "SELECT CAST(CAST(relnamespace AS regnamespace) AS text) FROM pg_class "

@@ -19,9 +19,9 @@ final class SchemaFilter
 {
     /** The tables and sequences in PostgreSQL's schema "jobqueue", where the application may have its own. Elsewhere, names have a prefix. */
     public const POSTGRES_NAMES = [
-        'activity', 'blocked', 'blocked_gap', 'capacity', 'commit_barrier', 'control', 'coordinator', 'delayed', 'job', 'job_detail', 'job_seq_seq',
-        'journal', 'journal_seq_seq', 'kv', 'listener', 'metric', 'pause', 'ready', 'rescued', 'reserved', 'scan_epoch', 'schema_version',
-        'size_delta', 'worker', 'worker_key',
+        'activity', 'attachment', 'blocked', 'blocked_gap', 'capacity', 'commit_barrier', 'control', 'coordinator', 'delayed', 'job', 'job_detail',
+        'job_seq_seq', 'journal', 'journal_seq_seq', 'kv', 'listener', 'metric', 'pause', 'ready', 'rescued', 'reserved', 'scan_epoch',
+        'schema_version', 'size_delta', 'worker', 'worker_key',
     ];
 
     /** Finds the schemas of stores by their tables, so it does not depend on the option `schema` or on which application uses them. */

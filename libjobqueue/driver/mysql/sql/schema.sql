@@ -18,6 +18,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- 1 if the job owns its unique key, 2 if it is the successor that waits for the key.
     key_state       TINYINT,
     has_successor   TINYINT NOT NULL DEFAULT 0,
+    -- 1 if the job has rows in jobqueue_attachment.
+    has_attachments TINYINT NOT NULL DEFAULT 0,
     -- A pending cancel request (JOBQ_CANCEL_*).
     cancel          TINYINT NOT NULL DEFAULT 0,
     -- Why the job is dead. JOBQ__REASON_LIST has the values.
@@ -38,6 +40,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     failures        BIGINT NOT NULL DEFAULT 0,
     crashes         BIGINT NOT NULL DEFAULT 0,
     releases        BIGINT NOT NULL DEFAULT 0,
+    suspensions     BIGINT NOT NULL DEFAULT 0,
     -- Consecutive reservations whose lease expired before the worker reported the job as started.
     stalls          BIGINT NOT NULL DEFAULT 0,
     -- How often, and since when, the job was postponed because a worker had no handler for it.
@@ -65,6 +68,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- name alone if the job goes ahead of the rest of its group. With this column, blocked jobs
     -- need no index of their own, which all other jobs would have to update too.
     block_key       VARBINARY(129) NOT NULL DEFAULT '',
+    -- The name of the attachment whose writing ends the job's delay.
+    awaited         VARBINARY(255),
     header          LONGBLOB,
     body            LONGBLOB,
     error           LONGBLOB,
@@ -79,6 +84,20 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     KEY jobqueue_job_queue (queue, died_at, seq),
     -- A ready job with a block_key would be counted but never found.
     CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- The attachments of jobs, which the driver does not interpret. A foreign key would prevent
+-- TRUNCATE, so the statements that delete a job also delete these rows.
+--
+-- A job's attachments lie between two boundary rows. The first has the empty name and holds the
+-- job's queue. The last has a name of 256 bytes 0xFF and holds its id. An application's transaction
+-- locks gaps when it deletes attachments, and the boundaries keep those locks away from other jobs.
+CREATE TABLE IF NOT EXISTS jobqueue_attachment (
+    -- jobqueue_job.seq.
+    job   BIGINT NOT NULL,
+    name  VARBINARY(256) NOT NULL,
+    value LONGBLOB NOT NULL,
+    PRIMARY KEY (job, name)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 CREATE TABLE IF NOT EXISTS jobqueue_worker (

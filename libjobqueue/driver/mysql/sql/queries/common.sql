@@ -79,11 +79,11 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 -- fragment: counter_columns
 -- The columns that jobq__sql_read_counters() reads. ../schema.sql describes them.
 deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, fence,
-enqueued_at, deadline_base, 0
+enqueued_at, deadline_base, suspensions
 
 -- fragment: reset_counters
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
+snoozes = 0, snoozed_since = 0, suspensions = 0, rescued = 0, cancel = 0, awaited = NULL
 
 -- fragment: in_queue(queue)
 -- Selects a queue's jobs that are not blocked. The server can only read them in the order of
@@ -127,8 +127,29 @@ queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 -- fragment: mark_dead
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reason = :reason,
-admission = 0, block_key = X'',
+admission = 0, block_key = X'', awaited = NULL,
 died_at = {now}, due = {now} - {DUE_DEAD}, keep_until = IF(:retention > 0, {now} + :retention, NULL)
+
+-- fragment: last_boundary
+-- ../schema.sql explains the two rows that enclose a job's attachments.
+REPEAT(X'FF', 256)
+
+-- fragment: between_boundaries
+name > X'' AND name < {last_boundary}
+
+-- fragment: delete_attachments
+-- For the stored routines, which set v_seq and may run under REPEATABLE READ. The scan of the first
+-- statement ends at the last boundary, and the others find their row by its whole key, so that no
+-- gap next to another job's rows is locked.
+DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY)
+WHERE job = v_seq AND {between_boundaries};
+DELETE FROM jobqueue_attachment WHERE job = v_seq AND name = X'';
+DELETE FROM jobqueue_attachment WHERE job = v_seq AND name = {last_boundary}
+
+-- fragment: delete_jobs
+-- Deletes the jobs `j` with their attachments. The join locks each job before its attachments.
+DELETE j, a FROM jobqueue_job j FORCE INDEX (PRIMARY)
+LEFT JOIN jobqueue_attachment a FORCE INDEX (PRIMARY) ON j.has_attachments AND a.job = j.seq
 
 -- name: now
 SELECT {now};
@@ -138,11 +159,19 @@ SELECT {is_read_only};
 
 -- name: job_delete
 -- params: seq
-DELETE FROM jobqueue_job WHERE seq = :seq;
+{delete_jobs} WHERE seq = :seq;
 
 -- name: jobs_delete
 -- params: seqs
-DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
+{delete_jobs} WHERE seq IN (:seqs);
+
+-- name: attachments_delete
+-- params: seq
+DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = :seq;
+
+-- name: attachments_unflag
+-- params: seq
+UPDATE jobqueue_job SET has_attachments = 0 WHERE seq = :seq;
 
 -- name: expiry_add
 -- Schedules the deletion of a dead job.

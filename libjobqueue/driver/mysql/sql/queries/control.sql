@@ -60,7 +60,7 @@ FOR UPDATE SKIP LOCKED;
 
 -- name: dead_job_get
 -- params: id
-SELECT seq, keep_until, keep_until <= {now}, {journal_columns}
+SELECT seq, keep_until, keep_until <= {now}, has_attachments, {journal_columns}
 FROM jobqueue_job WHERE id = :id AND state_or_worker = {STATE_DEAD};
 
 -- name: dead_job_key_in_use

@@ -233,6 +233,7 @@ END
 {fast_path(TRUE,
     DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
     WHERE seq IN (:done_seqs) AND nonce IN (:done_nonces) AND has_successor = 0
+        AND has_attachments = 0
         AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER};
     IF ROW_COUNT() <> :done_count THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
 )};

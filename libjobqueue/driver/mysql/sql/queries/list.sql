@@ -201,3 +201,17 @@ FROM (
     LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker
 ) audited
 ORDER BY died_at, seq;
+
+-- name: audit_attachments_page
+-- Finds attachments without a job. The table has no index on the queue, so the page includes the
+-- jobs of other queues, and counts them as valid.
+-- params: queue, after_died_at, after_seq, limit
+SELECT 0, 0, page.job,
+    (SELECT value FROM jobqueue_attachment WHERE job = page.job AND name = {last_boundary}),
+    (SELECT has_attachments FROM jobqueue_job WHERE seq = page.job) IS TRUE OR
+        ((SELECT value FROM jobqueue_attachment WHERE job = page.job AND name = X'') <> :queue)
+            IS TRUE,
+    0, 0
+FROM (SELECT job FROM jobqueue_attachment WHERE job > :after_seq
+      GROUP BY job ORDER BY job LIMIT :limit) page
+ORDER BY page.job;

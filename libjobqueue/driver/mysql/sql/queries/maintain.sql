@@ -37,7 +37,7 @@ FOR UPDATE SKIP LOCKED;
 
 -- name: expired_dead_delete
 -- params: seqs
-DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+{delete_jobs}
 WHERE seq IN (:seqs) AND state_or_worker = {STATE_DEAD} AND keep_until <= {now};
 
 -- name: expiries_delete

@@ -82,7 +82,7 @@ FROM jobqueue_job WHERE id = :id;
 
 -- name: expired_job_delete
 -- params: seq
-DELETE FROM jobqueue_job WHERE seq = :seq AND {is_expired};
+{delete_jobs} WHERE seq = :seq AND {is_expired};
 
 -- name: key_owner_get
 -- params: queue, key
@@ -97,7 +97,7 @@ WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER} FOR UPDAT
 -- name: key_jobs_get
 -- The owner and the successor of a key. The last column is how long the job has been ready.
 -- params: queue, key
-SELECT seq, key_state, state_or_worker, id, group_name IS NOT NULL,
+SELECT seq, key_state, state_or_worker, id, group_name IS NOT NULL, has_attachments,
     IF(state_or_worker < {STATE_SUCCESSOR}, {now} - {available_time(available_at)}, 0)
 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
 WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
@@ -135,20 +135,27 @@ group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 -- unless the caller is prepared to report that in the journal.
 (group_name IS NULL OR :uses_journal)
 
+-- fragment: attachments_are_expected
+-- Likewise, the job may have received its first attachment since the caller looked it up.
+(has_attachments = 0 OR :deletes_attachments)
+
 -- name: key_owner_replace
 -- Matches no row if the owner is no longer waiting.
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
+-- params: deletes_attachments
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {replace_payload},
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
     {match_new_state}
 WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER}
-    AND {group_is_expected};
+    AND {group_is_expected} AND {attachments_are_expected};
 
 -- name: successor_replace
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
+-- params: deletes_attachments
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
-WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND {group_is_expected};
+WHERE seq = :seq AND key_state = {KEY_SUCCESSOR}
+    AND {group_is_expected} AND {attachments_are_expected};
 
 -- name: successor_get
 -- params: queue, key

@@ -8,17 +8,18 @@
 
 -- name: complete_list
 -- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that
--- must pass their unique key to a successor are excluded.
+-- must pass their unique key to a successor, or that have attachments, are excluded.
 -- params: worker, seqs, nonces
 DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
-WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker AND has_successor = 0;
+WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker AND has_successor = 0
+    AND has_attachments = 0;
 
 -- name: complete_range
 -- Without the LIMIT, the server would also lock the next row, which may belong to another worker.
 -- params: worker, first, last, nonce_base, count
 DELETE FROM jobqueue_job
 WHERE seq BETWEEN :first AND :last AND nonce = seq + :nonce_base AND state_or_worker = :worker
-    AND has_successor = 0
+    AND has_successor = 0 AND has_attachments = 0
 ORDER BY seq LIMIT :count;
 
 -- fragment: requeue
@@ -33,7 +34,7 @@ WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker;
 -- name: settled_jobs_lock
 -- params: seqs
 SELECT seq, state_or_worker, nonce, history, IF(has_successor, unique_key, NULL), cancel,
-    {journal_columns}
+    has_attachments, awaited IS NOT NULL, {journal_columns}
 FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) ORDER BY seq
 FOR UPDATE;
 
@@ -42,7 +43,7 @@ error = IFNULL(:error, error), history = IFNULL(:history, history), nonce = 0
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
-snoozes = :snoozes, snoozed_since = :snoozed_since
+snoozes = :snoozes, snoozed_since = :snoozed_since, suspensions = :suspensions
 
 -- name: jobs_start
 -- params: seqs
@@ -82,9 +83,10 @@ WHERE seq = :seq;
 -- name: job_retry
 -- A job with a cancel request skips the delay, so that it is cancelled promptly.
 -- params: seq, result, error, history, retention, drop_body, reason, delay
--- params: failures, crashes, releases, stalls, snoozes, snoozed_since
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions, awaits
 UPDATE jobqueue_job
 SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
+    awaited = IF(:awaits, awaited, NULL),
     available_at = {now} + IF(:delay > 0 AND cancel = 0, :delay, 0),
     state_or_worker = IF(:delay > 0 AND cancel = 0, {STATE_DELAYED}, {ready_or_blocked}),
     {match_new_state}
@@ -93,7 +95,7 @@ WHERE seq = :seq;
 -- name: job_bury
 -- Marks the job as dead.
 -- params: seq, result, error, history, retention, drop_body, reason, delay
--- params: failures, crashes, releases, stalls, snoozes, snoozed_since
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions
 UPDATE jobqueue_job
 SET {set_counters}, {end_delivery}, {mark_dead}, result = IFNULL(:result, result)
 WHERE seq = :seq;

@@ -15,7 +15,8 @@ CREATE PROCEDURE jobqueue_done(
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN
     DECLARE v_now BIGINT DEFAULT {now};
-    DECLARE v_own_transaction, v_has_successor, v_journaled BOOLEAN;
+    DECLARE v_seq BIGINT DEFAULT p_seq;
+    DECLARE v_own_transaction, v_has_successor, v_has_attachments, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
     DECLARE v_id, v_group, v_successor_group VARBINARY(128);
     DECLARE v_admission, v_successor_state, v_successor_rank INT;
@@ -33,9 +34,9 @@ BEGIN
     CALL jobqueue_begin(v_own_transaction);
 
     SELECT has_successor, queue, unique_key, history, group_name, admission, journaled,
-        IF(journaled, id, NULL), IF(journaled, header, NULL)
+        IF(journaled, id, NULL), IF(journaled, header, NULL), has_attachments
     INTO v_has_successor, v_queue, v_key, v_history, v_group, v_admission, v_journaled, v_id,
-        v_header
+        v_header, v_has_attachments
     FROM jobqueue_job
     WHERE seq = p_seq AND nonce = p_nonce AND state_or_worker >= {FIRST_WORKER}
     FOR UPDATE;
@@ -57,11 +58,16 @@ BEGIN
             p_history_entry);
     END IF;
 
+    IF v_has_attachments AND (p_keep_ms <= 0 OR p_drop_body) THEN
+        {delete_attachments};
+        SET v_has_attachments = FALSE;
+    END IF;
     IF p_keep_ms > 0 THEN
         UPDATE jobqueue_job
         SET state_or_worker = {STATE_DONE}, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
             due = v_now + p_keep_ms + {DUE_DONE}, result = IFNULL(p_result, result),
-            admission = 0, history = v_history, body = IF(p_drop_body, '', body)
+            admission = 0, history = v_history, body = IF(p_drop_body, '', body),
+            has_attachments = v_has_attachments
         WHERE seq = p_seq;
     ELSE
         DELETE FROM jobqueue_job WHERE seq = p_seq;

@@ -71,7 +71,8 @@ BEGIN
     DECLARE v_job_state BIGINT;
     DECLARE v_job_group, v_block_key VARBINARY(129);
     DECLARE v_key_state, v_available_at, v_due BIGINT;
-    DECLARE v_snapshot_seq, v_capacity, v_remaining BIGINT;
+    DECLARE v_has_attachments BOOLEAN;
+    DECLARE v_seq, v_snapshot_seq, v_capacity, v_remaining BIGINT;
     -- v_stale: the snapshot may be out of date, so a locking read is needed. v_overwrite: the push
     -- replaces a waiting job. v_conflict: the write raised a duplicate-key error.
     DECLARE v_stale, v_overwrite, v_conflict BOOLEAN;
@@ -246,6 +247,7 @@ BEGIN
                     header = p_header, body = p_body,
                     deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
                     snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL,
+                    suspensions = 0, awaited = NULL,
                     fence = 0, nonce = 0, reason = 0, has_successor = 0, died_at = 0,
                     keep_until = NULL, error = NULL, history = NULL
                 WHERE seq = v_old_seq;
@@ -274,11 +276,22 @@ BEGIN
                 state_or_worker = v_job_state, group_name = v_job_group, block_key = v_block_key,
                 admission = 0, due = v_due, available_at = v_available_at, deadline_base = v_now,
                 deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-                snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL
+                snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL,
+                suspensions = 0, awaited = NULL
             WHERE seq = v_other_seq;
             SET v_id = v_other_id;
         ELSEIF v_other_seq IS NOT NULL THEN
             UPDATE jobqueue_job SET has_successor = 1 WHERE seq = v_other_seq;
+        END IF;
+        -- A reused row loses its attachments. It is locked, so this read locks nothing more.
+        SET v_seq = IF(v_overwrite, v_other_seq, v_old_seq);
+        IF v_seq IS NOT NULL THEN
+            SELECT has_attachments INTO v_has_attachments
+            FROM jobqueue_job WHERE seq = v_seq FOR UPDATE;
+        END IF;
+        IF v_has_attachments THEN
+            {delete_attachments};
+            UPDATE jobqueue_job SET has_attachments = 0 WHERE seq = v_seq;
         END IF;
         IF v_capacity > 0 THEN
             INSERT INTO jobqueue_size_delta (queue, added) VALUES (p_queue, 1);
