@@ -83,7 +83,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
   jobqueue_sources="jobqueue.c error.c options.c \
     classes/as_job.c classes/as_job_build.c classes/as_job_flatten.c classes/as_job_types.c \
     classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
-    classes/job.c classes/job_info.c classes/next.c \
+    classes/job.c classes/job_info.c classes/next.c classes/step.c \
     classes/pools.c classes/queue.c classes/queue_control.c \
     classes/queue_dead.c classes/queue_health.c classes/queue_push.c classes/queue_push_many.c \
     classes/queue_limits.c classes/queue_view.c \

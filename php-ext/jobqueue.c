@@ -95,6 +95,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_as_job();
     php_jobq_register_as_job_types();
     php_jobq_register_job();
+    php_jobq_register_step();
     php_jobq_register_job_info();
     php_jobq_register_stats();
     php_jobq_register_flow_info();

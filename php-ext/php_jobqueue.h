@@ -26,7 +26,8 @@ extern zend_module_entry jobqueue_module_entry;
 ZEND_TSRMLS_CACHE_EXTERN()
 #endif
 
-enum { PHP_JOBQ_NO_DELAY = -1 }; /* a delay_ms that the application did not specify */
+enum { PHP_JOBQ_NO_DELAY = -1 };        /* a delay_ms that the application did not specify */
+enum { PHP_JOBQ_MAX_VALUE = 64 << 20 }; /* the largest possible payload limit, in bytes */
 
 typedef struct php_jobq_attempt php_jobq_attempt;
 
@@ -64,7 +65,9 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
-    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted;
+    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted,
+    *php_jobq_ce_suspended, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
+    *php_jobq_ce_child_failed;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
@@ -72,6 +75,7 @@ void php_jobq_register_worker(void);
 void php_jobq_register_pools(void);
 void php_jobq_register_next(void);
 void php_jobq_register_job(void);
+void php_jobq_register_step(void);
 void php_jobq_register_job_info(void);
 void php_jobq_register_stats(void);
 void php_jobq_register_flow_info(void);
@@ -140,9 +144,12 @@ typedef struct {
     bool lost;    /* RESERVED: the lease was lost */
     jobq_outcome decision;
     int64_t delay_ms;
-    zval on_interrupt; /* the callback of Job::onInterrupt(), or undefined */
-    zval defers;       /* list of callables, or undefined */
-    zval queue;        /* RESERVED: the Queue object it came from */
+    zval on_interrupt;            /* the callback of Job::onInterrupt(), or undefined */
+    zval defers;                  /* list of callables, or undefined */
+    zval queue;                   /* RESERVED: the Queue object it came from */
+    zval step_guard;              /* the callback of Job::guardSteps(), or undefined */
+    const char *running_step;     /* the name of the step whose function is running, or NULL */
+    HashTable *foreign_databases; /* RESERVED: from php_jobq_transactions_snapshot() */
     zend_object std;
 } php_jobq_job;
 
@@ -191,6 +198,8 @@ void php_jobq_queues_disconnect(void);
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void php_jobq_job_detach(php_jobq_job *job);
+/* Returns the Queue that the job came from. Throws and returns NULL if its handler has ended. */
+php_jobq_queue *php_jobq_job_queue(php_jobq_job *job);
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_make(zval *out, const jobq_info *info);
@@ -306,7 +315,9 @@ void php_jobq_flow_info_make(zval *out, const jobq_flow_status *status);
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out);
 /* Decodes the result, or throws the library's error if `rc` is negative. */
 void php_jobq_return_flow_result(int rc, const jobq_flow_result *result, zval *return_value);
-void php_jobq_add_members(php_jobq_queue *queue, php_jobq_job *job, HashTable *items);
+/* Returns a NULL-terminated array with a message for each item, or NULL after throwing. */
+jobq_message **php_jobq_messages_new(php_jobq_queue *queue, HashTable *items);
+void php_jobq_messages_free(jobq_message **messages);
 
 /* ---- classes/as_job.c, as_job_flatten.c, as_job_build.c -------------------------------------- */
 
@@ -569,7 +580,8 @@ bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), vo
 /* Calls php_jobq_handler_find() as a protected call. Returns whether a handler may run. */
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
- * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. */
+ * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
+ * suspension overrides every other outcome. */
 void php_jobq_attempt_resolve(php_jobq_attempt *a);
 /* begin initializes an attempt. finish frees its values and settles the job. */
 void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job);
@@ -595,6 +607,10 @@ void php_jobq_databases_shutdown(void);
 
 /* ---- worker/transaction.c -------------------------------------------------------------------- */
 
+/* Returns the set of connections that are not idle, which the caller frees, or NULL if empty. */
+HashTable *php_jobq_transactions_snapshot(void);
+/* Returns the name of a connection that is in a transaction and not in the snapshot, or NULL. */
+zend_string *php_jobq_transactions_find_open(const HashTable *snapshot);
 /* Notes the transactions that are open already, such as a test's. They are never rolled back. */
 void php_jobq_transactions_begin_run(php_jobq_worker *worker);
 /* Rolls back all other transactions, and gives up the process if that fails. Returns the name of a

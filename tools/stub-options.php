@@ -9,13 +9,14 @@
 
 /* Not in the option table, because a guard (a condition that the store checks with a push) is not a scalar. */
 const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a statement, or [statement, [parameter, ...]]: the job is stored only if it is true'];
-/* method => [section of configuration.md, parameters that are not library options] */
+/* method => [section of configuration.md, parameters that are not library options, options that do not apply] */
 const METHODS = [
     'Worker::__construct' => ['Worker', []],
     'Worker::run' => ['Worker', []],
     'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'the failure hook, called when a job of this handler becomes dead']]],
     'Queue::schedule' => ['Schedule', ['context' => ['array', 'array<string, string>', 'string metadata stored with each job', '[]']]],
     'Queue::push' => ['Push', ['guard' => GUARD]],
+    'Job::call' => ['Push', ['context' => ['array', 'array<string, string>', 'string metadata stored with the child', '[]']], ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor']],
     'Queue::limit' => ['Limit', []],
     'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],
 ];
@@ -75,10 +76,10 @@ function options(string $file, string $section): array
 function expand(string $class, string $comment, string $signature, string $file): string
 {
     preg_match('/function (\w+)\(/', $signature, $m);
-    [$section, $extra] = METHODS["$class::$m[1]"] ?? fail("$class::$m[1] takes options but is not listed in METHODS");
+    [$section, $extra, $omitted] = (METHODS["$class::$m[1]"] ?? fail("$class::$m[1] takes options but is not listed in METHODS")) + [2 => []];
     $tags = $parameters = '';
     foreach (options($file, $section) + $extra as $name => $option) {
-        if (preg_match("/\\$$name\\b/", $signature)) {
+        if (in_array($name, $omitted, true) || preg_match("/\\$$name\\b/", $signature)) {
             continue;
         }
         [$type, $analysed, $description] = $option;

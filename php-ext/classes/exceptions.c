@@ -14,7 +14,8 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_recorded_error, *php_jobq_ce_retry_after, *php_jobq_ce_queue_full,
     *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout,
-    *php_jobq_ce_uncommitted;
+    *php_jobq_ce_uncommitted, *php_jobq_ce_suspended, *php_jobq_ce_signal_timed_out,
+    *php_jobq_ce_step_failed, *php_jobq_ce_child_failed;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -127,4 +128,9 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_uncommitted = register_class_JobQueue_UncommittedTransaction(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
+    php_jobq_ce_suspended = register_class_JobQueue_Suspended(zend_ce_error);
+    php_jobq_ce_signal_timed_out = register_class_JobQueue_SignalTimedOut(
+        php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
+    php_jobq_ce_step_failed = register_class_JobQueue_StepFailed(php_jobq_ce_queue_exception);
+    php_jobq_ce_child_failed = register_class_JobQueue_ChildFailed(php_jobq_ce_queue_exception);
 }

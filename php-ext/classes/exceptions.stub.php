@@ -126,3 +126,34 @@ class RetryAfter extends QueueException
 
     public function __construct(int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
+
+/**
+ * Thrown by a step to end the handler's run, so that the job can continue later. It is not a failure, and `catch (\Exception)`
+ * does not catch it. The job is suspended even if the handler catches it.
+ */
+final class Suspended extends \Error
+{
+}
+
+/** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
+final class SignalTimedOut extends QueueException implements NotRetryable
+{
+}
+
+/** Stands for the stored exception of a step if its class cannot be instantiated. */
+final class StepFailed extends QueueException
+{
+    public string $className = "";
+}
+
+/** A child of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child. */
+final class ChildFailed extends QueueException
+{
+    public string $id = "";
+    /** attempts_exhausted, cancelled, expired, ... */
+    public string $reason = "";
+    /** @var array<array-key, mixed> the results of the children that succeeded, by key */
+    public array $results = [];
+    /** @var array<array-key, string> the error messages of the other children, by key */
+    public array $errors = [];
+}

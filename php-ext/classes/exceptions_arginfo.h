@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: fa4883454f8e858608850a470c768021813e266f */
+ * Stub hash: b8fa7d28e11750b1353055b3523346cd8342b4a6 */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
@@ -109,6 +109,26 @@ static const zend_function_entry class_JobQueue_RecordedException_methods[] = {
 
 static const zend_function_entry class_JobQueue_RetryAfter_methods[] = {
 	ZEND_ME(JobQueue_RetryAfter, __construct, arginfo_class_JobQueue_RetryAfter___construct, ZEND_ACC_PUBLIC)
+	ZEND_FE_END
+};
+
+
+static const zend_function_entry class_JobQueue_Suspended_methods[] = {
+	ZEND_FE_END
+};
+
+
+static const zend_function_entry class_JobQueue_SignalTimedOut_methods[] = {
+	ZEND_FE_END
+};
+
+
+static const zend_function_entry class_JobQueue_StepFailed_methods[] = {
+	ZEND_FE_END
+};
+
+
+static const zend_function_entry class_JobQueue_ChildFailed_methods[] = {
 	ZEND_FE_END
 };
 
@@ -403,6 +423,81 @@ static zend_class_entry *register_class_JobQueue_RetryAfter(zend_class_entry *cl
 	zend_string *property_seconds_name = zend_string_init("seconds", sizeof("seconds") - 1, 1);
 	zend_declare_typed_property(class_entry, property_seconds_name, &property_seconds_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG|MAY_BE_DOUBLE));
 	zend_string_release(property_seconds_name);
+
+	return class_entry;
+}
+
+static zend_class_entry *register_class_JobQueue_Suspended(zend_class_entry *class_entry_Error)
+{
+	zend_class_entry ce, *class_entry;
+
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "Suspended", class_JobQueue_Suspended_methods);
+	class_entry = zend_register_internal_class_ex(&ce, class_entry_Error);
+	class_entry->ce_flags |= ZEND_ACC_FINAL;
+
+	return class_entry;
+}
+
+static zend_class_entry *register_class_JobQueue_SignalTimedOut(zend_class_entry *class_entry_JobQueue_QueueException, zend_class_entry *class_entry_JobQueue_NotRetryable)
+{
+	zend_class_entry ce, *class_entry;
+
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "SignalTimedOut", class_JobQueue_SignalTimedOut_methods);
+	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
+	class_entry->ce_flags |= ZEND_ACC_FINAL;
+	zend_class_implements(class_entry, 1, class_entry_JobQueue_NotRetryable);
+
+	return class_entry;
+}
+
+static zend_class_entry *register_class_JobQueue_StepFailed(zend_class_entry *class_entry_JobQueue_QueueException)
+{
+	zend_class_entry ce, *class_entry;
+
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "StepFailed", class_JobQueue_StepFailed_methods);
+	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
+	class_entry->ce_flags |= ZEND_ACC_FINAL;
+
+	zval property_className_default_value;
+	ZVAL_EMPTY_STRING(&property_className_default_value);
+	zend_string *property_className_name = zend_string_init("className", sizeof("className") - 1, 1);
+	zend_declare_typed_property(class_entry, property_className_name, &property_className_default_value, ZEND_ACC_PUBLIC, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING));
+	zend_string_release(property_className_name);
+
+	return class_entry;
+}
+
+static zend_class_entry *register_class_JobQueue_ChildFailed(zend_class_entry *class_entry_JobQueue_QueueException)
+{
+	zend_class_entry ce, *class_entry;
+
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "ChildFailed", class_JobQueue_ChildFailed_methods);
+	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
+	class_entry->ce_flags |= ZEND_ACC_FINAL;
+
+	zval property_id_default_value;
+	ZVAL_EMPTY_STRING(&property_id_default_value);
+	zend_string *property_id_name = zend_string_init("id", sizeof("id") - 1, 1);
+	zend_declare_typed_property(class_entry, property_id_name, &property_id_default_value, ZEND_ACC_PUBLIC, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING));
+	zend_string_release(property_id_name);
+
+	zval property_reason_default_value;
+	ZVAL_EMPTY_STRING(&property_reason_default_value);
+	zend_string *property_reason_name = zend_string_init("reason", sizeof("reason") - 1, 1);
+	zend_declare_typed_property(class_entry, property_reason_name, &property_reason_default_value, ZEND_ACC_PUBLIC, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING));
+	zend_string_release(property_reason_name);
+
+	zval property_results_default_value;
+	ZVAL_EMPTY_ARRAY(&property_results_default_value);
+	zend_string *property_results_name = zend_string_init("results", sizeof("results") - 1, 1);
+	zend_declare_typed_property(class_entry, property_results_name, &property_results_default_value, ZEND_ACC_PUBLIC, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_ARRAY));
+	zend_string_release(property_results_name);
+
+	zval property_errors_default_value;
+	ZVAL_EMPTY_ARRAY(&property_errors_default_value);
+	zend_string *property_errors_name = zend_string_init("errors", sizeof("errors") - 1, 1);
+	zend_declare_typed_property(class_entry, property_errors_name, &property_errors_default_value, ZEND_ACC_PUBLIC, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_ARRAY));
+	zend_string_release(property_errors_name);
 
 	return class_entry;
 }

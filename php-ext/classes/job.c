@@ -62,6 +62,10 @@ static void free_job(zend_object *object)
     zval_ptr_dtor(&job->on_interrupt);
     zval_ptr_dtor(&job->defers);
     zval_ptr_dtor(&job->queue);
+    zval_ptr_dtor(&job->step_guard);
+    if (job->foreign_databases) {
+        zend_array_destroy(job->foreign_databases);
+    }
     zend_object_std_dtor(object);
 }
 
@@ -72,6 +76,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     zend_get_gc_buffer_add_zval(buffer, &job->on_interrupt);
     zend_get_gc_buffer_add_zval(buffer, &job->defers);
     zend_get_gc_buffer_add_zval(buffer, &job->queue);
+    zend_get_gc_buffer_add_zval(buffer, &job->step_guard);
     for (int i = 0; i < object->ce->default_properties_count; i++) {
         zend_get_gc_buffer_add_zval(buffer, OBJ_PROP_NUM(object, i));
     }
@@ -112,6 +117,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     self->job = job;
     self->kind = kind;
     self->delay_ms = PHP_JOBQ_NO_DELAY;
+    self->foreign_databases = kind == PHP_JOBQ_RESERVED ? php_jobq_transactions_snapshot() : NULL;
     init_strings(object, job);
     for (uint32_t i = 0; i < JOBQ_ARRAY_LENGTH(integer_fields); i++) {
         ZVAL_LONG(&value, (zend_long)jobq_job_get(job, integer_fields[i]));
@@ -507,6 +513,16 @@ ZEND_METHOD(JobQueue_Job, resultOf)
     zend_tmp_string_release(key);
 }
 
+php_jobq_queue *php_jobq_job_queue(php_jobq_job *job)
+{
+    if (job->kind != PHP_JOBQ_RESERVED && !JQG(attempt)) {
+        php_jobq_throw_logic("a job cannot add other jobs after its handler has ended");
+        return NULL;
+    }
+    zval *queue = job->kind == PHP_JOBQ_RESERVED ? &job->queue : &JQG(attempt)->worker->queue;
+    return php_jobq_queue_from(Z_OBJ_P(queue));
+}
+
 ZEND_METHOD(JobQueue_Job, addMembers)
 {
     HashTable *items;
@@ -514,15 +530,12 @@ ZEND_METHOD(JobQueue_Job, addMembers)
         Z_PARAM_ARRAY_HT(items)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_active(ZEND_THIS, "addMembers");
-    if (!job) {
-        RETURN_THROWS();
+    php_jobq_queue *queue = job ? php_jobq_job_queue(job) : NULL;
+    jobq_message **messages = queue ? php_jobq_messages_new(queue, items) : NULL;
+    if (messages) {
+        php_jobq_check(jobq_job_add_members(job->job, messages, zend_hash_num_elements(items)));
+        php_jobq_messages_free(messages);
     }
-    if (job->kind != PHP_JOBQ_RESERVED && !JQG(attempt)) {
-        php_jobq_throw_logic("addMembers() cannot be called after the handler has ended");
-        RETURN_THROWS();
-    }
-    zval *queue = job->kind == PHP_JOBQ_RESERVED ? &job->queue : &JQG(attempt)->worker->queue;
-    php_jobq_add_members(php_jobq_queue_from(Z_OBJ_P(queue)), job, items);
 }
 
 void php_jobq_register_job(void)

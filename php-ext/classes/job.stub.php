@@ -149,6 +149,82 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
+     * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
+     * $function. See doc/guides/steps.md.
+     *
+     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the next
+     * attempt calls it again, unless the handler catches the exception and begins another step. Later runs then throw an
+     * exception with the same class and message and no other properties, or StepFailed if the class no longer exists.
+     *
+     * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
+     * \LogicException inside another step or an open database transaction, and LeaseLost if this run no longer owns the job.
+     *
+     * @param callable $function receives a Step if it has a required parameter
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
+     * @throws Suspended the worker is stopping
+     * @throws PayloadException the result cannot be stored, or the job has too many steps
+     */
+    public function step(string $name, callable $function): mixed {}
+
+    /**
+     * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
+     * Its handler then runs again from the top.
+     *
+     * @throws Suspended
+     */
+    public function sleep(string $name, int|float $seconds): void {}
+
+    /**
+     * Returns the value of the oldest unused signal with this name (see Queue::signal()), and suspends the job until there is one.
+     *
+     * @param int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
+     * @throws Suspended
+     * @throws SignalTimedOut
+     */
+    public function waitFor(string $name, int|float|null $timeout = null): mixed {}
+
+    /**
+     * Pushes a child job once, suspends this job until the child has ended, and returns the child's result. The
+     * options are those of a member of Queue::batch(), and the default queue is this job's queue.
+     *
+     * @param string|object $job the child's name, or an object of a class with #[AsJob]
+     * @param mixed $options push options by name
+     * @throws Suspended
+     * @throws ChildFailed
+     */
+    public function call(string $name, string|object $job, mixed $payload = null, mixed ...$options): mixed {}
+
+    /**
+     * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
+     * keys of $jobs. If ChildFailed fails this attempt, the next attempt repeats only the failed children.
+     * The items are as in Queue::batch(), and must have the same order in every run.
+     *
+     * @template TKey of array-key
+     * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs
+     * @phpstan-return array<TKey, mixed>
+     * @throws Suspended
+     * @throws ChildFailed
+     */
+    public function callAll(string $name, iterable $jobs): array {}
+
+    /**
+     * Returns whether a step has thrown Suspended in this run. The job is then suspended whatever the handler does next.
+     * For a job from Queue::reserve(), call release() to store that.
+     */
+    public function isSuspended(): bool {}
+
+    /**
+     * Sets a callback that may throw to refuse a step, for frameworks that track their own transactions. It is called with
+     * the step's name before each step and checkpoint, and before a step's result is stored.
+     *
+     * The extension itself refuses a step while a PDO, mysqli, pgsql or SQLite3 connection is in a transaction, unless that
+     * transaction was already open when the worker started or Queue::reserve() was called, as a test's is.
+     *
+     * @phpstan-param callable(string): mixed $guard
+     */
+    public function guardSteps(callable $guard): void {}
+
+    /**
      * Returns the result of another member of this job's flow. Each call reads from the store.
      *
      * @param string|int|null $key the member's key in graph(), or its position in chain() or batch(). In a chain, null means the

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: a155fca62742d4bdd5340cdbde0920584f9bec9f */
+ * Stub hash: eb3d699ee020b7aedc1b499df97b51abbf80a8e8 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -51,6 +51,39 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_progress, 0, 
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, note, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_step, 0, 2, IS_MIXED, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO(0, function, IS_CALLABLE, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_sleep, 0, 2, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_MASK(0, seconds, MAY_BE_LONG|MAY_BE_DOUBLE, NULL)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_waitFor, 0, 1, IS_MIXED, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_MASK(0, timeout, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_call, 0, 2, IS_MIXED, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_MASK(0, job, MAY_BE_STRING|MAY_BE_OBJECT, NULL)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, payload, IS_MIXED, 0, "null")
+	ZEND_ARG_VARIADIC_TYPE_INFO(0, options, IS_MIXED, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_callAll, 0, 2, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_OBJ_TYPE_MASK(0, jobs, Traversable, MAY_BE_ARRAY, NULL)
+ZEND_END_ARG_INFO()
+
+#define arginfo_class_JobQueue_Job_isSuspended arginfo_class_JobQueue_Job_isCancelled
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_guardSteps, 0, 1, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, guard, IS_CALLABLE, 0)
+ZEND_END_ARG_INFO()
+
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_resultOf, 0, 0, IS_MIXED, 0)
 	ZEND_ARG_TYPE_MASK(0, key, MAY_BE_STRING|MAY_BE_LONG|MAY_BE_NULL, "null")
 ZEND_END_ARG_INFO()
@@ -93,6 +126,13 @@ ZEND_METHOD(JobQueue_Job, age);
 ZEND_METHOD(JobQueue_Job, remaining);
 ZEND_METHOD(JobQueue_Job, fingerprint);
 ZEND_METHOD(JobQueue_Job, progress);
+ZEND_METHOD(JobQueue_Job, step);
+ZEND_METHOD(JobQueue_Job, sleep);
+ZEND_METHOD(JobQueue_Job, waitFor);
+ZEND_METHOD(JobQueue_Job, call);
+ZEND_METHOD(JobQueue_Job, callAll);
+ZEND_METHOD(JobQueue_Job, isSuspended);
+ZEND_METHOD(JobQueue_Job, guardSteps);
 ZEND_METHOD(JobQueue_Job, resultOf);
 ZEND_METHOD(JobQueue_Job, addMembers);
 ZEND_METHOD(JobQueue_Job, executeFenced);
@@ -117,6 +157,13 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, remaining, arginfo_class_JobQueue_Job_remaining, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, fingerprint, arginfo_class_JobQueue_Job_fingerprint, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, progress, arginfo_class_JobQueue_Job_progress, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, step, arginfo_class_JobQueue_Job_step, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, sleep, arginfo_class_JobQueue_Job_sleep, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, waitFor, arginfo_class_JobQueue_Job_waitFor, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, call, arginfo_class_JobQueue_Job_call, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, callAll, arginfo_class_JobQueue_Job_callAll, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, isSuspended, arginfo_class_JobQueue_Job_isSuspended, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, guardSteps, arginfo_class_JobQueue_Job_guardSteps, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, resultOf, arginfo_class_JobQueue_Job_resultOf, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, addMembers, arginfo_class_JobQueue_Job_addMembers, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, executeFenced, arginfo_class_JobQueue_Job_executeFenced, ZEND_ACC_PUBLIC)

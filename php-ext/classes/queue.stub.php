@@ -292,14 +292,15 @@ final class Queue
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
+     * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
      * @return int the number of jobs requeued
      * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
     /**
-     * Deletes dead jobs and returns their number. Takes the same arguments as retry().
+     * Deletes dead jobs and returns their number. The arguments are as in retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
@@ -319,6 +320,24 @@ final class Queue
      * @return bool false if no waiting or running job has this id
      */
     public function cancel(string $id, bool $hard = false): bool {}
+
+    /**
+     * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
+     *
+     * @param mixed $value any value that a payload can contain
+     * @throws NotFound the job does not exist or is done
+     * @throws PayloadException the value cannot be stored, or the job has too many unused signals
+     */
+    public function signal(string $id, string $name, mixed $value = null): void {}
+
+    /**
+     * Returns the job's stored steps in the order in which they began, and its unused signals. The job is waiting for the
+     * step whose state is "suspended". value is a result or cursor, and dueAt is the end of a sleep or timeout.
+     *
+     * @throws NotFound
+     * @phpstan-return list<array{name: string, occurrence: int, kind: string, state: string, value: mixed, errorClass: ?string, errorMessage: ?string, startedAt: ?\DateTimeImmutable, endedAt: ?\DateTimeImmutable, dueAt: ?\DateTimeImmutable, flowId: ?string}>
+     */
+    public function steps(string $id): array {}
 
     /** Deletes all ready, delayed and blocked jobs of the queue and returns their number. */
     public function clear(string $queue): int {}

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: eba830b27f0ef9719235e0484dc9d5fc74751636 */
+ * Stub hash: c0f71670acf0e1323072d8b77a896229916fe93b */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -142,9 +142,18 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_retry, 0, 0
 	ZEND_ARG_TYPE_MASK(0, olderThan, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, all, _IS_BOOL, 0, "false")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dryRun, _IS_BOOL, 0, "false")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, fresh, _IS_BOOL, 0, "false")
 ZEND_END_ARG_INFO()
 
-#define arginfo_class_JobQueue_Queue_forget arginfo_class_JobQueue_Queue_retry
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_forget, 0, 0, IS_LONG, 0)
+	ZEND_ARG_TYPE_MASK(0, ids, MAY_BE_ARRAY|MAY_BE_STRING|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, name, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, reason, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_MASK(0, olderThan, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, all, _IS_BOOL, 0, "false")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dryRun, _IS_BOOL, 0, "false")
+ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_prune, 0, 0, IS_LONG, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dryRun, _IS_BOOL, 0, "false")
@@ -154,6 +163,16 @@ ZEND_END_ARG_INFO()
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_cancel, 0, 1, _IS_BOOL, 0)
 	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, hard, _IS_BOOL, 0, "false")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_signal, 0, 2, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, value, IS_MIXED, 0, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_steps, 0, 1, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_clear, 0, 1, IS_LONG, 0)
@@ -278,6 +297,8 @@ ZEND_METHOD(JobQueue_Queue, retry);
 ZEND_METHOD(JobQueue_Queue, forget);
 ZEND_METHOD(JobQueue_Queue, prune);
 ZEND_METHOD(JobQueue_Queue, cancel);
+ZEND_METHOD(JobQueue_Queue, signal);
+ZEND_METHOD(JobQueue_Queue, steps);
 ZEND_METHOD(JobQueue_Queue, clear);
 ZEND_METHOD(JobQueue_Queue, setCapacity);
 ZEND_METHOD(JobQueue_Queue, limit);
@@ -329,6 +350,8 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, forget, arginfo_class_JobQueue_Queue_forget, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, prune, arginfo_class_JobQueue_Queue_prune, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, cancel, arginfo_class_JobQueue_Queue_cancel, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, signal, arginfo_class_JobQueue_Queue_signal, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, steps, arginfo_class_JobQueue_Queue_steps, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, clear, arginfo_class_JobQueue_Queue_clear, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, setCapacity, arginfo_class_JobQueue_Queue_setCapacity, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, limit, arginfo_class_JobQueue_Queue_limit, ZEND_ACC_PUBLIC)

@@ -130,16 +130,16 @@ static void throw_partial_error(php_jobq_queue *queue, const char *const *ids, s
     zval_ptr_dtor(&list);
 }
 
-static void apply_to_ids(php_jobq_queue *queue, bool retries, HashTable *list, bool dry_run,
+static void apply_to_ids(php_jobq_queue *queue, bool retries, HashTable *list, unsigned flags,
                          zval *return_value)
 {
     size_t n = zend_hash_num_elements(list);
     const char **ids = safe_emalloc(n, sizeof(*ids), 0);
     int *results = safe_emalloc(n, sizeof(*results), 0);
     if (read_ids(list, ids) == SUCCESS) {
-        int64_t affected = retries
-                               ? jobq_queue_retry_dead_ids(queue->queue, ids, n, dry_run, results)
-                               : jobq_queue_delete_dead_ids(queue->queue, ids, n, dry_run, results);
+        int64_t affected = retries ? jobq_queue_retry_dead_ids(queue->queue, ids, n, flags, results)
+                                   : jobq_queue_delete_dead_ids(
+                                         queue->queue, ids, n, flags & JOBQ_RETRY_DRY_RUN, results);
         if (affected < 0) {
             php_jobq_throw_last();
         } else {
@@ -157,8 +157,8 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries)
     size_t queue_n, name_n, reason_n;
     HashTable *list = NULL;
     zend_string *single_id = NULL;
-    bool given_all = false, dry_run = false;
-    ZEND_PARSE_PARAMETERS_START(0, 7)
+    bool given_all = false, dry_run = false, fresh = false;
+    ZEND_PARSE_PARAMETERS_START(0, retries ? 8 : 7)
         Z_PARAM_OPTIONAL
         Z_PARAM_ARRAY_HT_OR_STR_OR_NULL(list, single_id)
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
@@ -167,7 +167,9 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries)
         Z_PARAM_DOUBLE_OR_NULL(a.older_than, a.older_than_is_null)
         PHP_JOBQ_PARAM_FLAG(given_all)
         PHP_JOBQ_PARAM_FLAG(dry_run)
+        PHP_JOBQ_PARAM_FLAG(fresh)
     ZEND_PARSE_PARAMETERS_END();
+    const unsigned flags = (dry_run ? JOBQ_RETRY_DRY_RUN : 0) | (fresh ? JOBQ_RETRY_FRESH : 0);
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     jobq_filter filter;
     zval single;
@@ -185,10 +187,10 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, bool retries)
     if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
         php_jobq_throw_last();
     } else if (by_id) {
-        apply_to_ids(queue, retries, list, dry_run, return_value);
+        apply_to_ids(queue, retries, list, flags, return_value);
     } else if (make_filter(&a, &filter) == SUCCESS) {
         int64_t affected =
-            retries ? jobq_queue_retry_dead(queue->queue, &filter, dry_run, NULL, NULL, NULL)
+            retries ? jobq_queue_retry_dead(queue->queue, &filter, flags, NULL, NULL, NULL)
                     : jobq_queue_delete_dead(queue->queue, &filter, dry_run, NULL, NULL);
         RETVAL_LONG((zend_long)affected);
         php_jobq_check(Z_LVAL_P(return_value));

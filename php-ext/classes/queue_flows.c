@@ -219,9 +219,9 @@ ZEND_METHOD(JobQueue_Queue, graph)
     create_flow(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_FLOW_GRAPH);
 }
 
-/* ---- Job::addMembers() ----------------------------------------------------------------------- */
+/* ---- for Job::addMembers() and callAll() ----------------------------------------------------- */
 
-void php_jobq_add_members(php_jobq_queue *queue, php_jobq_job *job, HashTable *items)
+jobq_message **php_jobq_messages_new(php_jobq_queue *queue, HashTable *items)
 {
     jobq_message **messages = ecalloc(zend_hash_num_elements(items) + 1, sizeof(jobq_message *));
     size_t count = 0;
@@ -230,14 +230,17 @@ void php_jobq_add_members(php_jobq_queue *queue, php_jobq_job *job, HashTable *i
         ZVAL_DEREF(item);
         jobq_message *m = messages[count++] = jobq_message_new();
         if ((m ? php_jobq_message_fill_item(queue, m, item) : php_jobq_throw_last()) == FAILURE) {
-            break;
+            php_jobq_messages_free(messages);
+            return NULL;
         }
     }
     ZEND_HASH_FOREACH_END();
-    if (!EG(exception)) {
-        php_jobq_check(jobq_job_add_members(job->job, messages, count));
-    }
-    for (size_t i = 0; i < count; i++) {
+    return messages;
+}
+
+void php_jobq_messages_free(jobq_message **messages)
+{
+    for (size_t i = 0; messages[i]; i++) {
         jobq_message_free(messages[i]);
     }
     efree(messages);

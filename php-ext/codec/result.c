@@ -17,7 +17,7 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     if (!jobq_job_is_kept(job)) {
         return SUCCESS;
     }
-    jobq_writer *w = jobq_writer_new((size_t)64 << 20); /* the largest possible payload limit */
+    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
     if (!w) {
         return php_jobq_throw_last();
     }

@@ -290,6 +290,37 @@ class RetryAfter extends QueueException
 }
 
 /**
+ * Thrown by a step to end the handler's run, so that the job can continue later. It is not a failure, and `catch (\Exception)`
+ * does not catch it. The job is suspended even if the handler catches it.
+ */
+final class Suspended extends \Error
+{
+}
+
+/** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
+final class SignalTimedOut extends QueueException implements NotRetryable
+{
+}
+
+/** Stands for the stored exception of a step if its class cannot be instantiated. */
+final class StepFailed extends QueueException
+{
+    public string $className = "";
+}
+
+/** A child of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child. */
+final class ChildFailed extends QueueException
+{
+    public string $id = "";
+    /** attempts_exhausted, cancelled, expired, ... */
+    public string $reason = "";
+    /** @var array<array-key, mixed> the results of the children that succeeded, by key */
+    public array $results = [];
+    /** @var array<array-key, string> the error messages of the other children, by key */
+    public array $errors = [];
+}
+
+/**
  * The status of a flow: a chain, batch or graph of jobs, which are called its members.
  *
  * @strict-properties
@@ -476,6 +507,100 @@ final class Job
      * @param string|null $note at most 1024 bytes are kept
      */
     public function progress(int|float $percent, ?string $note = null): void {}
+
+    /**
+     * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
+     * $function. See doc/guides/steps.md.
+     *
+     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the next
+     * attempt calls it again, unless the handler catches the exception and begins another step. Later runs then throw an
+     * exception with the same class and message and no other properties, or StepFailed if the class no longer exists.
+     *
+     * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
+     * \LogicException inside another step or an open database transaction, and LeaseLost if this run no longer owns the job.
+     *
+     * @param callable $function receives a Step if it has a required parameter
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
+     * @throws Suspended the worker is stopping
+     * @throws PayloadException the result cannot be stored, or the job has too many steps
+     */
+    public function step(string $name, callable $function): mixed {}
+
+    /**
+     * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
+     * Its handler then runs again from the top.
+     *
+     * @throws Suspended
+     */
+    public function sleep(string $name, int|float $seconds): void {}
+
+    /**
+     * Returns the value of the oldest unused signal with this name (see Queue::signal()), and suspends the job until there is one.
+     *
+     * @param int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
+     * @throws Suspended
+     * @throws SignalTimedOut
+     */
+    public function waitFor(string $name, int|float|null $timeout = null): mixed {}
+
+    /**
+     * Pushes a child job once, suspends this job until the child has ended, and returns the child's result. The
+     * options are those of a member of Queue::batch(), and the default queue is this job's queue.
+     *
+     * @param string|object $job the child's name, or an object of a class with #[AsJob]
+     * @param ?string $queue default queue for pushing and processing jobs (default default)
+     * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
+     * @param int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
+     * @param ?\DateTimeInterface $at time at which the job becomes ready on the store clock; a past time means immediately
+     * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
+     * @param ?int $version version of the payload format, used to select the handler (default 1)
+     * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
+     * @phpstan-param list<string>|string|null $tags
+     * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
+     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
+     * @phpstan-param 'dead'|'drop'|null $onExpire
+     * @param array $context string metadata stored with the child
+     * @phpstan-param array<string, string> $context
+     * @throws Suspended
+     * @throws ChildFailed
+     */
+    public function call(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): mixed {}
+
+    /**
+     * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
+     * keys of $jobs. If ChildFailed fails this attempt, the next attempt repeats only the failed children.
+     * The items are as in Queue::batch(), and must have the same order in every run.
+     *
+     * @template TKey of array-key
+     * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs
+     * @phpstan-return array<TKey, mixed>
+     * @throws Suspended
+     * @throws ChildFailed
+     */
+    public function callAll(string $name, iterable $jobs): array {}
+
+    /**
+     * Returns whether a step has thrown Suspended in this run. The job is then suspended whatever the handler does next.
+     * For a job from Queue::reserve(), call release() to store that.
+     */
+    public function isSuspended(): bool {}
+
+    /**
+     * Sets a callback that may throw to refuse a step, for frameworks that track their own transactions. It is called with
+     * the step's name before each step and checkpoint, and before a step's result is stored.
+     *
+     * The extension itself refuses a step while a PDO, mysqli, pgsql or SQLite3 connection is in a transaction, unless that
+     * transaction was already open when the worker started or Queue::reserve() was called, as a test's is.
+     *
+     * @phpstan-param callable(string): mixed $guard
+     */
+    public function guardSteps(callable $guard): void {}
 
     /**
      * Returns the result of another member of this job's flow. Each call reads from the store.
@@ -1032,14 +1157,15 @@ final class Queue
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
+     * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
      * @return int the number of jobs requeued
      * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
     /**
-     * Deletes dead jobs and returns their number. Takes the same arguments as retry().
+     * Deletes dead jobs and returns their number. The arguments are as in retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
@@ -1059,6 +1185,24 @@ final class Queue
      * @return bool false if no waiting or running job has this id
      */
     public function cancel(string $id, bool $hard = false): bool {}
+
+    /**
+     * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
+     *
+     * @param mixed $value any value that a payload can contain
+     * @throws NotFound the job does not exist or is done
+     * @throws PayloadException the value cannot be stored, or the job has too many unused signals
+     */
+    public function signal(string $id, string $name, mixed $value = null): void {}
+
+    /**
+     * Returns the job's stored steps in the order in which they began, and its unused signals. The job is waiting for the
+     * step whose state is "suspended". value is a result or cursor, and dueAt is the end of a sleep or timeout.
+     *
+     * @throws NotFound
+     * @phpstan-return list<array{name: string, occurrence: int, kind: string, state: string, value: mixed, errorClass: ?string, errorMessage: ?string, startedAt: ?\DateTimeImmutable, endedAt: ?\DateTimeImmutable, dueAt: ?\DateTimeImmutable, flowId: ?string}>
+     */
+    public function steps(string $id): array {}
 
     /** Deletes all ready, delayed and blocked jobs of the queue and returns their number. */
     public function clear(string $queue): int {}
@@ -1312,6 +1456,33 @@ final class Stats implements \JsonSerializable
      * @phpstan-return array<string, mixed>
      */
     public function jsonSerialize(): array {}
+}
+
+/**
+ * The running step. Job::step() passes it to a function that has a required parameter, so that a long loop can continue
+ * where an earlier run stopped.
+ *
+ * @strict-properties
+ * @not-serializable
+ * @since 0.1
+ */
+final class Step
+{
+    public readonly string $name;
+    /** The value of the last checkpoint() in this or an earlier run, or null if there is none. */
+    public readonly mixed $cursor;
+
+    private function __construct() {}
+
+    /**
+     * Stores the cursor, which may be any value that a payload can contain. Each call is one write to the store.
+     *
+     * @throws Suspended the worker is stopping; the cursor is stored
+     * @throws LeaseLost
+     * @throws PayloadException
+     * @throws \LogicException a database transaction is open, or the step has ended
+     */
+    public function checkpoint(mixed $cursor): void {}
 }
 
 /**

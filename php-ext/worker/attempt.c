@@ -39,11 +39,11 @@ static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
                                   instanceof_function(thrown, php_jobq_ce_retry_after));
 }
 
-/* Also searches the previous exceptions, because a library may have wrapped the timeout. */
-static bool is_timeout(zend_object *exception)
+/* Also searches the previous exceptions, because a library may have wrapped the original. */
+static bool is_caused_by(zend_object *exception, const zend_class_entry *ce)
 {
     for (int i = 0; exception && i < 16 /* chain limit */; i++) {
-        if (exception->ce == php_jobq_ce_job_timeout) {
+        if (exception->ce == ce) {
             return true;
         }
         exception = php_jobq_exception_previous(exception);
@@ -64,7 +64,8 @@ static void classify_exception(php_jobq_attempt *a, zend_object *exception)
 {
     if (a->mismatch) {
         set_outcome(a, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
-    } else if (a->interrupt == JOBQ_INTERRUPT_TIMEOUT && is_timeout(exception)) {
+    } else if (a->interrupt == JOBQ_INTERRUPT_TIMEOUT &&
+               is_caused_by(exception, php_jobq_ce_job_timeout)) {
         set_outcome(a, JOBQ_OUTCOME_TIMED_OUT, PHP_JOBQ_NO_DELAY);
     } else if (a->interrupt == JOBQ_INTERRUPT_STOP && exception->ce == php_jobq_ce_job_stop) {
         set_outcome(a, JOBQ_OUTCOME_STOPPED, PHP_JOBQ_NO_DELAY);
@@ -96,6 +97,14 @@ static bool apply_explicit_outcome(php_jobq_attempt *a)
 
 static void handle_exception(php_jobq_attempt *a)
 {
+    if (jobq_job_is_suspended(a->job)) {
+        if (is_caused_by(EG(exception), php_jobq_ce_suspended)) {
+            zend_clear_exception();
+        } else {
+            php_jobq_report_exception("a handler whose job was already suspended");
+        }
+        return;
+    }
     ZVAL_OBJ_COPY(&a->exception, EG(exception));
     if (apply_explicit_outcome(a)) {
         php_jobq_report_exception("a handler that had already set the job's outcome");
@@ -141,7 +150,9 @@ bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status cal
 
 void php_jobq_attempt_resolve(php_jobq_attempt *a)
 {
-    if (a->interrupt != JOBQ_INTERRUPT_NONE && !a->decided) {
+    if (jobq_job_is_suspended(a->job)) {
+        set_outcome(a, JOBQ_OUTCOME_SUSPENDED, PHP_JOBQ_NO_DELAY);
+    } else if (a->interrupt != JOBQ_INTERRUPT_NONE && !a->decided) {
         a->outcome = jobq_job_resolve_outcome(a->job, a->outcome);
     }
 }
@@ -263,9 +274,10 @@ static void finalize_outcome(php_jobq_attempt *a)
 static void fire_outcome_event(php_jobq_attempt *a)
 {
     zval data;
-    const char *name = a->outcome == JOBQ_OUTCOME_RELEASED ? "job.released"
-                       : a->outcome == JOBQ_OUTCOME_DONE   ? "job.processed"
-                                                           : NULL;
+    const char *name = a->outcome == JOBQ_OUTCOME_RELEASED    ? "job.released"
+                       : a->outcome == JOBQ_OUTCOME_DONE      ? "job.processed"
+                       : a->outcome == JOBQ_OUTCOME_SUSPENDED ? "job.suspended"
+                                                              : NULL;
     if (Z_TYPE(a->worker->listeners) != IS_ARRAY) {
         return;
     }

@@ -35,11 +35,37 @@ static void add_unless_idle(const php_jobq_database *db, void *set)
     }
 }
 
-void php_jobq_transactions_begin_run(php_jobq_worker *worker)
+HashTable *php_jobq_transactions_snapshot(void)
 {
     HashTable *set = NULL;
     php_jobq_database_each(add_unless_idle, &set);
-    replace_set(&worker->foreign_databases, set);
+    return set;
+}
+
+void php_jobq_transactions_begin_run(php_jobq_worker *worker)
+{
+    replace_set(&worker->foreign_databases, php_jobq_transactions_snapshot());
+}
+
+typedef struct {
+    const HashTable *snapshot;
+    zend_string *name;
+} open_search;
+
+static void note_if_open(const php_jobq_database *db, void *argument)
+{
+    open_search *s = argument;
+    if (!s->name && !has_handle(s->snapshot, db) &&
+        php_jobq_database_state_of(db) == PHP_JOBQ_DATABASE_IN_TRANSACTION) {
+        s->name = php_jobq_database_name(db);
+    }
+}
+
+zend_string *php_jobq_transactions_find_open(const HashTable *snapshot)
+{
+    open_search s = {.snapshot = snapshot};
+    php_jobq_database_each(note_if_open, &s);
+    return s.name;
 }
 
 /* ---- rolling back ---------------------------------------------------------------------------- */

@@ -43,6 +43,7 @@ final class WorkerTracing
             ->on('job.processing', fn(Event $event) => $tracing->startUntilCleanup($event->job))
             ->on('job.processed', $tracing->recordOutcome(...))
             ->on('job.released', $tracing->recordOutcome(...))
+            ->on('job.suspended', $tracing->recordOutcome(...))
             ->on('job.exception', $tracing->recordOutcome(...));
     }
 
@@ -63,7 +64,9 @@ final class WorkerTracing
         try {
             return $handler();
         } catch (\Throwable $error) {
-            Spans::recordError($span, $error::class === $wrapper ? $error->getPrevious() : $error);
+            if (!$job->isSuspended()) {
+                Spans::recordError($span, $error::class === $wrapper ? $error->getPrevious() : $error);
+            }
             throw $error;
         } finally {
             $tracing->end();

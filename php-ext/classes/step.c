@@ -1,0 +1,560 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Durable steps: the Step class, and the methods of Job and Queue that use steps. The library
+ * decides whether a step runs. This file converts the step's outcome to a value or an exception.
+ */
+#include "php_jobqueue.h"
+
+#include <ext/spl/spl_iterators.h>
+
+#include "step_arginfo.h"
+
+enum { P_NAME, P_CURSOR }; /* property indexes, in the order of the stub */
+
+typedef struct {
+    jobq_step step;
+    php_jobq_job *job; /* NULL once the step's function has ended */
+    zend_object std;
+} step_object;
+
+static zend_class_entry *step_ce;
+static zend_object_handlers handlers;
+
+/* ---- values and exceptions ------------------------------------------------------------------- */
+
+/* Returns NULL for a job from Queue::reserve(). */
+static php_jobq_attempt *attempt_of(const php_jobq_job *job)
+{
+    return JQG(attempt) && JQG(attempt)->job == job->job ? JQG(attempt) : NULL;
+}
+
+/* Returns the writer that owns the encoded value, or NULL after throwing. */
+static jobq_writer *encode(zval *value, jobq_step_value *out)
+{
+    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
+    out->format = JOBQ_FORMAT_MSGPACK;
+    if (!w) {
+        php_jobq_throw_last();
+    } else if (php_jobq_encode(w, value) == FAILURE ||
+               php_jobq_check(jobq_writer_finish(w, &out->body, &out->n)) == FAILURE) {
+        jobq_writer_free(w);
+        return NULL;
+    }
+    return w;
+}
+
+/* `job`, whose `maps` option applies, may be NULL. */
+static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *out)
+{
+    const php_jobq_attempt *a = job ? attempt_of(job) : NULL;
+    const bool as_objects = a && jobq_worker_maps_as_objects(a->worker->worker, a->job);
+    ZVAL_NULL(out);
+    return php_jobq_check(
+        value.body ? php_jobq_decode(value.format, value.body, value.n, as_objects, out) : 0);
+}
+
+static zend_result throw_suspended(const char *name)
+{
+    return php_jobq_throw(php_jobq_ce_suspended,
+                          "the job is suspended at step \"%s\"; let this exception pass", name);
+}
+
+/* Throws if the library has returned an error or suspended the job. It reports an interrupted
+ * handler as a lost lease, but the handler expects JobTimeout or JobStop. */
+static zend_result check(const php_jobq_job *job, const char *name, int rc, const jobq_step *step)
+{
+    php_jobq_attempt *a = rc == JOBQ_ELEASE ? attempt_of(job) : NULL;
+    if (a) {
+        php_jobq_attempt_interrupt(a);
+    }
+    if (a && !EG(exception)) {
+        php_jobq_throw_interrupt(a->interrupt, a->job);
+    }
+    if (php_jobq_check(rc) == FAILURE) {
+        return FAILURE;
+    }
+    return step->state == JOBQ_STEP_SUSPENDED ? throw_suspended(name) : SUCCESS;
+}
+
+/* The name comes from the store and no constructor runs, so the class must not have a destructor,
+ * which would see an uninitialized object. */
+static zend_class_entry *replayable_class(const char *name)
+{
+    zend_string *key = zend_string_init(name, strlen(name), 0);
+    zend_class_entry *ce = zend_lookup_class(key);
+    zend_string_release(key);
+    return ce && instanceof_function(ce, zend_ce_throwable) && !ce->destructor &&
+                   !(ce->ce_flags & (ZEND_ACC_INTERFACE | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS))
+               ? ce
+               : NULL;
+}
+
+static void throw_stored_failure(const jobq_step *step)
+{
+    const char *class_name = step->error_class ? step->error_class : "";
+    zend_class_entry *ce = replayable_class(class_name);
+    if (EG(exception)) {
+        return;
+    }
+    php_jobq_throw(ce ? ce : php_jobq_ce_step_failed, "%s",
+                   step->error_message ? step->error_message : "");
+    if (!ce) {
+        php_jobq_set_error_code(EG(exception), "step_failed");
+        zend_update_property_string(php_jobq_ce_step_failed, EG(exception), ZEND_STRL("className"),
+                                    class_name);
+    }
+}
+
+/* ---- preconditions --------------------------------------------------------------------------- */
+
+/* Throws unless the run may store progress now. Runs user code. */
+static zend_result check_can_store(php_jobq_job *job, const char *name)
+{
+    zval argument;
+    if (job->job && jobq_job_is_suspended(job->job)) {
+        return throw_suspended(name);
+    }
+    if (!Z_ISUNDEF(job->step_guard)) {
+        ZVAL_STRING(&argument, name);
+        php_jobq_call(&job->step_guard, 1, &argument, NULL);
+        zval_ptr_dtor(&argument);
+    }
+    if (EG(exception)) {
+        return FAILURE;
+    }
+    if (!job->job || job->kind == PHP_JOBQ_EVENT) {
+        return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
+                                    name);
+    }
+    const php_jobq_attempt *a = attempt_of(job);
+    zend_string *connection =
+        php_jobq_transactions_find_open(a ? a->worker->foreign_databases : job->foreign_databases);
+    if (!connection) {
+        return SUCCESS;
+    }
+    php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
+                         "rollback would not undo the stored step; begin and commit the "
+                         "transaction inside the step, between its checkpoints",
+                         name, ZSTR_VAL(connection));
+    zend_string_release(connection);
+    return FAILURE;
+}
+
+/* Returns the job if the step may begin. Otherwise throws and returns NULL. */
+static php_jobq_job *require_can_begin(zval *self, const char *name)
+{
+    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));
+    if (check_can_store(job, name) == FAILURE) {
+        return NULL;
+    }
+    if (job->running_step) {
+        php_jobq_throw_logic("step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
+                             name, job->running_step);
+    } else if (job->decided) {
+        php_jobq_throw_logic("step \"%s\" cannot begin: the job's outcome is already set (%s)",
+                             name, jobq_outcome_name(job->decision));
+    }
+    return EG(exception) ? NULL : job;
+}
+
+ZEND_METHOD(JobQueue_Job, isSuspended)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
+    RETURN_BOOL(job->job ? jobq_job_is_suspended(job->job)
+                         : job->decision == JOBQ_OUTCOME_SUSPENDED);
+}
+
+ZEND_METHOD(JobQueue_Job, guardSteps)
+{
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    zval previous;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
+    ZVAL_COPY_VALUE(&previous, &job->step_guard);
+    ZVAL_COPY(&job->step_guard, &fci.function_name);
+    zval_ptr_dtor(&previous);
+}
+
+/* ---- step() and checkpoint() ----------------------------------------------------------------- */
+
+/* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. */
+static zend_result store(step_object *self, zval *value,
+                         int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
+{
+    php_jobq_job *job = self->job;
+    jobq_step_value encoded;
+    jobq_writer *w =
+        check_can_store(job, job->running_step) == SUCCESS ? encode(value, &encoded) : NULL;
+    if (!w) {
+        return FAILURE;
+    }
+    const int rc = write(job->job, &self->step, encoded);
+    if (check(job, job->running_step, rc, &self->step) == SUCCESS) {
+        decode(job, encoded, out);
+    }
+    jobq_writer_free(w);
+    return EG(exception) ? FAILURE : SUCCESS;
+}
+
+/* exit() and the destruction of a fiber unwind with objects that are not Throwable. */
+static void report_failure(step_object *self)
+{
+    zval rv;
+    zend_object *thrown = EG(exception);
+    jobq_job *job = self->job->job;
+    if (job && !jobq_job_is_suspended(job) && instanceof_function(thrown->ce, zend_ce_throwable)) {
+        zval *message = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
+        jobq_job_step_failed(job, &self->step, ZSTR_VAL(thrown->ce->name),
+                             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "");
+    }
+}
+
+static void run_function(php_jobq_job *job, const char *name, const jobq_step *step, zval *function,
+                         bool takes_step, zval *return_value)
+{
+    zval object, result;
+    object_init_ex(&object, step_ce);
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ(object));
+    self->step = *step;
+    self->job = job;
+    job->running_step = name;
+    ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), name);
+    ZVAL_UNDEF(&result);
+    if (decode(job, step->value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
+        php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE ||
+        store(self, &result, jobq_job_step_done, return_value) == FAILURE) {
+        report_failure(self);
+    }
+    job->running_step = NULL;
+    self->job = NULL;
+    zval_ptr_dtor(&result);
+    zval_ptr_dtor(&object);
+}
+
+ZEND_METHOD(JobQueue_Job, step)
+{
+    char *name;
+    size_t n;
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    jobq_step step;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_can_begin(ZEND_THIS, name);
+    if (!job || check(job, name, jobq_job_step_begin(job->job, name, &step), &step) == FAILURE) {
+        RETURN_THROWS();
+    }
+    if (step.state == JOBQ_STEP_RUNNING) {
+        const zend_function *function = fcc.function_handler; /* NULL for __call() */
+        run_function(job, name, &step, &fci.function_name,
+                     function && function->common.required_num_args > 0, return_value);
+    } else if (step.state == JOBQ_STEP_FAILED) {
+        throw_stored_failure(&step);
+    } else {
+        decode(job, step.value, return_value);
+    }
+}
+
+ZEND_METHOD(JobQueue_Step, __construct)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+}
+
+ZEND_METHOD(JobQueue_Step, checkpoint)
+{
+    zval *cursor, stored;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ZVAL(cursor)
+    ZEND_PARSE_PARAMETERS_END();
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
+    if (!self->job) {
+        php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
+    } else if (store(self, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
+        zval *property = OBJ_PROP_NUM(&self->std, P_CURSOR), previous = *property;
+        ZVAL_COPY_VALUE(property, &stored);
+        zval_ptr_dtor(&previous);
+    }
+}
+
+/* ---- sleep() and waitFor() ------------------------------------------------------------------- */
+
+ZEND_METHOD(JobQueue_Job, sleep)
+{
+    char *name;
+    size_t n;
+    double seconds;
+    int64_t ms;
+    jobq_step step;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_DOUBLE(seconds)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_can_begin(ZEND_THIS, name);
+    if (job && php_jobq_seconds(seconds, "seconds", &ms) == SUCCESS) {
+        check(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
+    }
+}
+
+ZEND_METHOD(JobQueue_Job, waitFor)
+{
+    char *name;
+    size_t n;
+    double timeout = 0;
+    bool timeout_is_null = true;
+    int64_t ms = -1;
+    jobq_step step;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_DOUBLE_OR_NULL(timeout, timeout_is_null)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_can_begin(ZEND_THIS, name);
+    if (!job || (!timeout_is_null && php_jobq_seconds(timeout, "timeout", &ms) == FAILURE) ||
+        check(job, name, jobq_job_wait_for(job->job, name, ms, &step), &step) == FAILURE) {
+        RETURN_THROWS();
+    }
+    if (step.state == JOBQ_STEP_TIMED_OUT) {
+        php_jobq_throw(php_jobq_ce_signal_timed_out, "the signal \"%s\" did not arrive in time",
+                       name);
+        php_jobq_set_error_code(EG(exception), "signal_timed_out");
+        RETURN_THROWS();
+    }
+    decode(job, step.value, return_value);
+}
+
+/* ---- call() and callAll() -------------------------------------------------------------------- */
+
+static void throw_child_failed(const char *name, const jobq_step *child, zval *results,
+                               zval *errors)
+{
+    zend_class_entry *ce = php_jobq_ce_child_failed;
+    php_jobq_throw(ce, "step \"%s\": child job %s failed (%s): %s", name, child->child_id,
+                   child->error_class, child->error_message);
+    php_jobq_set_error_code(EG(exception), "child_failed");
+    zend_update_property_string(ce, EG(exception), ZEND_STRL("id"), child->child_id);
+    zend_update_property_string(ce, EG(exception), ZEND_STRL("reason"), child->error_class);
+    zend_update_property(ce, EG(exception), ZEND_STRL("results"), results);
+    zend_update_property(ce, EG(exception), ZEND_STRL("errors"), errors);
+}
+
+/* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. */
+static void collect_outcomes(const php_jobq_job *job, const char *name, HashTable *items,
+                             const jobq_step *child, zval *results)
+{
+    const jobq_step *first_failed = NULL;
+    zend_string *key;
+    zend_ulong index;
+    zval errors;
+    array_init(&errors);
+    ZEND_HASH_FOREACH_KEY (items, index, key) {
+        if (child->state != JOBQ_STEP_DONE) {
+            first_failed = first_failed ? first_failed : child;
+            ZVAL_STRING(php_jobq_add_null(&errors, key, index), child->error_message);
+        } else if (decode(job, child->value, php_jobq_add_null(results, key, index)) == FAILURE) {
+            break;
+        }
+        child++;
+    }
+    ZEND_HASH_FOREACH_END();
+    if (first_failed && !EG(exception)) {
+        throw_child_failed(name, first_failed, results, &errors);
+    }
+    zval_ptr_dtor(&errors);
+}
+
+/* `items` are as in Queue::batch(), and `results` is an empty array. */
+static void call_children(zval *self, const char *name, HashTable *items, zval *results)
+{
+    php_jobq_job *job = require_can_begin(self, name);
+    php_jobq_queue *queue = job ? php_jobq_job_queue(job) : NULL;
+    jobq_message **messages = queue ? php_jobq_messages_new(queue, items) : NULL;
+    if (!messages) {
+        return;
+    }
+    const size_t n = zend_hash_num_elements(items);
+    jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
+    const int rc = jobq_job_call(job->job, name, messages, n, &step, children);
+    if (check(job, name, rc, &step) == SUCCESS) {
+        collect_outcomes(job, name, items, children, results);
+    }
+    efree(children);
+    php_jobq_messages_free(messages);
+}
+
+ZEND_METHOD(JobQueue_Job, call)
+{
+    char *name;
+    size_t n;
+    zval *child, *payload = &EG(uninitialized_zval), items, results;
+    HashTable *options = php_jobq_named_arguments(execute_data);
+    ZEND_PARSE_PARAMETERS_START(2, 3)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_ZVAL(child)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL(payload)
+    ZEND_PARSE_PARAMETERS_END();
+    HashTable *item = options ? zend_array_dup(options) : zend_new_array(2);
+    Z_TRY_ADDREF_P(child);
+    Z_TRY_ADDREF_P(payload);
+    zend_hash_index_update(item, 0, child);
+    zend_hash_index_update(item, 1, payload);
+    array_init(&items);
+    add_next_index_array(&items, item);
+    array_init(&results);
+    call_children(ZEND_THIS, name, Z_ARRVAL(items), &results);
+    if (!EG(exception)) {
+        RETVAL_COPY(zend_hash_index_find(Z_ARRVAL(results), 0));
+    }
+    zval_ptr_dtor(&results);
+    zval_ptr_dtor(&items);
+}
+
+/* A repeated key, as `yield from` produces, would silently drop a child. */
+static int collect_item(zend_object_iterator *iterator, void *items)
+{
+    const uint32_t count = zend_hash_num_elements(items);
+    zval key, *item = iterator->funcs->get_current_data(iterator);
+    ZVAL_LONG(&key, (zend_long)count);
+    if (!EG(exception) && item && iterator->funcs->get_current_key) {
+        iterator->funcs->get_current_key(iterator, &key);
+    }
+    if (!EG(exception) && item && array_set_zval_key(items, &key, item) == SUCCESS &&
+        zend_hash_num_elements(items) == count) {
+        zend_string *text = zval_get_string(&key);
+        php_jobq_throw_usage("jobs: the key \"%s\" occurs twice; each child needs its own key",
+                             ZSTR_VAL(text));
+        zend_string_release(text);
+    }
+    zval_ptr_dtor(&key);
+    return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
+}
+
+ZEND_METHOD(JobQueue_Job, callAll)
+{
+    char *name;
+    size_t n;
+    zval *jobs, items;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_PATH(name, n)
+        Z_PARAM_ITERABLE(jobs)
+    ZEND_PARSE_PARAMETERS_END();
+    if (Z_TYPE_P(jobs) == IS_ARRAY) {
+        ZVAL_COPY(&items, jobs);
+    } else {
+        array_init(&items);
+        spl_iterator_apply(jobs, collect_item, Z_ARRVAL(items));
+    }
+    array_init(return_value);
+    if (!EG(exception)) {
+        call_children(ZEND_THIS, name, Z_ARRVAL(items), return_value);
+    }
+    zval_ptr_dtor(&items);
+}
+
+/* ---- Queue ----------------------------------------------------------------------------------- */
+
+static void check_found(int rc, const char *id)
+{
+    if (rc < 0 && !EG(exception)) {
+        php_jobq_throw_wait(rc, id, NULL);
+    }
+}
+
+ZEND_METHOD(JobQueue_Queue, signal)
+{
+    char *id, *name;
+    size_t id_n, name_n;
+    zval *value = &EG(uninitialized_zval);
+    jobq_step_value encoded;
+    ZEND_PARSE_PARAMETERS_START(2, 3)
+        Z_PARAM_PATH(id, id_n)
+        Z_PARAM_PATH(name, name_n)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL(value)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    jobq_writer *w = queue ? encode(value, &encoded) : NULL;
+    if (w) {
+        check_found(jobq_queue_signal(queue->queue, id, name, encoded), id);
+        jobq_writer_free(w);
+    }
+}
+
+static void add_text(zval *array, const char *key, const char *text)
+{
+    if (text) {
+        add_assoc_string(array, key, text);
+    } else {
+        add_assoc_null(array, key);
+    }
+}
+
+static void add_time(zval *array, const char *key, int64_t ms)
+{
+    zval time;
+    ZVAL_NULL(&time);
+    if (ms) {
+        php_jobq_time_from_ms(&time, ms);
+    }
+    add_assoc_zval(array, key, &time);
+}
+
+static void add_step(const jobq_step_info *info, void *list)
+{
+    zval entry, value;
+    if (EG(exception) || decode(NULL, info->step.value, &value) == FAILURE) {
+        return;
+    }
+    array_init(&entry);
+    add_text(&entry, "name", info->name);
+    add_assoc_long(&entry, "occurrence", (zend_long)info->occurrence);
+    add_text(&entry, "kind", jobq_step_kind_name(info->kind));
+    add_text(&entry, "state", jobq_step_state_name(info->step.state));
+    add_assoc_zval(&entry, "value", &value);
+    add_text(&entry, "errorClass", info->step.error_class);
+    add_text(&entry, "errorMessage", info->step.error_message);
+    add_time(&entry, "startedAt", info->started_at_ms);
+    add_time(&entry, "endedAt", info->ended_at_ms);
+    add_time(&entry, "dueAt", info->due_at_ms);
+    add_text(&entry, "flowId", info->flow_id);
+    add_next_index_zval(list, &entry);
+}
+
+ZEND_METHOD(JobQueue_Queue, steps)
+{
+    char *id;
+    size_t n;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_PATH(id, n)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    if (queue) {
+        array_init(return_value);
+        check_found(jobq_queue_steps(queue->queue, id, add_step, return_value), id);
+    }
+}
+
+/* ---- the class ------------------------------------------------------------------------------- */
+
+static zend_object *create_step(zend_class_entry *ce)
+{
+    step_object *self = zend_object_alloc(sizeof(*self), ce);
+    zend_object_std_init(&self->std, ce);
+    object_properties_init(&self->std, ce);
+    self->std.handlers = &handlers;
+    return &self->std;
+}
+
+void php_jobq_register_step(void)
+{
+    step_ce = register_class_JobQueue_Step();
+    step_ce->create_object = create_step;
+    php_jobq_handlers_init(&handlers, offsetof(step_object, std), zend_object_std_dtor,
+                           zend_std_get_gc);
+}
