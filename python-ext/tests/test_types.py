@@ -15,7 +15,7 @@ from jobqueue import _core
 
 GOOD = """
 import asyncio
-from jobqueue import Job, JobHandle, JobInfo, Queue, State, Task, Worker, task
+from jobqueue import Job, JobHandle, JobInfo, Queue, State, Step, Task, Worker, task
 
 @task("invoice.send", queue="mail", tries=5, backoff=[10, 60])
 def send_invoice(job: Job, invoice: int, to: str = "ada") -> bool:
@@ -45,7 +45,14 @@ info: JobInfo | None = queue.find(a)
 jobs: list[JobInfo] = queue.jobs("default", State.DEAD)
 handle: JobHandle[int] = count.delay("a")
 total: int = handle.wait() + double.get_handle(handle.id).wait(5) + double(1)
+def load(step: Step[int], path: str) -> int:
+    return (step.cursor or 0) + 1
+def ship(job: Job) -> int:
+    n = job.step("a", load, "file") + job.step("b", lambda: 1) + job.wait_for("c", type=int)
+    job.call_all("d", {"key": double.message(1)})["key"], job.call_all("e", ["a"])[0]
+    return n + job.call("f", double, n=1) + len(job.call("g", "label.print", {}, queue="php"))
 async def main(job: Job) -> str:
+    print(await job.astep("a", count, job, "a") + await job.acall("b", count, "a"))
     print(await count(job, "a") + await (await count.adelay("a")).await_())
     await trim(1)
     return await queue.apush("a", {"n": 1}, delay=1)
@@ -58,6 +65,8 @@ BAD = {
     "send_invoice.push(invoice=7)": "call-arg",
     "queue.push(7)": "arg-type",
     "asyncio.run(queue.apush(7))": "arg-type",
+    'def f(job: Job) -> None: job.call("a", double, "two")': "call-overload",
+    'def g(job: Job) -> str: return job.step("a", load, "file")': "arg-type",
     'double("two")': "arg-type",
     'text: str = count.delay("a").wait()': "assignment",
     'task("a", trys=3)': "call-arg",

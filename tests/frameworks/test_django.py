@@ -524,7 +524,7 @@ def test_native_async_tasks_use_the_orm_concurrently(project):
 @pytest.mark.parametrize("options", [[], ["--parallel=2"]], ids=["serial", "parallel"])
 def test_tests_share_no_jobs_with_each_other_or_the_real_database(project, options):
     project.run("")
-    assert "Ran 6 tests" in project.manage("test", "shop", "--noinput", *options)
+    assert "Ran 7 tests" in project.manage("test", "shop", "--noinput", *options)
     project.run("assert backend.queue.queues() == [] and notes() == []")
 
 
@@ -781,3 +781,48 @@ def test_groups_schedules_and_flows(project):
 def test_check_rejects_a_bad_group_or_schedule(project, options, message):
     project.options["TASK_OPTIONS"] = {"shop.tasks.sync_shop": options}
     assert message in project.manage("check", code=1)
+
+
+def test_tasks_run_steps_call_tasks_and_wait_for_a_committed_signal(project):
+    project.run(
+        """
+        results = [ship.enqueue(1), aship.enqueue(2)]
+        work()
+        assert sorted(notes()) == ["label", "label", "shipping 1", "shipping 2"], notes()
+        for result in map(refreshed, results):
+            assert (result.status, result.errors) == ("READY", []), result
+            with transaction.atomic():
+                backend.queue.signal(result.id, "approved", "rolled back")
+                transaction.set_rollback(True)
+            with transaction.atomic():
+                backend.queue.signal(result.id, "approved", "yes")
+        refused = step_in_atomic.enqueue()
+        work()
+        for result in map(refreshed, results):
+            assert (result.return_value, result.attempts, result.errors) == (["yes", 1], 1, [])
+            names = [name for name, status in signals_of(result)]
+            assert names == ["task_enqueued", *["task_started"] * 3, "task_finished"], names
+        (error,) = refreshed(refused).errors
+        assert error.exception_class is jobqueue.UncommittedTransaction, error
+        assert 'the step "inside" cannot begin' in error.traceback, error
+        assert notes()[4:] == ["committed"], notes()
+        """
+    )
+
+
+@on_sqlite
+def test_the_job_tester_runs_tasks_with_steps(project):
+    project.options = {"DSN": "memory:"}
+    project.run(
+        """
+        from jobqueue.testing import JobTester
+
+        with JobTester(backend.create_worker()) as tester:
+            result = ship.enqueue(1)
+            tester.run_pending()
+            assert notes() == ["shipping 1", "label"], notes()
+            tester.signal(result.id, "approved", "yes")
+            tester.run_pending()
+            assert refreshed(result).return_value == ["yes", 1]
+        """
+    )

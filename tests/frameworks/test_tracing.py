@@ -147,6 +147,14 @@ def test_failed_attempts_without_a_trace_context(peers, language):
     assert [throws["events"], fails["events"]] == [["exception"], []]
 
 
+def test_a_suspended_python_job_is_no_error_and_its_child_continues_the_trace(peers):
+    peers.run("python", "push", "push", "calls")
+    peers.run("python", "work", "0")
+    first, child, second = spans = peers.all("process mail")
+    assert {(span["status"], span["trace"]) for span in spans} == {("UNSET", first["trace"])}
+    assert (child["parent"], second["parent"]) == (first["id"], first["parent"])
+
+
 def load_adapter_suite(framework, module):
     """Returns the helper module of the Laravel or Symfony suite, and its installed project."""
     directory = PEERS.parents[2] / "integrations" / framework / "tests"

@@ -41,6 +41,7 @@ typedef enum {
     CORE_JOB_INFO,
     CORE_STATS,
     CORE_FLOW_INFO,
+    CORE_STEP_INFO,
     CORE_DESCRIBE_ERROR, /* exception -> (class, message, location, trace) */
     CORE_EXIT_FORK,      /* ends a process that a handler forked */
     CORE_DATETIME,

@@ -34,6 +34,7 @@ static const struct {
     [CORE_JOB_INFO] = {"jobqueue.records", "JobInfo"},
     [CORE_STATS] = {"jobqueue.records", "Stats"},
     [CORE_FLOW_INFO] = {"jobqueue.records", "FlowInfo"},
+    [CORE_STEP_INFO] = {"jobqueue.records", "StepInfo"},
     [CORE_DESCRIBE_ERROR] = {"jobqueue._reporting", "describe_error"},
     [CORE_EXIT_FORK] = {"jobqueue._process", "exit_fork"},
     [CORE_DATETIME] = {"datetime", "datetime"},

@@ -14,6 +14,7 @@ from ._arguments import register_type
 from ._core import Job, version as __version__
 from .dashboard import Dashboard
 from .errors import (
+    ChildFailed,
     DuplicateJob,
     GuardFailed,
     JobDead,
@@ -28,18 +29,23 @@ from .errors import (
     QueueFull,
     RecordedError,
     RetryAfter,
+    SignalTimedOut,
+    StepFailed,
     StoreError,
+    Suspended,
     UncommittedTransaction,
     WaitTimeout,
 )
 from .handles import JobHandle
 from .pools import check_pools, run_pools
 from .queue import Queue
-from .records import Event, FlowInfo, JobInfo, State, Stats
+from .records import Event, FlowInfo, JobInfo, State, Stats, StepInfo
+from .steps import Step
 from .tasks import Task, set_default, task
 from .worker import Worker
 
 __all__ = [
+    "ChildFailed",
     "Dashboard",
     "DuplicateJob",
     "Event",
@@ -61,9 +67,14 @@ __all__ = [
     "QueueFull",
     "RecordedError",
     "RetryAfter",
+    "SignalTimedOut",
     "State",
     "Stats",
+    "Step",
+    "StepFailed",
+    "StepInfo",
     "StoreError",
+    "Suspended",
     "Task",
     "UncommittedTransaction",
     "WaitTimeout",

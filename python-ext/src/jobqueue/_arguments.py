@@ -300,17 +300,52 @@ class Arguments:
     def _apply(self, converter: Converter, name: str | None, value: Any, decoding: bool) -> Any:
         """Converts one argument or, if `name` is None, those of **kwargs or the result."""
         is_result = converter is self._result
+        subject = f'task "{self._task}"'
         try:
             return converter.decode(value) if decoding else converter.encode(value)
-        except Mismatch as mismatch:
-            problem, keys, cause = str(mismatch), mismatch.path, mismatch.__cause__
-        except RecursionError:
-            problem, keys, cause = "got a value that contains itself or is too deep", [], None
+        except (Mismatch, RecursionError) as error:
+            failure = _mismatch_error(error, subject, "result" if is_result else "payload", name)
         except TypeError as error:
-            subject = "return type" if is_result else f'parameter "{name or converter.name}"'
-            raise TypeError(f'task "{self._task}", {subject}: {error}') from error.__cause__
-        root = "result" if is_result else "payload"
-        path = ".".join(str(key)[:200] for key in (root, name, *keys) if key is not None)
-        path = "".join(c if c.isprintable() else "?" for c in path)
-        message = f'the task "{self._task}" {problem}'
-        raise payload_error(message, path, undecodable=decoding and not is_result) from cause
+            part = "return type" if is_result else f'parameter "{name or converter.name}"'
+            raise TypeError(f"{subject}, {part}: {error}") from error.__cause__
+        failure._argument_mismatch = decoding and not is_result
+        raise failure
+
+
+def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
+    problem = "got a value that contains itself or is too deep"
+    if isinstance(error, Mismatch):
+        problem, keys = str(error), (*keys, *error.path)
+    path = ".".join(str(key)[:200] for key in keys if key is not None)
+    path = "".join(c if c.isprintable() else "?" for c in path)
+    failure = payload_error(f"the {subject} {problem}", path, undecodable=False)
+    failure.__cause__ = error.__cause__
+    return failure
+
+
+class Conversion:
+    """The conversion of a single value, such as a step's result. Raises as Arguments does.
+
+    `subject` and `root` name the value in errors: 'step "charge"' and "result".
+    """
+
+    def __init__(self, subject: str, root: str, annotation: Any, scope: Scope) -> None:
+        self._subject, self._root = subject, root
+        self._converter: Converter = self._apply(lambda a: _Builder().build(a, scope), annotation)
+        while isinstance(self._converter, Lazy):  # rejects the type before a step has any effect
+            self._converter = self._apply(lambda lazy: lazy.target, self._converter)
+
+    def encode(self, value: Any) -> Any:
+        return self._apply(self._converter.encode, value)
+
+    def decode(self, stored: Any) -> Any:
+        return self._apply(self._converter.decode, stored)
+
+    def _apply(self, function: Callable[[Any], Any], value: Any) -> Any:
+        try:
+            return function(value)
+        except (Mismatch, RecursionError) as error:
+            failure = _mismatch_error(error, self._subject, self._root)
+        except TypeError as error:
+            raise TypeError(f"{self._subject}, {self._root}: {error}") from error.__cause__
+        raise failure

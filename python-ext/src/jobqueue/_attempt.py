@@ -30,6 +30,7 @@ from .errors import (
     PayloadError,
     RecordedError,
     RetryAfter,
+    Suspended,
     UncommittedTransaction,
 )
 from .records import Event, JobInfo
@@ -38,7 +39,11 @@ from .tasks import Task, as_handler, split_options
 if TYPE_CHECKING:
     from .worker import Worker
 
-_OUTCOME_EVENTS = {_core.OUTCOME_RELEASED: "job.released", _core.OUTCOME_DONE: "job.processed"}
+_OUTCOME_EVENTS = {
+    _core.OUTCOME_RELEASED: "job.released",
+    _core.OUTCOME_SUSPENDED: "job.suspended",
+    _core.OUTCOME_DONE: "job.processed",
+}
 
 
 async def _as_awaitable(value: Any) -> Any:
@@ -126,7 +131,9 @@ class Attempt:
 
     def _freeze_outcome(self) -> None:
         """Makes the outcome final. A handler that swallowed an interrupt has not succeeded."""
-        if self._interrupt()[0] and not self.explicit_outcome:
+        if self.job.is_suspended():
+            self._set_outcome(_core.OUTCOME_SUSPENDED)
+        elif self._interrupt()[0] and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
         self.job._freeze_outcome(self.outcome)
 
@@ -145,9 +152,20 @@ class Attempt:
             return True
         if isinstance(value, SystemExit):
             self._handle_exit(value)
+        elif self.job.is_suspended():
+            self._log_ignored(value)
         else:
             self._handle_exception(value)
         return False
+
+    def _log_ignored(self, error: BaseException) -> None:
+        """Warns of an exception that a suspension overrides. The next run may raise it again."""
+        others = error.split(Suspended)[1] if isinstance(error, BaseExceptionGroup) else error
+        if others is not None and not any(
+            isinstance(e, Suspended) for e in exception_chain(others)
+        ):
+            message = "Queue job %s %s is suspended, so its exception is ignored"
+            log.warning(message, self.job.name, self.job.id, exc_info=others)
 
     def _handle_exception(self, error: BaseException) -> None:
         kind, interrupt_error = self._interrupt()
@@ -205,7 +223,7 @@ class Attempt:
 
     def _store_result(self, result: Any) -> None:
         """Records the result. If that fails, the error is logged and the job is still done."""
-        if result is None:
+        if result is None or self.job.is_suspended():
             return
         task = self.declared_task
         error = self.job._set_result(result, task._arguments.encode_result if task else None)
@@ -217,13 +235,13 @@ class Attempt:
         self.exit_status = _process.exit_status(error)
         message = f"the handler called sys.exit({self.exit_status})"
         self._retire(message)
-        if not self._apply_explicit_outcome():
+        if not self._apply_explicit_outcome() and not self.job.is_suspended():
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
             self.job._set_error(message + detail)
             self._set_outcome(_core.OUTCOME_EXITED)
             self._log_failure(error)
 
-    # ---- steps -------------------------------------------------------------------------------
+    # ---- stages ------------------------------------------------------------------------------
 
     def _can_run(self) -> bool:
         """Ends the attempt and returns False if the payload could not be decoded."""

@@ -29,6 +29,12 @@ _tracked: dict[int, Tracked] = {}  # by the id of the object
 _unassigned: set[Tracked] = set()  # used outside any scope, or unable to report their use
 
 
+def _current_user() -> User:
+    scope = current_scope.get()
+    loop = scope and asyncio._get_running_loop()
+    return scope, weakref.ref(loop and asyncio.current_task(loop) or threading.current_thread())
+
+
 class Tracked:
     """A connection or an ORM session. Each library has a subclass.
 
@@ -63,10 +69,8 @@ class Tracked:
         if (tracked := _tracked.get(id(db))) is None:
             tracked = cls.of(db)
             tracked.users = _CALLER
-        scope = current_scope.get()
-        loop = scope and asyncio._get_running_loop()
-        actor = loop and asyncio.current_task(loop) or threading.current_thread()
-        user: User = scope, weakref.ref(actor)
+        user = _current_user()
+        scope = user[0]
         if begins or user not in tracked.users or len(tracked.users) > 1:
             earlier = frozenset() if begins or tracked.is_idle(db) else tracked.users
             tracked.users = earlier | {user}
@@ -200,6 +204,22 @@ class Scope:
         if any(tracked.is_lost(tracked.get()) for tracked in found if tracked.get() is not None):
             gc.collect()  # the application may have noticed the loss, and replaced the connection
         return sorted(found, key=lambda tracked: tracked.order)
+
+    def callers_transaction(self) -> str | None:
+        """Names a connection on which the calling task or thread is inside a transaction.
+
+        It ignores those of the job's other tasks, and one that a test has opened around the job.
+        """
+        caller = _current_user()
+        for tracked in sorted(self.used | _unassigned, key=lambda tracked: tracked.order):
+            if (db := tracked.get()) is None:
+                continue
+            users = tracked.all_users()
+            outside = frozenset(user for user in users if user[0] is not self)
+            is_own = caller in users and not self._is_in_use(outside)
+            if (is_own or self._must_roll_back(tracked)) and not tracked.is_idle(db):
+                return tracked.name(db)
+        return None
 
     def _must_roll_back(self, tracked: Tracked) -> bool:
         if (db := tracked.get()) is None:

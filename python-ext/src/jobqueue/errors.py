@@ -2,7 +2,7 @@
 """Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors."""
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .records import JobInfo
@@ -128,6 +128,44 @@ class NotRetryable(Exception):
 
 
 class UncommittedTransaction(QueueError, NotRetryable):
-    """The error of a job that returned with uncommitted writes, which the worker rolled back."""
+    """The error of a job that returned with uncommitted writes, which the worker rolled back.
+
+    It is also raised by a durable step inside an open transaction.
+    """
 
     error_code = "uncommitted_transaction"
+
+
+class Suspended(BaseException):
+    """Raised by a step to end the handler's run, so that the job can continue later.
+
+    It is not a failure, and `except Exception` does not catch it. The job is suspended even if the
+    handler catches it.
+    """
+
+
+class SignalTimedOut(QueueError, TimeoutError, NotRetryable):
+    """Raised by Job.wait_for(). The timeout is stored, so a retry could not succeed."""
+
+    error_code = "signal_timed_out"
+
+
+class StepFailed(QueueError):
+    """Stands for the stored exception of a step if its class cannot be instantiated."""
+
+    error_code = "step_failed"
+    class_name: str = ""
+
+
+class ChildFailed(QueueError):
+    """A child of Job.call() or call_all() did not succeed. `id` and `reason` are of the first one.
+
+    `results` has the results of the children that succeeded, and `errors` the error messages of the
+    others. Both have the children's keys or positions as their keys.
+    """
+
+    error_code = "child_failed"
+    id: str = ""
+    reason: str = ""
+    results: dict[Any, Any] = {}
+    errors: dict[Any, str] = {}

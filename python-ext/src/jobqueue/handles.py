@@ -13,7 +13,7 @@ R = TypeVar("R", covariant=True)
 
 
 class JobHandle(str, Generic[R]):
-    """The id of a task's job, with methods that wait for the job, inspect it and cancel it.
+    """The id of a task's job, with methods that wait for the job, inspect, signal and cancel it.
 
     It is a string, so it can be stored or passed wherever an id is expected. A copy is a plain
     string, from which Task.get_handle() makes a handle again.
@@ -60,6 +60,14 @@ class JobHandle(str, Generic[R]):
     def cancel(self, hard: bool = False) -> bool:
         """Cancels the job; see Queue.cancel()."""
         return self._queue.cancel(self.id, hard)
+
+    def signal(self, name: str, value: Any = None) -> None:
+        """Sends a signal for the job's wait_for(name); see Queue.signal()."""
+        self._queue.signal(self.id, name, value)
+
+    async def asignal(self, name: str, value: Any = None) -> None:
+        """signal() for asyncio."""
+        await self._queue.asignal(self.id, name, value)
 
     def _require_tracked(self) -> None:
         if not self._tracked:

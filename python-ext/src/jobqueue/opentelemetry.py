@@ -23,6 +23,7 @@ from ._core import Job, version
 from ._reporting import class_name, message_of
 from .queue import Queue, _Flow
 from .records import Event
+from .steps import _Run
 from .worker import Worker
 
 __all__ = ["instrument_queue", "instrument_worker"]
@@ -67,7 +68,7 @@ def instrument_worker(worker: Worker, tracer_provider: TracerProvider | None = N
     # Listeners instead of a middleware, which would have to be either synchronous or async.
     spans = _AttemptSpans(trace.get_tracer("jobqueue", version, tracer_provider))
     worker.on("job.processing", spans.start)
-    for event in ("job.processed", "job.released", "job.exception"):
+    for event in ("job.processed", "job.released", "job.suspended", "job.exception"):
         worker.on(event, spans.record_outcome)
     # A forked child skips the exit handlers that it inherits, including the one with which the SDK
     # exports its remaining spans.
@@ -201,6 +202,7 @@ class _AttemptSpans:
             links=[trace.Link(producer)] if producer.is_valid else [],
         )
         self._without_outcome[job] = span
+        _Run.of(job).prepare_child = _traced_job
         token = context.attach(trace.set_span_in_context(span, parent))
 
         @job.defer  # cleanups run in reverse order, so the span includes the handler's cleanups

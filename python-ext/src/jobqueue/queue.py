@@ -12,6 +12,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar, Union, cast
 
 from . import _core
+from ._annotations import Scope
+from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import check_listener, synchronous
 from ._reporting import log_exception
@@ -454,6 +456,19 @@ class Queue(_core.Queue):
         """The tracing and the Django backend extend this method."""
         return self._store_flow(*flow, None, False)
 
+    # ---- durable steps -----------------------------------------------------------------------
+
+    def signal(self, id: str, name: str, value: Any = None) -> None:
+        """Stores a signal for Job.wait_for(name), before or during the wait, and wakes the job.
+
+        The value is a payload value, or an instance of a type that tasks accept, such as a
+        dataclass. Raises NotFound if the job is unknown or done, and PayloadError if the value is
+        too large or the job has too many unused signals.
+        """
+        if type(value).__module__ != "builtins":
+            value = Conversion(f'signal "{name}"', "value", type(value), Scope(Queue)).encode(value)
+        self._signal(id, name, value)
+
     # ---- asyncio -----------------------------------------------------------------------------
 
     def _thread(self, purpose: str) -> CallThread:
@@ -482,6 +497,8 @@ class Queue(_core.Queue):
     aflows = _async_variant(_core.Queue.flows)
     aflow_members = _async_variant(_core.Queue.flow_members)
     aflow_result = _async_variant(_core.Queue.flow_result)
+    asignal = _async_variant(signal)
+    asteps = _async_variant(_core.Queue.steps)
     aqueues = _async_variant(_core.Queue.queues)
     afind = _async_variant(_core.Queue.find)
     ajobs = _async_variant(_core.Queue.jobs)

@@ -124,6 +124,23 @@ class FlowInfo:
 
 
 @dataclass(frozen=True, slots=True)
+class StepInfo:
+    """A stored step of a job, or a signal that no wait has taken yet. Times are in UTC."""
+
+    name: str
+    occurrence: int  # how many steps of this name precede it
+    kind: str  # function, sleep, wait, call or signal
+    state: str  # running, done, failed, timed_out or suspended
+    value: Any  # in its stored form: the result, the last checkpoint or a call's list of results
+    error_class: str | None  # for a call, the reason why a child is dead
+    error_message: str | None
+    started_at: datetime | None
+    ended_at: datetime | None
+    due_at: datetime | None  # when a sleep ends or a wait times out
+    flow_id: str | None  # the flow whose members are a call's children
+
+
+@dataclass(frozen=True, slots=True)
 class Event:
     """The argument passed to listeners.
 

@@ -121,6 +121,15 @@ def _mismatch(message: str, path: str = "payload") -> PayloadError:
     return payload_error(message, path, undecodable=True)
 
 
+class TaskMessage(tuple[str, Any, dict[str, Any]]):
+    """A Message that remembers its task, so that Job.call_all() can convert the result."""
+
+    task: Task[..., Any]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return tuple, (tuple(self),)
+
+
 class Task(Generic[P, R]):
     """A function that can run as a job. Call it to run it directly, or use push() to enqueue it."""
 
@@ -217,9 +226,11 @@ class Task(Generic[P, R]):
         return options if self.version == 1 else {"version": self.version, **options}
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
-        """Returns the job as an item for Queue.push_many(), batch(), chain() or graph()."""
+        """Returns the job as an item for Queue.push_many(), a flow or Job.call_all()."""
         payload = self._payload(args, kwargs)
-        return (self.name, payload, self._push_options(payload))
+        message = TaskMessage((self.name, payload, self._push_options(payload)))
+        message.task = self
+        return message
 
     def push(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]:
         """Pushes a job that will call the function with these arguments; returns its handle."""

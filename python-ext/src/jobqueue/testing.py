@@ -28,7 +28,12 @@ __all__ = ["JobTester"]
 
 _MAX_JOBS = 10_000  # per run_pending(), which would never end if jobs keep pushing jobs
 _POLL_SECONDS = 0.05
-_SUCCESSFUL = (_core.OUTCOME_DONE, _core.OUTCOME_RELEASED, _core.OUTCOME_UNSTARTED)
+_SUCCESSFUL = (
+    _core.OUTCOME_DONE,
+    _core.OUTCOME_RELEASED,
+    _core.OUTCOME_SUSPENDED,
+    _core.OUTCOME_UNSTARTED,
+)
 
 
 class JobTester:
@@ -118,7 +123,7 @@ class JobTester:
     # ---- running jobs ------------------------------------------------------------------------
 
     def advance(self, seconds: Seconds) -> None:
-        """Moves the store's clock forward, so that delays, backoffs and deadlines elapse.
+        """Moves the store's clock forward, so that delays, sleeps, backoffs and deadlines elapse.
 
         Schedules come due too, including those of the registered tasks. This runs no jobs, and
         does not affect time.time(), datetime.now() or handler timeouts.
@@ -126,8 +131,14 @@ class JobTester:
         self.worker.store_schedules()
         self.queue._advance_time(seconds)
 
+    def signal(self, id: str, name: str, value: Any = None) -> None:
+        """Sends a signal to a job, as Queue.signal() does. This runs no jobs."""
+        self.queue.signal(id, name, value)
+
     def run_pending(self, *, raise_errors: bool = True) -> int:
         """Runs the ready jobs of all queues, and the jobs that they push. Returns their number.
+
+        This includes child jobs. A job that continues after a suspension is counted again.
 
         Stops at the first failure and raises the exception of the handler or failure hook. A
         failure without an exception, such as job.fail() or a missing handler, raises

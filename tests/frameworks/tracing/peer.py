@@ -87,6 +87,7 @@ def work(processes):
     worker.handle("works", works).handle("throws", throws)
     worker.handle("fails", lambda job, payload: job.fail("no stock"))
     worker.handle("sleeps", lambda job, payload: time.sleep(60), timeout=1)
+    worker.handle("calls", lambda job, payload: job.call("child", "works"))
     if processes != "0":
         barrier = asyncio.Barrier(3)
 

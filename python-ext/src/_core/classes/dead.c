@@ -102,18 +102,18 @@ static void raise_partial_error(core_queue *self, const core_names *ids, const i
     core_raise_not_found(self->state, failed, message);
 }
 
-static PyObject *apply_to_ids(core_queue *self, bool retries, const core_names *ids, bool dry_run)
+static PyObject *apply_to_ids(core_queue *self, bool retries, const core_names *ids, unsigned flags)
 {
     int64_t count = 0;
     int *results = PyMem_Calloc(ids->count, sizeof(*results));
     if (!results) {
         return PyErr_NoMemory();
     }
-    CORE_CALL(
-        self, count,
-        retries
-            ? jobq_queue_retry_dead_ids(self->queue, ids->names, ids->count, dry_run, results)
-            : jobq_queue_delete_dead_ids(self->queue, ids->names, ids->count, dry_run, results));
+    CORE_CALL(self, count,
+              retries
+                  ? jobq_queue_retry_dead_ids(self->queue, ids->names, ids->count, flags, results)
+                  : jobq_queue_delete_dead_ids(self->queue, ids->names, ids->count,
+                                               flags & JOBQ_RETRY_DRY_RUN, results));
     if (core_check(self->state, count)) {
         raise_partial_error(self, ids, results);
     }
@@ -122,7 +122,7 @@ static PyObject *apply_to_ids(core_queue *self, bool retries, const core_names *
 }
 
 static PyObject *apply_to_filter(core_queue *self, bool retries, const filter_args *fields,
-                                 bool dry_run)
+                                 unsigned flags)
 {
     int64_t count = 0;
     jobq_filter filter;
@@ -130,8 +130,9 @@ static PyObject *apply_to_filter(core_queue *self, bool retries, const filter_ar
         return NULL;
     }
     CORE_CALL(self, count,
-              (retries ? jobq_queue_retry_dead(self->queue, &filter, dry_run, NULL, NULL, NULL)
-                       : jobq_queue_delete_dead(self->queue, &filter, dry_run, NULL, NULL)));
+              (retries ? jobq_queue_retry_dead(self->queue, &filter, flags, NULL, NULL, NULL)
+                       : jobq_queue_delete_dead(self->queue, &filter, flags & JOBQ_RETRY_DRY_RUN,
+                                                NULL, NULL)));
     return core_check(self->state, count) ? PyLong_FromLongLong(count) : NULL;
 }
 
@@ -146,24 +147,29 @@ static bool read_ids(core_names *ids, PyObject *value)
 
 static PyObject *apply_action(core_queue *self, bool retries, PyObject *args, PyObject *kwargs)
 {
-    static char *keys[] = {"ids", "queue", "name", "reason", "older_than", "all", "dry_run", NULL};
+    char *keys[] = {"ids",        "queue", "name",    "reason",
+                    "older_than", "all",   "dry_run", retries ? "fresh" : NULL,
+                    NULL};
     filter_args fields = default_filter_args();
-    core_bool_arg all = {"all", false}, dry_run = {"dry_run", false};
+    core_bool_arg all = {"all", false}, dry_run = {"dry_run", false}, fresh = {"fresh", false};
     PyObject *id_list = Py_None, *count = NULL;
     core_names ids;
-    if (!PyArg_ParseTupleAndKeywords(
-            args, kwargs, "|O$O&O&O&OO&O&", keys, &id_list, core_str_arg_read, &fields.queue,
-            core_str_arg_read, &fields.name, core_str_arg_read, &fields.reason, &fields.older_than,
-            core_bool_arg_read, &all, core_bool_arg_read, &dry_run) ||
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, retries ? "|O$O&O&O&OO&O&O&" : "|O$O&O&O&OO&O&",
+                                     keys, &id_list, core_str_arg_read, &fields.queue,
+                                     core_str_arg_read, &fields.name, core_str_arg_read,
+                                     &fields.reason, &fields.older_than, core_bool_arg_read, &all,
+                                     core_bool_arg_read, &dry_run, core_bool_arg_read, &fresh) ||
         !read_ids(&ids, id_list)) {
         return NULL;
     }
+    const unsigned flags =
+        (dry_run.value ? JOBQ_RETRY_DRY_RUN : 0U) | (fresh.value ? JOBQ_RETRY_FRESH : 0U);
     const bool by_ids = id_list != Py_None;
     const bool by_filter = all.value || fields.queue.p || fields.name.p || fields.reason.p ||
                            fields.older_than != Py_None;
     if (core_check(self->state, jobq_selection_check(by_ids, ids.count, by_filter))) {
-        count = by_ids ? apply_to_ids(self, retries, &ids, dry_run.value)
-                       : apply_to_filter(self, retries, &fields, dry_run.value);
+        count = by_ids ? apply_to_ids(self, retries, &ids, flags)
+                       : apply_to_filter(self, retries, &fields, flags);
     }
     core_names_free(&ids);
     return count;

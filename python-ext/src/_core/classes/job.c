@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The Job type, passed to handlers and returned by Queue.reserve(). Its methods are in
- * job_methods.c.
+ * job_methods.c. jobqueue/steps.py adds more, so the type is mutable.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -94,6 +94,7 @@ static int job_traverse(core_job *self, visitproc visit, void *arg)
     Py_VISIT(self->payload);
     Py_VISIT(self->context);
     Py_VISIT(self->cleanups);
+    Py_VISIT(self->run);
     Py_VISIT((PyObject *)self->queue);
     return 0;
 }
@@ -103,6 +104,7 @@ static int job_clear(core_job *self)
     Py_CLEAR(self->payload);
     Py_CLEAR(self->context);
     Py_CLEAR(self->cleanups);
+    Py_CLEAR(self->run);
     return 0;
 }
 
@@ -165,6 +167,7 @@ static PyMemberDef members[] = {
     {"payload", T_OBJECT_EX, offsetof(core_job, payload), READONLY, "The decoded payload."},
     {"context", T_OBJECT_EX, offsetof(core_job, context), READONLY,
      "The dict of strings that was pushed as `context`."},
+    {"_run", T_OBJECT, offsetof(core_job, run), 0, NULL},
     {NULL, 0, 0, 0, NULL},
 };
 
@@ -212,8 +215,7 @@ static PyType_Slot slots[] = {
 static PyType_Spec spec = {
     .name = "jobqueue.Job",
     .basicsize = sizeof(core_job),
-    .flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC | Py_TPFLAGS_DISALLOW_INSTANTIATION |
-             Py_TPFLAGS_IMMUTABLETYPE,
+    .flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC | Py_TPFLAGS_DISALLOW_INSTANTIATION,
     .slots = slots,
 };
 

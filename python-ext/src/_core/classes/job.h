@@ -31,6 +31,7 @@ typedef struct {
     int64_t counters[CORE_JOB_COUNTERS]; /* copied, so that they stay readable without `job` */
     PyObject *id, *name, *queue_name, *flow_id, *payload, *context;
     PyObject *cleanups; /* list of callables from defer(), or NULL */
+    PyObject *run;      /* the state of jobqueue/steps.py, or NULL */
     core_queue *queue;  /* the Queue that the job belongs to */
 } core_job;
 

@@ -6,6 +6,7 @@
  * stop. A delay of -1 means that none was given.
  */
 #include "classes/flows.h"
+#include "classes/steps.h"
 #include "classes/worker.h"
 #include "codec/codec.h"
 
@@ -650,6 +651,17 @@ PyMethodDef core_job_methods[] = {
     {"fingerprint", METHOD(job_fingerprint), METH_NOARGS,
      "fingerprint($self, /)\n--\n\n"
      "Returns the hexadecimal SHA-256 of the name, version and payload, without the id."},
+    {"is_suspended", METHOD(core_job_is_suspended), METH_NOARGS,
+     "is_suspended($self, /)\n--\n\n"
+     "Returns whether a step has suspended the job, which overrides any other outcome. Call\n"
+     "release() on such a job if it came from Queue.reserve()."},
+    {"_step_begin", METHOD(core_job_step_begin), METH_VARARGS, NULL},
+    {"_step_checkpoint", METHOD(core_job_step_checkpoint), METH_VARARGS, NULL},
+    {"_step_done", METHOD(core_job_step_done), METH_VARARGS, NULL},
+    {"_step_failed", METHOD(core_job_step_failed), METH_VARARGS, NULL},
+    {"_sleep", METHOD(core_job_sleep), METH_VARARGS, NULL},
+    {"_wait_for", METHOD(core_job_wait_for), METH_VARARGS, NULL},
+    {"_call", METHOD(core_job_call), METH_VARARGS, NULL},
     {"_set_result", METHOD(job_set_result), METH_VARARGS, NULL},
     {"_set_error", METHOD(job_set_error), METH_O, NULL},
     {"_resolve_outcome", METHOD(job_resolve_outcome), METH_O, NULL},

@@ -10,6 +10,7 @@
 #include "classes/flows.h"
 #include "classes/queue_doc.h"
 #include "classes/schedules.h"
+#include "classes/steps.h"
 
 #include <jobqueue/sys/view.h>
 
@@ -329,6 +330,8 @@ static PyMethodDef methods[] = {
     {"flows", METHOD(core_queue_flows), KEYWORDS, DOC_FLOWS},
     {"flow_members", METHOD(core_queue_flow_members), KEYWORDS, DOC_FLOW_MEMBERS},
     {"flow_result", METHOD(core_queue_flow_result), KEYWORDS, DOC_FLOW_RESULT},
+    {"_signal", METHOD(core_queue_signal), METH_VARARGS, NULL},
+    {"steps", METHOD(core_queue_steps), KEYWORDS, DOC_STEPS},
     {"_wait", METHOD(core_queue_wait), METH_VARARGS, NULL},
     {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
     {"jobs", METHOD(core_queue_jobs), KEYWORDS, DOC_JOBS},

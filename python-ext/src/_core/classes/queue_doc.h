@@ -95,6 +95,10 @@
 #define DOC_REMOVE_LIMIT                                \
     "remove_limit($self, /, queue, group=None)\n--\n\n" \
     "Removes the limit that was set for this queue and group. Returns False if there was none."
+#define DOC_STEPS                                                                                 \
+    "steps($self, /, id)\n--\n\n"                                                                 \
+    "Returns a StepInfo for each stored step of the job, in the order in which they began, and\n" \
+    "for each signal that no wait has taken. Raises NotFound if the job does not exist."
 #define DOC_FIND_FLOW                 \
     "find_flow($self, /, id)\n--\n\n" \
     "Returns the FlowInfo of a flow, or None if it does not exist."
@@ -138,9 +142,10 @@
     "Returns up to `limit` (1 to 1000) JobInfos of dead jobs, newest first. older_than is\n" \
     "in seconds since the job died. For the next page, pass the last job's cursor as\n"      \
     "`after`."
-#define DOC_RETRY                                                                \
-    "retry($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
-    "Requeues dead jobs, resets their counters and returns their number.\n\n" BY_IDS_OR_FILTER
+#define DOC_RETRY                                                                                  \
+    "retry($self, /, ids=None, *, " FILTER ", all=False, dry_run=False, fresh=False)\n--\n\n"      \
+    "Requeues dead jobs, resets their counters and returns their number. They keep their stored\n" \
+    "steps and signals unless `fresh` is set.\n\n" BY_IDS_OR_FILTER
 #define DOC_FORGET                                                                \
     "forget($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
     "Deletes dead jobs and returns their number.\n\n" BY_IDS_OR_FILTER

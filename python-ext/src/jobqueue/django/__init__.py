@@ -6,7 +6,8 @@
 
 Requires Django 6.0 or later. See doc/guides/django.md.
 """
+from ._context import TaskContext
 from ._task_options import task
 from .backend import Backend
 
-__all__ = ["Backend", "task"]
+__all__ = ["Backend", "TaskContext", "task"]

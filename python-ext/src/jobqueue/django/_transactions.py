@@ -141,6 +141,17 @@ class TransactionAwareQueue(Queue):
         transaction.on_commit(lambda: self._store_flow(*flow, id, False), using=self._database)
         return id
 
+    def _signal(self, id: str, name: str, value: Any, /) -> None:
+        """Waits for the commit, so that the job sees what the transaction has written."""
+        send = super()._signal
+        is_joined = self._joins and self.driver != "memory"
+        in_transaction = is_joined and _in_transaction(connections[self._database])
+        if (in_transaction and must_wait_for_commit(self._database)) or self._must_wait():
+            value = _core.decode(_core.encode(value))
+            transaction.on_commit(lambda: send(id, name, value), using=self._database)
+        else:
+            send(id, name, value)
+
     # Django's transactions belong to a thread. sync_to_async() runs these methods in the thread
     # that called async_to_sync(), whereas Queue's async methods would use a thread of their own.
     apush: Any = _in_django_thread("push")
@@ -148,6 +159,7 @@ class TransactionAwareQueue(Queue):
     abatch: Any = _in_django_thread("batch")
     achain: Any = _in_django_thread("chain")
     agraph: Any = _in_django_thread("graph")
+    asignal: Any = _in_django_thread("signal")
 
 
 def _prepare_for_later(

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.db import Error, close_old_connections, connections
 from django.db.backends.signals import connection_created
-from django.tasks import DEFAULT_TASK_QUEUE_NAME, TaskContext, TaskResultStatus
+from django.tasks import DEFAULT_TASK_QUEUE_NAME, TaskResultStatus
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 from django.utils.json import normalize_json
@@ -32,6 +32,7 @@ from ..queue import Queue
 from ..records import Event, JobInfo
 from ..tasks import Task
 from ..worker import Worker
+from ._context import TaskContext
 from ._discovery import declared, discover
 from ._results import result_of_info, result_of_job, update
 from ._settings import setting, store_limits
@@ -230,7 +231,7 @@ class _TaskRunner:
             worker_ids=[""] * (job.attempt - 1) + [self.worker_id()],
         )
         task_started.send_robust(self.sender, task_result=result)
-        context = [TaskContext(task_result=result)] if self.task.takes_context else []
+        context = [TaskContext(task_result=result, job=job)] if self.task.takes_context else []
         return result, [*context, *result.args]
 
     def _finish(self, job: Job, result: Any, value: Any) -> Any:

@@ -69,8 +69,8 @@ class Backend(BaseTaskBackend):
     def queue(self) -> Queue:
         """The Queue that holds this backend's jobs. It connects on first use.
 
-        Its pushes and flows follow transactions as ENQUEUE specifies. Its other methods take effect
-        at once.
+        Its pushes and flows follow transactions as ENQUEUE specifies, and signals wait for the
+        commit unless that is "immediately". Its other methods take effect at once.
         """
         dsn = self.options.get("DSN") or dsn_of(connections[self.database])
         key = (dsn, self.database, mode := self._mode or self._default_mode())

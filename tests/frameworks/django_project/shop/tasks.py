@@ -212,3 +212,25 @@ def bill(shop):
 @jobqueue.django.task(takes_context=True, unique="page", debounce=0.2)
 def index(context, page, text):
     return text
+
+
+@task(takes_context=True)
+def ship(context, order):
+    job = context.job
+    job.step("note", lambda: Note.objects.create(text=f"shipping {order}").text)
+    job.call("child", note, "label")
+    return [job.wait_for("approved"), context.attempt]
+
+
+@task(takes_context=True)
+async def aship(context, order):
+    await context.job.astep("note", sync_to_async(note.func), f"shipping {order}")
+    await context.job.acall("child", note, "label")
+    return [await context.job.await_for("approved"), context.attempt]
+
+
+@task(takes_context=True)
+def step_in_atomic(context):
+    context.job.step("own transaction", transaction.atomic(note.func), "committed")
+    with transaction.atomic():
+        context.job.step("inside", note.func, "must not run")

@@ -3,7 +3,7 @@ from django.tasks import default_task_backend as backend
 from django.test import TestCase, TransactionTestCase, tag
 
 from .models import notes
-from .tasks import native_note, note
+from .tasks import native_note, note, ship
 
 
 class TaskTest(TransactionTestCase):
@@ -37,3 +37,11 @@ class DelayTest(TestCase):
         self.assertEqual(notes(), ["run"])
 
     test_job_runs_again = test_job_runs_inside_the_transaction_of_the_test
+
+    def test_steps_run_inside_the_transaction_of_the_test(self):
+        result, worker = ship.enqueue(1), backend.create_worker()
+        backend.queue.signal(result.id, "approved", "yes")
+        while worker.run_next():
+            pass
+        result.refresh()
+        self.assertEqual((result.return_value, notes()), (["yes", 1], ["shipping 1", "label"]))

@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Private methods of Job for jobqueue/steps.py, and the methods of Queue for steps and signals.
+ *
+ * The methods of Job return a jobq_step as the tuple (state name, handle, has a value, value, error
+ * class, error message, child id).
+ */
+#include "classes/steps.h"
+
+#include "classes/flows.h"
+#include "codec/codec.h"
+
+static PyObject *make_value(core_state *state, jobq_step_value value)
+{
+    return value.body ? core_decode(state, value.format, value.body, value.n, NULL)
+                      : Py_NewRef(Py_None);
+}
+
+static jobq_step_value value_of(PyObject *bytes)
+{
+    return (jobq_step_value){PyBytes_AsString(bytes), (size_t)PyBytes_Size(bytes),
+                             JOBQ_FORMAT_MSGPACK};
+}
+
+static PyObject *make_step(core_state *state, const jobq_step *step)
+{
+    PyObject *value = make_value(state, step->value);
+    if (!value) {
+        return NULL;
+    }
+    return Py_BuildValue("(snONNNN)", jobq_step_state_name(step->state), (Py_ssize_t)step->handle,
+                         step->value.body ? Py_True : Py_False, value,
+                         core_str_or_none(step->error_class), core_str_or_none(step->error_message),
+                         core_str_or_none(step->child_id));
+}
+
+/* ---- in a handler ---------------------------------------------------------------------------- */
+
+/* Locks the handle. That serializes the steps of a job, and keeps it from being settled while
+ * another thread reads one. */
+static bool lock_job(core_job *self)
+{
+    if (self->kind == CORE_JOB_EVENT) {
+        PyErr_Format(PyExc_RuntimeError, "the job of an event is read-only and cannot run steps");
+        return false;
+    }
+    self->used_store = true;
+    if (!core_queue_lock(self->queue)) {
+        return false;
+    }
+    if (core_job_check_not_ended(self) && self->has_outcome) {
+        PyErr_Format(PyExc_RuntimeError, "cannot run a step: the job's outcome is already set (%s)",
+                     jobq_outcome_name(self->outcome));
+    }
+    if (PyErr_Occurred()) {
+        core_queue_unlock(self->queue);
+    }
+    return !PyErr_Occurred();
+}
+
+/* Sets `result` to the tuple for `step` after the call, or leaves it NULL after an error. */
+#define STEP_CALL(job, step, result, call)                          \
+    do {                                                            \
+        int rc_;                                                    \
+        if (lock_job(job)) {                                        \
+            Py_BEGIN_ALLOW_THREADS rc_ = (call);                    \
+            Py_END_ALLOW_THREADS if (core_check((job)->state, rc_)) \
+            {                                                       \
+                result = make_step((job)->state, &(step));          \
+            }                                                       \
+            core_queue_unlock((job)->queue);                        \
+        }                                                           \
+    } while (0)
+
+/* _step_begin(name) */
+PyObject *core_job_step_begin(core_job *self, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    jobq_step step = {0};
+    PyObject *result = NULL;
+    if (PyArg_ParseTuple(args, "O&", core_str_arg_read, &name)) {
+        STEP_CALL(self, step, result, jobq_job_step_begin(self->job, name.p, &step));
+    }
+    return result;
+}
+
+static PyObject *store_value(core_job *self, PyObject *args, const char *root,
+                             int (*store)(jobq_job *, jobq_step *, jobq_step_value))
+{
+    Py_ssize_t handle;
+    PyObject *object, *bytes, *result = NULL;
+    if (!PyArg_ParseTuple(args, "nO", &handle, &object) ||
+        !(bytes = core_encode_bytes(self->state, object, root))) {
+        return NULL;
+    }
+    jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
+    const jobq_step_value value = value_of(bytes);
+    STEP_CALL(self, step, result, store(self->job, &step, value));
+    Py_DECREF(bytes);
+    return result;
+}
+
+/* _step_checkpoint(handle, cursor) */
+PyObject *core_job_step_checkpoint(core_job *self, PyObject *args)
+{
+    return store_value(self, args, "cursor", jobq_job_step_checkpoint);
+}
+
+/* _step_done(handle, result) */
+PyObject *core_job_step_done(core_job *self, PyObject *args)
+{
+    return store_value(self, args, "result", jobq_job_step_done);
+}
+
+/* _step_failed(handle, class, message), with both strings as bytes */
+PyObject *core_job_step_failed(core_job *self, PyObject *args)
+{
+    Py_ssize_t handle;
+    const char *class, *message;
+    PyObject *result = NULL;
+    if (PyArg_ParseTuple(args, "nyy", &handle, &class, &message)) {
+        jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
+        STEP_CALL(self, step, result, jobq_job_step_failed(self->job, &step, class, message));
+    }
+    return result;
+}
+
+/* _sleep(name, seconds) */
+PyObject *core_job_sleep(core_job *self, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    jobq_step step = {0};
+    PyObject *seconds, *result = NULL;
+    int64_t ms;
+    if (PyArg_ParseTuple(args, "O&O", core_str_arg_read, &name, &seconds) &&
+        core_read_duration(seconds, "seconds", &ms)) {
+        STEP_CALL(self, step, result, jobq_job_sleep(self->job, name.p, ms, &step));
+    }
+    return result;
+}
+
+/* _wait_for(name, timeout or None) */
+PyObject *core_job_wait_for(core_job *self, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    jobq_step step = {0};
+    PyObject *timeout, *result = NULL;
+    int64_t ms = -1;
+    if (PyArg_ParseTuple(args, "O&O", core_str_arg_read, &name, &timeout) &&
+        (timeout == Py_None || core_read_duration(timeout, "timeout", &ms))) {
+        STEP_CALL(self, step, result, jobq_job_wait_for(self->job, name.p, ms, &step));
+    }
+    return result;
+}
+
+static bool fill_messages(core_state *state, PyObject *items, jobq_message **messages)
+{
+    for (Py_ssize_t i = 0; i < PyTuple_Size(items); i++) {
+        if (!(messages[i] = jobq_message_new())) {
+            core_raise_last(state);
+            return false;
+        }
+        if (!core_member_fill(state, messages[i], PyTuple_GetItem(items, i))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static PyObject *call_children(core_job *self, const char *name, jobq_message **messages, size_t n,
+                               jobq_step *children)
+{
+    jobq_step step = {0};
+    int rc = 0;
+    if (!lock_job(self)) {
+        return NULL;
+    }
+    CORE_CALL(self->queue, rc, jobq_job_call(self->job, name, messages, n, &step, children));
+    PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
+    for (size_t i = 0; list && step.state != JOBQ_STEP_SUSPENDED && i < n; i++) {
+        core_list_add(&list, make_step(self->state, &children[i]));
+    }
+    step.value = (jobq_step_value){0}; /* it repeats the children's results */
+    PyObject *result = list ? Py_BuildValue("(NN)", make_step(self->state, &step), list) : NULL;
+    core_queue_unlock(self->queue);
+    return result;
+}
+
+/* _call(name, tuple of jobs) -> (step, list with a step for each child) */
+PyObject *core_job_call(core_job *self, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    PyObject *items, *result = NULL;
+    if (!PyArg_ParseTuple(args, "O&O!", core_str_arg_read, &name, &PyTuple_Type, &items)) {
+        return NULL;
+    }
+    const size_t n = (size_t)PyTuple_Size(items);
+    jobq_message **messages = PyMem_Calloc(n + 1, sizeof(jobq_message *));
+    jobq_step *children = PyMem_Calloc(n + 1, sizeof(*children));
+    if (!messages || !children) {
+        PyErr_NoMemory();
+    } else if (fill_messages(self->state, items, messages)) {
+        result = call_children(self, name.p, messages, n, children);
+    }
+    for (size_t i = 0; messages && i < n; i++) {
+        jobq_message_free(messages[i]);
+    }
+    PyMem_Free(messages);
+    PyMem_Free(children);
+    return result;
+}
+
+PyObject *core_job_is_suspended(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_suspended(self->job))
+                                          : NULL;
+}
+
+/* ---- outside a handler ----------------------------------------------------------------------- */
+
+/* _signal(id, name, value) */
+PyObject *core_queue_signal(core_queue *self, PyObject *args)
+{
+    core_str_arg id = {.name = "id"}, name = {.name = "name"};
+    PyObject *object, *bytes;
+    int rc = 0;
+    if (!PyArg_ParseTuple(args, "O&O&O", core_str_arg_read, &id, core_str_arg_read, &name,
+                          &object) ||
+        !(bytes = core_encode_bytes(self->state, object, "value"))) {
+        return NULL;
+    }
+    const jobq_step_value value = value_of(bytes);
+    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value));
+    Py_DECREF(bytes);
+    return core_none_or_raise(self->state, rc);
+}
+
+static PyObject *time_or_none(core_state *state, int64_t ms)
+{
+    return ms ? core_time_from_ms(state, ms) : Py_NewRef(Py_None);
+}
+
+static PyObject *make_step_info(core_state *state, const jobq_step_info *info)
+{
+    core_record record;
+    core_record_begin(&record, state);
+    PyObject *dict = record.dict;
+    const jobq_step *step = &info->step;
+    if (!(dict && core_dict_set(dict, "name", core_str_or_none(info->name)) &&
+          core_dict_set(dict, "occurrence", PyLong_FromLongLong(info->occurrence)) &&
+          core_dict_set(dict, "kind", core_str_or_none(jobq_step_kind_name(info->kind))) &&
+          core_dict_set(dict, "state", core_str_or_none(jobq_step_state_name(step->state))) &&
+          core_dict_set(dict, "value", make_value(state, step->value)) &&
+          core_dict_set(dict, "error_class", core_str_or_none(step->error_class)) &&
+          core_dict_set(dict, "error_message", core_str_or_none(step->error_message)) &&
+          core_dict_set(dict, "started_at", time_or_none(state, info->started_at_ms)) &&
+          core_dict_set(dict, "ended_at", time_or_none(state, info->ended_at_ms)) &&
+          core_dict_set(dict, "due_at", time_or_none(state, info->due_at_ms)) &&
+          core_dict_set(dict, "flow_id", core_str_or_none(info->flow_id)))) {
+        Py_CLEAR(record.dict);
+    }
+    return core_record_to_object(&record, CORE_STEP_INFO);
+}
+
+typedef struct {
+    core_state *state;
+    PyObject *list; /* NULL after an error */
+} step_list;
+
+/* Called by the library without the GIL. */
+static void add_step_info(const jobq_step_info *info, void *user_data)
+{
+    step_list *steps = user_data;
+    PyGILState_STATE gil = PyGILState_Ensure();
+    if (steps->list) {
+        core_list_add(&steps->list, make_step_info(steps->state, info));
+    }
+    PyGILState_Release(gil);
+}
+
+PyObject *core_queue_steps(core_queue *self, PyObject *args, PyObject *kwargs)
+{
+    static char *keys[] = {"id", NULL};
+    core_str_arg id = {.name = "id"};
+    step_list steps = {.state = self->state};
+    int rc = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&:steps", keys, core_str_arg_read, &id) ||
+        !(steps.list = PyList_New(0))) {
+        return NULL;
+    }
+    CORE_CALL(self, rc, jobq_queue_steps(self->queue, id.p, add_step_info, &steps));
+    if (!core_check(self->state, rc)) {
+        Py_CLEAR(steps.list);
+    }
+    return steps.list;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The native parts of durable steps, for Job and Queue.
+ */
+#ifndef JOBQUEUE_PYTHON_STEPS_H
+#define JOBQUEUE_PYTHON_STEPS_H
+
+#include "classes/job.h"
+
+PyObject *core_job_step_begin(core_job *self, PyObject *args);
+PyObject *core_job_step_checkpoint(core_job *self, PyObject *args);
+PyObject *core_job_step_done(core_job *self, PyObject *args);
+PyObject *core_job_step_failed(core_job *self, PyObject *args);
+PyObject *core_job_sleep(core_job *self, PyObject *args);
+PyObject *core_job_wait_for(core_job *self, PyObject *args);
+PyObject *core_job_call(core_job *self, PyObject *args);
+PyObject *core_job_is_suspended(core_job *self, PyObject *unused);
+
+PyObject *core_queue_signal(core_queue *self, PyObject *args);
+PyObject *core_queue_steps(core_queue *self, PyObject *args, PyObject *kwargs);
+
+#endif

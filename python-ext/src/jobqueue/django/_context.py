@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""The first argument of a Django task that has takes_context=True."""
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from django import tasks
+
+from .._core import Job
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TaskContext(tasks.TaskContext):
+    """Django's TaskContext with the running Job, for durable steps: context.job.step(...)."""
+
+    job: Job

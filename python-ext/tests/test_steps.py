@@ -1,0 +1,466 @@
+# SPDX-License-Identifier: MIT
+"""Durable steps, sleeps, signals and calls of child jobs."""
+from __future__ import annotations
+
+import asyncio
+import logging
+import sqlite3
+import threading
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from datetime import timedelta
+from decimal import Decimal
+from uuid import UUID
+
+import pytest
+
+from jobqueue import (
+    ChildFailed,
+    Job,
+    NotFound,
+    PayloadError,
+    Queue,
+    SignalTimedOut,
+    State,
+    Step,
+    StepFailed,
+    Suspended,
+    UncommittedTransaction,
+    task,
+)
+from jobqueue.testing import JobTester
+
+
+@dataclass
+class Charge:
+    id: UUID
+    amount: Decimal
+
+
+CHARGE = Charge(UUID(int=7), Decimal("1.10"))
+
+
+class Declined(Exception):
+    def __init__(self, code: int, bank: str) -> None:
+        self.code, self.bank = code, bank
+
+    def __str__(self) -> str:
+        return f"{self.bank} answered {self.code}"
+
+
+@task("price", tries=1)
+def price(cents: int) -> Decimal:
+    return Decimal(cents) / 100 if cents >= 0 else {}["negative"]
+
+
+@pytest.fixture
+def tester() -> Iterator[JobTester]:
+    with JobTester() as tester:
+        tester.worker.register(price)
+        yield tester
+
+
+def start(tester, function, **options):
+    """Registers function(job) as a task and pushes it."""
+    is_async = asyncio.iscoroutinefunction(function)
+
+    async def run_async(job: Job):
+        return await function(job)
+
+    def run(job: Job):
+        return function(job)
+
+    declared = task("parent", track=True, **options)(run_async if is_async else run)
+    tester.worker.register(declared)
+    return declared.delay()
+
+
+def throw(error):
+    raise error
+
+
+def test_every_run_gets_the_declared_type_and_the_function_runs_once(tester):
+    calls, seen = [], []
+
+    def charge(amount: str) -> Charge:
+        calls.append(amount)
+        return Charge(UUID(int=7), Decimal(amount))
+
+    def ship(job):
+        seen.append((job.step("charge", charge, amount="1.10"), job.step("pair", lambda: (1, 2))))
+        job.sleep("cool-off", timedelta(hours=1))
+        return job.attempt
+
+    handle = start(tester, ship, tries=1)
+    assert [tester.run_pending(), tester.run_pending()] == [1, 0]
+    assert handle.info().state is State.DELAYED
+    charged, _, sleep = tester.queue.steps(handle)
+    assert (charged.name, charged.kind, charged.state) == ("charge", "function", "done")
+    assert charged.value == {"id": str(CHARGE.id), "amount": "1.10"}
+    assert (sleep.state, sleep.due_at - sleep.started_at) == ("suspended", timedelta(hours=1))
+    tester.advance(3601)
+    tester.run_pending()
+    assert (handle.wait(0), calls) == (1, ["1.10"])
+    assert repr(seen) == repr([(CHARGE, [1, 2])] * 2)
+
+
+def test_a_cursor_continues_a_loop_with_its_declared_type(tester):
+    rows = []
+
+    def load(step: Step[UUID], count: int) -> int:
+        for n in range(step.cursor.int + 1 if step.cursor else 0, count):
+            rows.append(n)
+            if rows == [0, 1, 2]:
+                raise OSError("disconnected")
+            step.checkpoint(UUID(int=n))
+        return count
+
+    handle = start(tester, lambda job: job.step("load", load, 4), backoff=0)
+    tester.run_pending(raise_errors=False)
+    assert (handle.wait(0), rows) == (4, [0, 1, 2, 2, 3])
+
+
+def test_signals_arrive_before_or_during_the_wait_and_a_timeout_is_stored(tester):
+    def approve(job):
+        answers = [job.wait_for("answer", type=Charge) == CHARGE, job.wait_for("answer", 60)]
+        try:
+            job.wait_for("late", timeout=60)
+        except SignalTimedOut:
+            answers.append("timed out")
+        return [*answers, job.wait_for("late")]
+
+    handle = start(tester, approve)
+    handle.signal("answer", CHARGE)
+    tester.run_pending()
+    tester.signal(handle, "answer")
+    tester.run_pending()
+    tester.advance(61)
+    tester.run_pending()
+    asyncio.run(handle.asignal("late", 5))
+    tester.run_pending()
+    assert handle.wait(0) == [True, None, "timed out", 5]
+    for id in handle, "unknown":
+        with pytest.raises(NotFound, match=id):
+            tester.queue.signal(id, "answer")
+
+
+@pytest.mark.parametrize("reaction", ["return", "raise", "wrap", "fail", "step"])
+def test_a_caught_suspension_still_suspends_and_is_no_error(tester, reaction, caplog):
+    events = []
+
+    def swallow(job):
+        try:
+            job.sleep("nap", 60)
+        except Suspended as suspended:
+            if reaction == "wrap":
+                raise RuntimeError("wrapped") from suspended
+            if reaction == "raise":
+                raise
+        if reaction == "fail":
+            job.fail("no")
+        if reaction == "step":
+            job.step("next", events.append, "ran")
+
+    for name in "job.processed", "job.exception", "job.released", "job.suspended":
+        tester.worker.on(name, lambda event: events.append(event.name))
+    handle = start(tester, swallow, tries=1)
+    tester.run_pending()
+    info = handle.info()
+    assert (info.state, info.attempt, info.history) == (State.DELAYED, 1, [])
+    assert events == ["job.suspended"]
+    assert caplog.records == []  # Sentry reports what is logged
+
+
+def test_an_exception_that_a_suspension_overrides_is_a_warning(tester, caplog):
+    def swallow(job):
+        with suppress(Suspended):
+            job.sleep("nap", 60)
+        raise KeyError("unrelated")
+
+    start(tester, swallow)
+    tester.run_pending()
+    assert [(r.levelno, r.exc_info[0]) for r in caplog.records] == [(logging.WARNING, KeyError)]
+
+
+@pytest.mark.parametrize(
+    "error, replayed",
+    [
+        (KeyError("card"), KeyError),
+        (FileNotFoundError(2, "missing"), FileNotFoundError),
+        (Declined(51, "bank"), Declined),
+        (type("Local", (Exception,), {})("no class"), StepFailed),
+    ],
+)
+def test_a_handled_failure_is_raised_again_in_later_runs(tester, error, replayed):
+    caught = []
+
+    def compensate(job):
+        try:
+            job.step("charge", lambda: throw(AssertionError("ran again") if caught else error))
+        except Exception as exception:
+            caught.append(exception)
+        job.sleep("nap", 1)
+
+    start(tester, compensate)
+    tester.run_pending()
+    tester.advance(2)
+    tester.run_pending()
+    assert caught[0] is error and isinstance(caught[1], replayed)
+    assert str(caught[1]).endswith(str(error))
+
+
+def test_retry_keeps_steps_unless_it_is_fresh(tester):
+    calls = []
+    handle = start(tester, lambda job: job.step("a", calls.append, 1) or 1 / 0, tries=1)
+    for fresh, count in (False, 1), (True, 1), (False, 2):
+        tester.run_pending(raise_errors=False)
+        assert len(calls) == count
+        tester.queue.retry(handle, fresh=fresh)
+
+
+def unsupported() -> threading.Thread:
+    raise AssertionError("the function must not run")
+
+
+def mistyped() -> int:
+    return "one"
+
+
+@pytest.mark.parametrize(
+    "handler, error, message",
+    [
+        (lambda job: job.step("a", lambda: job.sleep("b", 1)), RuntimeError, 'inside the step "a"'),
+        (lambda job: job.step("a", 5), TypeError, "requires a function, got int"),
+        (lambda job: job.step("", list), ValueError, "name"),
+        (lambda job: job.step("a", unsupported), TypeError, 'step "a", result: the type Thread'),
+        (lambda job: job.step("a", mistyped), PayloadError, 'result: the step "a"'),
+        (lambda job: job.step("a", lambda: object()), PayloadError, "result"),
+        (lambda job: job.step("a", lambda: "x" * 2**21), PayloadError, '"a"'),
+        (lambda job: job.step("a", asyncio.sleep, 0), TypeError, "await astep"),
+        (lambda job: job.sleep("a", -1), ValueError, "seconds"),
+        (lambda job: job.call("a", print), TypeError, "expected a jobqueue task or a job name"),
+        (lambda job: job.call_all("a", "price"), TypeError, "expected a list or dict"),
+    ],
+)
+def test_misuse_is_a_clear_error_and_keeps_earlier_steps(tester, handler, error, message):
+    handle = start(tester, lambda job: job.step("first", lambda: None) or handler(job))
+    with pytest.raises(error, match=message):
+        tester.run_pending()
+    assert [step.name for step in tester.queue.steps(handle)] == ["first"]
+
+
+@pytest.mark.parametrize("where", ["step", "sleep", "function", "checkpoint"])
+def test_progress_is_not_stored_inside_a_transaction(tester, where):
+    def write(job):
+        def insert(step: Step):
+            db.execute("INSERT INTO t VALUES (1)")
+            if where == "checkpoint":
+                step.checkpoint(1)
+
+        job.step("committed", lambda: db.executescript("CREATE TABLE t (n)") and None)
+        if where in ("function", "checkpoint"):
+            job.step("a", insert)
+        db.execute("BEGIN")
+        job.step("a", lambda: 1 / 0) if where == "step" else job.sleep("a", 1)
+
+    with closing(sqlite3.connect(":memory:")) as db:
+        handle = start(tester, write)
+        with pytest.raises(UncommittedTransaction, match='the step "a" cannot .* sqlite3'):
+            tester.run_pending()
+        assert not db.in_transaction
+    assert [step.name for step in tester.queue.steps(handle)] == ["committed"]
+
+
+def test_a_reserved_job_can_run_steps():
+    with Queue("memory:") as queue:
+        id = queue.push("a")
+        job = queue.reserve()
+        assert job.step("a", lambda: 1) == 1
+        pytest.raises(Suspended, job.wait_for, "go")
+        assert job.is_suspended()
+        job.release()
+        assert queue.reserve() is None
+        queue.signal(id, "go", 2)
+        job = queue.reserve()
+        assert (job.step("a", lambda: 0), job.wait_for("go")) == (1, 2)
+        job.done()
+        pytest.raises(RuntimeError, job.step, "b", list)
+
+
+# ---- children --------------------------------------------------------------------------------
+
+
+def test_children_return_their_declared_types(tester):
+    results = []
+
+    def order(job):
+        one = job.call("one", price.using(queue="other"), cents=110)
+        named = job.call("named", "price", {"cents": 5}, priority=3)
+        many = job.call_all("many", (price.message(n) for n in (1, 2)))
+        keyed = job.call_all("keyed", {"a": price.message(3), "b": ("price", {"cents": 4})})
+        results.extend([one, named, many, keyed, job.call_all("none", [])])
+
+    start(tester, order)
+    tester.run_pending()
+    many, keyed = [Decimal("0.01"), Decimal("0.02")], {"a": Decimal("0.03"), "b": "0.04"}
+    assert results == [Decimal("1.1"), "0.05", many, keyed, []]
+
+
+def test_a_failed_child_is_reported_with_the_results_of_the_others(tester):
+    failures = []
+
+    async def order(job):
+        try:
+            await job.acall_all("prices", {"good": price.message(100), "bad": price.message(-1)})
+        except ChildFailed as failure:
+            failures.append(failure)
+        return await job.acall("again", price, 200) == 2
+
+    handle = start(tester, order)
+    tester.run_pending(raise_errors=False)
+    assert handle.wait(0) is True
+    assert len(failures) == 2
+    for failure in failures:
+        assert (failure.reason, failure.results) == ("attempts_exhausted", {"good": Decimal(1)})
+        assert failure.errors == {"bad": "KeyError: 'negative'"}
+        assert tester.queue.find(failure.id).state is State.DEAD
+
+
+# ---- asyncio ---------------------------------------------------------------------------------
+
+
+async def gather(*awaitables):
+    await asyncio.gather(*awaitables)
+
+
+async def task_group(*awaitables):
+    async with asyncio.TaskGroup() as group:
+        for awaitable in awaitables:
+            group.create_task(awaitable)
+
+
+@pytest.mark.parametrize("together", [gather, task_group])
+@pytest.mark.parametrize("on_test_loop", [False, True])
+def test_running_steps_store_their_results_before_a_suspension(
+    tester, together, on_test_loop, caplog
+):
+    calls = []
+
+    async def fetch(step: Step[int], name: str) -> Charge:
+        calls.append(name)
+        await asyncio.sleep(0.02)
+        await step.acheckpoint(1) if name == "b" else None
+        return CHARGE
+
+    async def crawl(job):
+        await together(job.astep("a", fetch, "a"), job.asleep("nap", 60), job.asleep("more", 0))
+        return await job.astep("b", fetch, "b") == CHARGE
+
+    def run():
+        return asyncio.run(tester.arun_pending()) if on_test_loop else tester.run_pending()
+
+    handle = start(tester, crawl, tries=1)
+    assert run() == 1  # the stored result does not end the sleep
+    assert [step.state for step in tester.queue.steps(handle)] == ["done", "suspended"]
+    tester.advance(61)
+    run()
+    assert (handle.wait(0), calls, caplog.records) == (True, ["a", "b"], [])
+
+
+def test_the_steps_of_another_task_do_not_make_a_failure_permanent(tester):
+    async def flaky(job):
+        await asyncio.sleep(0.01)
+        return 1 / (job.attempt - 1)
+
+    async def both(job):
+        failing = asyncio.create_task(job.astep("flaky", flaky, job))
+
+        async def other():
+            await job.astep("first", wait, failing)
+            await job.astep("second", lambda: None)
+
+        results = await asyncio.gather(failing, other(), return_exceptions=True)
+        return throw(results[0]) if isinstance(results[0], Exception) else results[0]
+
+    async def wait(task):
+        await asyncio.wait([task])
+
+    handle = start(tester, both, backoff=0)
+    tester.run_pending(raise_errors=False)
+    assert handle.wait(0) == 1
+
+
+def test_a_step_that_waits_for_the_store_does_not_block_the_event_loop(program):
+    """The handler holds the store's write lock, which only the event loop can release."""
+    id = program.queue.push("a", track=True)
+    run = program.run(
+        """
+        @on("a", async_concurrency=2)
+        async def a(job, payload):
+            code = "import sqlite3; db = sqlite3.connect('queue.db'); db.execute('BEGIN IMMEDIATE')"
+            code += "; print(flush=True); input()"
+            holder = await asyncio.create_subprocess_exec(
+                sys.executable, "-c", code, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+            )
+            await holder.stdout.readline()
+            step = asyncio.create_task(job.astep("a", lambda: 1))
+            await asyncio.sleep(0.1)
+            record(step.done())
+            await holder.communicate(b"\\n")
+            return await step
+        """
+    )
+    assert (run.records(), run.queue.wait(id, 0)) == ([False], 1)
+
+
+def test_concurrent_jobs_keep_their_own_steps_and_children(program):
+    ids = [program.queue.push("parent", n, track=True) for n in range(20)]
+    run = program.run(
+        """
+        worker.handle("double", lambda job, n: 2 * n)
+
+        @on("parent", async_concurrency=10)
+        async def parent(job, n):
+            async def work(part):
+                await asyncio.sleep(0.001)
+                record(n, part)
+                return n
+            a, b = await asyncio.gather(job.astep("a", work, "a"), job.astep("b", work, "b"))
+            await job.asleep("nap", 0.05)
+            return a + b + await job.acall("child", "double", n)
+
+        @functools.partial(worker.on, "job.processed")
+        def stop(event, done=[]):
+            done += [event.job.name]
+            if done.count("parent") == 20:
+                worker.stop()
+        """,
+        stop_when_empty=False,
+    )
+    assert [run.queue.wait(id, 0) for id in ids] == [4 * n for n in range(20)], run.err
+    assert sorted(run.records()) == [[n, part] for n in range(20) for part in "ab"]
+
+
+def test_a_stopping_worker_suspends_at_a_checkpoint_and_a_crash_keeps_it(program):
+    id = program.queue.push("load", track=True)
+    source = """
+        @on("load", max_crashes=3, tries=3, backoff=0)
+        def load(job, payload):
+            def rows(step: Step[int]):
+                for n in range((step.cursor or 0) + 1, 5):
+                    record(n)
+                    if n == 1:
+                        worker.stop()
+                        while not job.is_stopping():
+                            time.sleep(0.01)
+                    step.checkpoint(n)
+                    if n == 3:
+                        os.kill(os.getpid(), signal.SIGKILL)
+            job.step("rows", rows)
+            worker.stop()
+            return job.attempt
+        """
+    assert program.run(source, stop_when_empty=False).records() == [1]
+    run = program.run(source, stop_when_empty=False)
+    assert (run.records(), run.queue.wait(id, 0)) == ([1, 2, 3, 4], 2)
