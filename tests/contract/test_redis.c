@@ -119,6 +119,78 @@ static void test_outbox_is_delivered_at_maxmemory(void **state)
     assert_true(is_delivered);
 }
 
+/* Describes a write of one attachment of the job "a", under the lease of `held` unless that is
+ * NULL. It is valid until the next call. */
+static jobq_attachments *attachment_write(const jobq_record *held, const char *key)
+{
+    static jobq_attachments params;
+    static jobq_kv change;
+
+    change = (jobq_kv){TEXT(key), TEXT("value")};
+    params = (jobq_attachments){
+        .queue = TEXT("q"), .id = TEXT("a"), .writes = &change, .write_count = 1, .out = &got};
+    if (held) {
+        params.worker = TEXT("w");
+        params.token = held->token;
+    }
+    return &params;
+}
+
+/* rule K3: a full server accepts the writes that let a job go on, and no others. */
+static void test_attachments_at_maxmemory(void **state)
+{
+    jobq_attachments *params;
+    jobq_settlement s;
+    int results[4];
+
+    (void)state;
+    push_job("a", "q");
+    s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_RETRY);
+    s.awaits = true;
+    s.delay_ms = 60000;
+    params = attachment_write(got.first, "step");
+    params->awaited = TEXT("awaited");
+    redis_cli("config set maxmemory 1");
+    results[0] = jobq__store_attachments(store, params);
+    results[1] = settle_with("w", &s);
+    results[2] = jobq__store_attachments(store, attachment_write(NULL, "other"));
+    results[3] = jobq__store_attachments(store, attachment_write(NULL, "awaited"));
+    redis_cli("config set maxmemory 0");
+    assert_memory_equal(results, ((int[]){0, 0, JOBQ_EIO, 0}), sizeof(results));
+    reserve_one("w", "q", "a");
+    params->write_count = 0;
+    params->read = true;
+    assert_ok(jobq__store_attachments(store, params));
+    assert_int_equal(params->item_count, 2);
+}
+
+static void test_attachment_keys_of_the_wrong_type_are_set_aside(void **state)
+{
+    (void)state;
+    push_job("a", "q");
+    redis_cli("mset '{%s:q}:job:a:attachments' x '{%s:q}:attached' x", prefix, prefix);
+    assert_ok(jobq__store_attachments(store, attachment_write(reserve_one("w", "q", "a"), "step")));
+    assert_int_equal(atoi(redis_cli("scard '{%s:q}:damaged_keys'", prefix)), 2);
+    assert_string_equal(redis_cli("hget '{%s:q}:job:a:attachments' step", prefix), "value\n");
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+    assert_int_equal(
+        atoi(redis_cli("exists '{%s:q}:job:a:attachments' '{%s:q}:attached'", prefix, prefix)), 0);
+}
+
+static void test_audit_reports_attachments_without_a_job(void **state)
+{
+    jobq_audit audit = {.queue = TEXT("q"), .limit = 1000, .out = &got};
+
+    (void)state;
+    push_job("a", "q");
+    assert_ok(jobq__store_attachments(store, attachment_write(NULL, "signal")));
+    redis_cli("del '{%s:q}:p0' '{%s:q}:ids'", prefix, prefix);
+    assert_ok(jobq__store_audit(store, &audit));
+    assert_non_null(audit.orphans);
+    assert_true(jobq__slice_equal(audit.orphans->id, TEXT("a")));
+    assert_null(audit.orphans->next);
+}
+
 /* rule K3, case B030: at maxmemory a push stores nothing, and workers continue. */
 static void test_workers_continue_at_maxmemory(void **state)
 {
@@ -1263,10 +1335,11 @@ static void test_commands_per_plain_job(void **state)
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
     assert_true(calls_of("evalsha") <= JOBS + 2);
-    assert_true(calls_of("exists") <= JOBS + 2);
+    assert_true(calls_of("exists") <= 2 * JOBS + 2);
     assert_int_equal(calls_of("xack"), JOBS);
     assert_int_equal(calls_of("hdel"), JOBS);
     assert_int_equal(calls_of("hget"), 0);
+    assert_int_equal(calls_of("unlink"), 0);
 }
 
 /* The driver refuses to use keys that have another schema version. */
@@ -1586,6 +1659,7 @@ static void test_wait_replicas(void **state)
 {
     server *master = server_start("redis", /* shiftable_clock */ false), *replica;
     jobq_push item = job_item("a", "q");
+    jobq_attachments *params;
     char text[200];
 
     (void)state;
@@ -1599,6 +1673,9 @@ static void test_wait_replicas(void **state)
     for (int attempt = 0; attempt < 2; attempt++) { /* a retry that finds the id must wait too */
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
         assert_error_contains("0 of 1 replicas");
+        params = attachment_write(NULL, "signal");
+        params->only_new = true;
+        assert_code(jobq__store_attachments(store, params), JOBQ_EUNKNOWN);
     }
     replica = start_replica(master);
     wait_until(push_works("b"), 30);
@@ -1758,6 +1835,9 @@ int main(void)
     };
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_workers_continue_at_maxmemory),
+        cmocka_unit_test(test_attachments_at_maxmemory),
+        cmocka_unit_test(test_attachment_keys_of_the_wrong_type_are_set_aside),
+        cmocka_unit_test(test_audit_reports_attachments_without_a_job),
         cmocka_unit_test(test_outbox_is_delivered_at_maxmemory),
         cmocka_unit_test(test_cancelled_is_not_ready),
         cmocka_unit_test(test_clear_leaves_no_keys),

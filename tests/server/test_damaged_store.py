@@ -246,7 +246,7 @@ def test_damaged_redis_values(dsn: str, queue: Queue, serve: Callable[..., Serve
     assert reserved
     redis("set", f"{{{prefix}:bad}}:capacity", "x")
     redis("hset", f"{{{prefix}:bad}}:arrival_counts", "tenant", "x")
-    redis("xadd", f"{{{prefix}:bad}}:p0", "*", "j", b"\x01\xff", "m", b"\x7f" * 97)
+    redis("xadd", f"{{{prefix}:bad}}:p0", "*", "j", b"\x01\xff", "m", b"\x7f" * 105)
     redis("hset", f"{{{prefix}}}:pauses", "bad", "x")
     redis("zadd", f"{{{prefix}}}:queues", "inf", b"\xff")
     assert_listings_work(dsn, queue, serve())

@@ -13,7 +13,7 @@
  * (SECTIONS in audit.lua). The position is a stream entry id or a SCAN cursor. */
 static bool is_cursor(jobq_slice cursor)
 {
-    static const char sections[] = "JIHGFEDCBA9876543210rdoxbin";
+    static const char sections[] = "JIHGFEDCBA9876543210rdoxbina";
     const char *p = cursor.p;
 
     if (cursor.n < 2 || !memchr(sections, p[0], strlen(sections)) || p[1] != '.')

@@ -15,7 +15,7 @@ enum {
 };
 
 /* The formats that scripts/includes/job.lua and metadata.lua describe. */
-enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_META_SIZE = 97 };
+enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_META_SIZE = 105 };
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
 enum {
@@ -69,6 +69,8 @@ enum {
     RDS_OP_RETAIN_TOMBSTONE = 'L',
     /* changes: ready again after `operand` milliseconds */
     RDS_OP_RETRY = 'B',
+    /* changes: the same, but ready at once unless the job awaits an attachment */
+    RDS_OP_AWAIT = 'A',
     /* changes: dead; `operand` is the reason + 256 * the retention */
     RDS_OP_MARK_DEAD = 'X',
     /* optional changes: ready again, without using an attempt */
@@ -85,7 +87,13 @@ enum {
     RDS_OP_BLOCK = 'W',
 };
 
-/* The results of cancel.lua, kv_commit.lua and update_dead.lua. */
+/* The results of attachments.lua, cancel.lua, kv_commit.lua and update_dead.lua. */
+enum {
+    RDS_ATTACHMENTS_OK,
+    RDS_ATTACHMENTS_LEASE_LOST,
+    RDS_ATTACHMENTS_KEY_EXISTS,
+    RDS_ATTACHMENTS_NOT_FOUND
+};
 enum { RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED, RDS_CANCEL_NOT_FOUND };
 enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
 enum { RDS_UPDATE_OK, RDS_UPDATE_NOT_FOUND, RDS_UPDATE_KEY_IN_USE, RDS_UPDATE_EXPIRED };

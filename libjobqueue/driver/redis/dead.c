@@ -23,9 +23,10 @@ static void add_update_scripts(rds_store *store, const jobq_update_dead_params *
                 order[count++] = routes->id_index[k];
                 queues[k].p = NULL;
             }
-        jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_DEAD, &queue, 1, 2 + count);
+        jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_DEAD, &queue, 1, 3 + count);
         jobq__redis_add_int(&store->conn, params->action == JOBQ_UPDATE_DEAD_DELETE);
         jobq__redis_add_int(&store->conn, params->dry_run);
+        jobq__redis_add_int(&store->conn, params->fresh);
         for (; count > 0; count--, order++)
             jobq__redis_add_slice(&store->conn, params->ids[*order]);
     }

@@ -48,6 +48,7 @@ static int reject_tx_statement(void *handle, jobq_tx_params *params)
         .update_dead = jobq__redis_update_dead, .control = jobq__redis_control,                   \
         .cancel = jobq__redis_cancel, .clear = jobq__redis_clear_queue, .now = jobq__redis_now,   \
         .kv_read = jobq__redis_kv_read, .kv_commit = jobq__redis_kv_commit,                       \
+        .attachments = jobq__redis_attachments,                                                   \
     }
 
 const jobq_driver jobq__redis_driver = TABLE(

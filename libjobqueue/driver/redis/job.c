@@ -146,7 +146,8 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
                                &record->available_at_ms,     &sequence,
                                &record->counters.failures,   &record->counters.crashes,
                                &record->counters.releases,   &record->counters.stalls,
-                               &record->counters.snoozes,    &record->counters.snoozed_since_ms};
+                               &record->counters.snoozes,    &record->counters.snoozed_since_ms,
+                               &record->counters.suspensions};
     const uint8_t *meta = stored->meta.p;
     rds_entry_id entry = {0, 0};
 

@@ -285,13 +285,13 @@ int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t ti
     jobq__redis_add_int(conn, timeout_ms + 1); /* 0 would wait forever */
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc == 0 && store->connection_count != connection_count)
-        rc = jobq__error_set(JOBQ_EIO,
-                             "redis: the connection changed before replicas acknowledged the push");
+        rc = jobq__error_set(
+            JOBQ_EIO, "redis: the connection changed before replicas acknowledged the write");
     if (rc == 0 && replies[1]->integer < store->wait_replicas)
         rc = jobq__error_set(JOBQ_ETIMEOUT,
-                             "redis: %lld of %lld replicas acknowledged the push in time",
+                             "redis: %lld of %lld replicas acknowledged the write in time",
                              (long long)replies[1]->integer, (long long)store->wait_replicas);
-    return rc ? jobq__redis_unknown_outcome("wait_replicas: a failover may lose the job") : 0;
+    return rc ? jobq__redis_unknown_outcome("wait_replicas: a failover may lose it") : 0;
 }
 
 /* On a Cluster each queue may be on another server. */

@@ -359,6 +359,9 @@ void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *com
 /* kv.c: reads the three values that scripts/includes/queue_status.lua returns. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 
+/* stats.c: compares two slices as unsigned bytes, for qsort. */
+int jobq__redis_compare_names(const void *a, const void *b);
+
 /* schema.c: parses the schema marker. The version is 0 if there is none. */
 int64_t jobq__redis_parse_version(const rds_reply *reply);
 /* Reads the version from the server. With `create`, writes the marker if it is missing. */
@@ -402,6 +405,7 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 int jobq__redis_kv_read(void *handle, jobq_kv_read *params);
 int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit);
+int jobq__redis_attachments(void *handle, jobq_attachments *params);
 int jobq__redis_now(void *handle, int64_t *now_ms_out);
 
 #endif

@@ -96,8 +96,8 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
 {
     const jobq_counters *counters = &settlement->counters;
     const int64_t values[] = {
-        operand,          counters->failures, counters->crashes,         counters->releases,
-        counters->stalls, counters->snoozes,  counters->snoozed_since_ms};
+        operand,          counters->failures, counters->crashes,          counters->releases,
+        counters->stalls, counters->snoozes,  counters->snoozed_since_ms, counters->suspensions};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
         jobq__redis_write_le(out, (uint64_t)values[i], 8);
@@ -151,7 +151,7 @@ static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t 
         }
         break;
     case JOBQ_OP_RETRY:
-        jobq__buf_addc(out, RDS_OP_RETRY);
+        jobq__buf_addc(out, settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY);
         write_changes(out, settlement, settlement->delay_ms);
         break;
     case JOBQ_OP_REQUEUE:

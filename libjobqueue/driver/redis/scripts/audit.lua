@@ -21,10 +21,11 @@
 --- @include "includes/base"
 --- @include "includes/blocked"
 --- @include "includes/job"
+--- @include "includes/locate"
 --- @include "includes/records"
 --- @include "includes/streams"
 
-local SECTIONS = 'JIHGFEDCBA9876543210rdoxbin' -- must match audit.c
+local SECTIONS = 'JIHGFEDCBA9876543210rdoxbina' -- must match audit.c
 local MAX_BYTES, PAGE_SIZE, NO_STATE = 16777216, 50, 0
 local queue, remaining, bytes_read = KEYS[1], tonumber(ARGV[1]), 0
 local counts, inconsistent = {0, 0, 0, 0, 0, 0}, {}
@@ -179,6 +180,12 @@ local function check_successor(unique_key, id)
     end
 end
 
+local function check_attachments(id)
+    if not locate(queue, id) then
+        report(id, NO_STATE)
+    end
+end
+
 local SCANS = {
     r = {command = 'HSCAN', key = ':jobs', check = check_record},
     d = {command = 'ZSCAN', key = ':delayed', check = member_check(JOBQ_DELAYED)},
@@ -187,6 +194,7 @@ local SCANS = {
     b = {command = 'ZSCAN', key = ':blocked', check = check_blocked_member},
     i = {command = 'HSCAN', key = ':ids', check = check_location},
     n = {command = 'HSCAN', key = ':successor', check = check_successor},
+    a = {command = 'HSCAN', key = ':attached', check = check_attachments},
 }
 
 -- Returns the position to continue from, or '' at the end of the key.

@@ -14,6 +14,7 @@
 --
 -- Returns RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED or RDS_CANCEL_NOT_FOUND.
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
@@ -53,6 +54,7 @@ local function mark_dead(priority, meta, job, admission)
         append_history(queue, id, history_entry)
     end
     release_unique_key(queue, unique_key_of(job), id)
+    stop_awaiting(queue, id)
     store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(), retention_ms)
     if has_waiters(queue) then
         notify_finished(queue, location, id)

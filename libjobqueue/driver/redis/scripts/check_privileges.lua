@@ -14,7 +14,7 @@ local commands = {
     -- strings
     {'GET', key}, {'SET', key, '1', 'PX', '1000'}, {'INCR', key}, {'PERSIST', key},
     {'MGET', key}, {'SETRANGE', key, '0', ''}, {'PEXPIRE', key, '1000'}, {'PEXPIREAT', key, '1'},
-    {'DEL', key},
+    {'UNLINK', key}, {'DEL', key},
     -- hashes
     {'HSET', key, 'a', '1'}, {'HSETNX', key, 'a', '1'}, {'HGET', key, 'a'}, {'HMGET', key, 'a'},
     {'HGETALL', key}, {'HINCRBY', key, 'a', '1'}, {'HLEN', key}, {'HEXISTS', key, 'a'},

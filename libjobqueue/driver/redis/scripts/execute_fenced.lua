@@ -19,11 +19,8 @@
 
 local queue, consumer, priority, entry_id = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 local delivery_count, source, args = tonumber(ARGV[4]), ARGV[5], {unpack(ARGV, 6)}
-local stream = queue .. ':p' .. priority
 
-local current_consumer, current_count = read_pending(stream, entry_id)
-if current_consumer ~= consumer or current_count ~= delivery_count or
-    not read_entry(stream, entry_id) then
+if not read_reserved(queue .. ':p' .. priority, entry_id, consumer, delivery_count) then
     return {1}
 end
 

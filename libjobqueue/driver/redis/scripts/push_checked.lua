@@ -20,6 +20,7 @@
 --   - the result (see includes/push_item.lua)
 --   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
@@ -128,6 +129,7 @@ local function replace(item, owner)
     journal_change(queue, old_job, admission, 0)
     reset_attempts(meta, now, due_at)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
+    delete_attachments(queue, id)
     if successor_record then
         store_successor(queue, id, item.priority, encode_meta(meta), job)
         return RDS_PUSH_REPLACED, id

@@ -22,10 +22,11 @@
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
 -- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte
--- `operand`, the job's six counters (includes/metadata.lua), and up to three strings: error,
+-- `operand`, the job's seven counters (includes/metadata.lua), and up to three strings: error,
 -- history entry and result. Each string is preceded by its 4-byte length, which is -1 if it is
 -- absent. settle.c writes this format.
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
@@ -41,7 +42,7 @@
 --- @include "includes/streams"
 
 -- The operations are RDS_OP_* in ../constants.h.
-local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 58 -- positions in an operation
+local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), 4
@@ -79,7 +80,7 @@ end
 
 local reply, is_rejected, index = {current_time(), 0}, {}, 0
 local deletions, deleted_ids, routed_ids, stale_details, stale_delivery_data = {}, {}, {}, {}, {}
-local settlements, finished = {}, {}
+local settlements, finished, attachment_keys = {}, {}, {}
 
 for _ = 1, stream_count do
     local priority, count = ARGV[arg], tonumber(ARGV[arg + 3])
@@ -126,10 +127,12 @@ for _ = 1, stream_count do
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
             if op ~= RDS_OP_REQUEUE and op ~= RDS_OP_REQUEUE_RESCUED then
                 entry_ids[#entry_ids + 1] = entry_id
+                attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
                 if has_delivery_data then
                     local location = priority .. ':' .. entry_id
                     append_all(stale_delivery_data, {delivery_fields(location)})
-                    local has_finished = op ~= RDS_OP_RETRY and op ~= RDS_OP_BLOCK
+                    local has_finished = op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and
+                        op ~= RDS_OP_BLOCK
                     finished[#finished + 1] = must_notify and has_finished and {location, id} or nil
                 end
             end
@@ -153,6 +156,22 @@ if #routed_ids > 0 then
     call('HDEL', queue .. ':detail', unpack(stale_details))
 end
 
+-- Most jobs have no attachments, so one command checks for all.
+if #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0 then
+    for _, id in ipairs(deleted_ids) do
+        delete_attachments(queue, id)
+    end
+    for _, settlement in ipairs(settlements) do
+        local op = settlement.op
+        if op == RDS_OP_DELETE_WITH_KEY or op == RDS_OP_DELETE_COORDINATED or
+            op == RDS_OP_RETAIN_TOMBSTONE then
+            delete_attachments(queue, settlement.id)
+        elseif op == RDS_OP_RETRY or op == RDS_OP_MARK_DEAD then
+            stop_awaiting(queue, settlement.id)
+        end
+    end
+end
+
 local remaining = {}
 for _, settlement in ipairs(settlements) do
     local unique_key = settlement.unique_key
@@ -161,7 +180,7 @@ for _, settlement in ipairs(settlements) do
         if unique_key and call('HGET', queue .. ':unique', unique_key) == settlement.id then
             call('HDEL', queue .. ':unique', unique_key)
         end
-        delete_job_data(queue, settlement.id)
+        delete_route_and_details(queue, settlement.id)
         call('HDEL', queue .. ':rescued', settlement.location)
     else
         remaining[#remaining + 1] = settlement
@@ -326,15 +345,17 @@ for _, settlement in ipairs(remaining) do
     elseif op == RDS_OP_DELETE_WITH_KEY then
         call('HDEL', queue .. ':rescued', settlement.location)
         release_unique_key(queue, settlement.unique_key, id)
-        delete_job_data(queue, id)
+        delete_route_and_details(queue, id)
     else
         local meta, result = finish_delivery(settlement)
         local operand = struct.unpack('<i8', data, OPERAND_START)
-        if op == RDS_OP_RETRY or op == RDS_OP_MARK_DEAD then
+        if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
             meta.counters = data:sub(COUNTERS_START, STRINGS_START - 1)
         end
         if op == RDS_OP_RETRY then
             retry(settlement, meta, operand)
+        elseif op == RDS_OP_AWAIT then
+            retry(settlement, meta, awaited_key(queue, id) and operand or 0)
         elseif op == RDS_OP_MARK_DEAD then
             mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
         elseif op == RDS_OP_BLOCK then

@@ -5,6 +5,7 @@
 -- streams. A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved
 -- jobs are stream entries.
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/blocked"
 --- @include "includes/detail"
@@ -68,12 +69,18 @@ local function delete_finished_record(queue, id)
     call('HDEL', queue .. ':jobs', id)
 end
 
--- Deletes what remains of a job once its stream entry or record is gone: its route (the entry that
--- maps its id to its queue), its location in :ids, and its error, history and result.
-local function delete_job_data(queue, id)
+-- Deletes a job's route (the entry that maps its id to its queue), its location in :ids, and its
+-- error, history and result.
+local function delete_route_and_details(queue, id)
     remove_routes(id)
     call('HDEL', queue .. ':ids', id)
     call('HDEL', queue .. ':detail', detail_fields(id))
+end
+
+-- Deletes what remains of a job once its stream entry or record is gone.
+local function delete_job_data(queue, id)
+    delete_route_and_details(queue, id)
+    delete_attachments(queue, id)
 end
 
 -- Deletes a done or dead job completely.

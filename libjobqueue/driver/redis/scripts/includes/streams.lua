@@ -78,6 +78,14 @@ local function read_pending(stream, entry_id)
     return pending[2], pending[4] or 0
 end
 
+-- Returns the job of an entry, or nil unless the given delivery of it is the current one.
+local function read_reserved(stream, entry_id, consumer, delivery_count)
+    local current_consumer, current_count = read_pending(stream, entry_id)
+    if current_consumer == consumer and current_count == delivery_count then
+        return read_entry(stream, entry_id)
+    end
+end
+
 -- Returns up to `count` rows {entry id, consumer, idle time, delivery count}, oldest first.
 local function pending_of(stream, consumer, count)
     return try_call('XPENDING', stream, GROUP, '-', '+', count, consumer)

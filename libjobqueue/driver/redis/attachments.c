@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Changes and reads a job's attachments with one call of attachments.lua.
+ */
+#include <jobqueue/sys/array.h>
+#include <stdlib.h>
+
+#include "driver/redis/redis.h"
+#include "util/error.h"
+
+static void add_script(rds_store *store, const jobq_attachments *params, const rds_token *token)
+{
+    rds_conn *conn = &store->conn;
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_ATTACHMENTS, &params->queue, 1,
+                             8 + 2 * params->write_count);
+    jobq__redis_add_slice(conn, params->id);
+    jobq__redis_add_int(conn, params->only_new);
+    jobq__redis_add_int(conn, params->read);
+    jobq__redis_add_slice(conn, params->awaited);
+    if (params->worker.p)
+        jobq__redis_add_consumer(store, params->worker);
+    else
+        jobq__redis_add_string(conn, "");
+    jobq__redis_add_int(conn, token->priority);
+    jobq__redis_add_entry_id(conn, token->entry);
+    jobq__redis_add_int(conn, token->deliveries);
+    for (size_t i = 0; i < params->write_count; i++) {
+        const jobq_kv *change = &params->writes[i];
+        jobq__buf *value = jobq__redis_scratch(store);
+
+        if (change->value.p) {
+            jobq__buf_addc(value, '=');
+            jobq__buf_add(value, change->value.p, change->value.n);
+        }
+        jobq__redis_add_slice(conn, change->key);
+        jobq__redis_add_buf(conn, value);
+    }
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return jobq__redis_compare_names(&((const jobq_kv *)a)->key, &((const jobq_kv *)b)->key);
+}
+
+/* The keys are sorted here, because Lua compares strings by the server's locale. */
+static int read_items(const rds_reply *fields, jobq_attachments *params)
+{
+    rds_iter iter = {fields, 0};
+
+    params->items = jobq_batch_alloc(params->out, (fields->count + 1) / 2 * sizeof(jobq_kv));
+    if (!params->items)
+        return jobq__error_nomem();
+    while (jobq__redis_has_next(&iter)) {
+        const jobq_slice key = jobq__redis_next_string(&iter);
+        const jobq_slice value = jobq__redis_next_string(&iter);
+        jobq_kv *item = &params->items[params->item_count];
+
+        if (key.n == 0)
+            continue; /* this field holds the awaited key */
+        item->key = jobq_batch_copy(params->out, key.p, key.n);
+        item->value = jobq_batch_copy(params->out, value.p, value.n);
+        if (!item->key.p || !item->value.p)
+            return jobq__error_nomem();
+        params->item_count++;
+    }
+    qsort(params->items, params->item_count, sizeof(jobq_kv), compare_keys);
+    return 0;
+}
+
+static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments *params)
+{
+    static const int results[] = {[RDS_ATTACHMENTS_OK] = 0,
+                                  [RDS_ATTACHMENTS_LEASE_LOST] = JOBQ_ELEASE,
+                                  [RDS_ATTACHMENTS_KEY_EXISTS] = JOBQ_EEXISTS,
+                                  [RDS_ATTACHMENTS_NOT_FOUND] = JOBQ_ENOTFOUND};
+    rds_iter iter = {reply, 0};
+    const uint64_t result = (uint64_t)jobq__redis_next_int(&iter);
+
+    if (result >= JOBQ_ARRAY_LENGTH(results) || (result == RDS_ATTACHMENTS_OK && reply->count != 4))
+        return jobq__redis_protocol_error(store);
+    params->result = results[result];
+    params->now_ms = jobq__redis_next_int(&iter);
+    if (params->result)
+        return 0;
+    if (reply->item[2]->type == RDS_STRING) {
+        const jobq_slice value = jobq__redis_next_string(&iter);
+
+        params->awaited_value = jobq_batch_copy(params->out, value.p, value.n);
+        if (!params->awaited_value.p)
+            return jobq__error_nomem();
+    }
+    return reply->item[3]->count > 0 ? read_items(reply->item[3], params) : 0;
+}
+
+int jobq__redis_attachments(void *handle, jobq_attachments *params)
+{
+    const rds_token token = jobq__redis_token_parts(params->token);
+    rds_store *store = handle;
+    rds_reply *reply;
+    int rc = jobq__redis_begin_operation(store);
+
+    if (rc < 0)
+        return rc;
+    params->result = JOBQ_ELEASE;
+    if (params->worker.p && !jobq__redis_is_token_of(&token, params->queue))
+        return 0;
+    add_script(store, params, &token);
+    rc = jobq__redis_call(store, &reply, params->write_count ? RDS_NOT_IDEMPOTENT : RDS_IDEMPOTENT);
+    rc = rc ? rc : read_reply(store, reply, params);
+    /* A key that exists may be the caller's earlier write, which no replica has yet. */
+    if (rc < 0 || params->write_count == 0 || (params->result && params->result != JOBQ_EEXISTS))
+        return rc;
+    if (store->wait_replicas > 0)
+        rc =
+            jobq__redis_wait_for_replicas(store, params->queue, store->config->read_timeout_ms / 2);
+    return rc ? rc : jobq__redis_confirm_master(store);
+}

@@ -1,0 +1,90 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Changes and then reads a job's attachments. ARGV[5..8] identify a delivery of the job.
+--
+--   KEYS[1]     "{prefix:queue}", the start of the queue's key names
+--   ARGV[1]     job id
+--   ARGV[2]     1 to write nothing if one of the keys exists
+--   ARGV[3]     1 to return all attachments
+--   ARGV[4]     the key that the job awaits from now on, or ''
+--   ARGV[5]     the worker's name in the stream's consumer group, or '' if no lease is required
+--   ARGV[6]     priority
+--   ARGV[7]     stream entry id
+--   ARGV[8]     delivery count
+--   ARGV[9..]   for each write: the key, and '=' followed by the value, or '' to delete the key
+--
+-- Returns the result (RDS_ATTACHMENTS_*) and the current time. For RDS_ATTACHMENTS_OK, two values
+-- follow:
+--   - the value of the key ARGV[4], or nil
+--   - the fields and values of the job's hash (includes/attachments.lua), if requested
+
+--- @include "includes/attachments"
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/job"
+--- @include "includes/locate"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+local FIRST_WRITE = 9
+local queue, id, now = KEYS[1], ARGV[1], current_time()
+local only_new, wants_all, next_awaited = ARGV[2] == '1', ARGV[3] == '1', ARGV[4]
+local hash, is_fenced, has_writes = attachments_key(queue, id), ARGV[5] ~= '', #ARGV >= FIRST_WRITE
+local record
+
+if is_fenced then
+    local priority, entry_id = ARGV[6], ARGV[7]
+    local job = read_reserved(queue .. ':p' .. priority, entry_id, ARGV[5], tonumber(ARGV[8]))
+    if not job or id_and_key(job, priority, entry_id) ~= id then
+        return {RDS_ATTACHMENTS_LEASE_LOST, now}
+    end
+else
+    local location = locate(queue, id)
+    record = has_writes and location == IN_RECORDS and read_record(queue, id)
+    if not location or (record and record.state == JOBQ_DONE) then
+        return {RDS_ATTACHMENTS_NOT_FOUND, now}
+    end
+end
+
+local awaited, ends_wait = awaited_key(queue, id), false
+for i = FIRST_WRITE, #ARGV, 2 do
+    if only_new and call('HEXISTS', hash, ARGV[i]) == 1 then
+        return {RDS_ATTACHMENTS_KEY_EXISTS, now}
+    end
+    ends_wait = ends_wait or ARGV[i] == awaited
+end
+
+local changes = has_writes or next_awaited ~= ''
+if is_fenced or ends_wait then -- these let a job go on, so they help to drain a full server
+    allow_writes_at_maxmemory(queue)
+elseif changes then
+    fail_at_maxmemory(queue)
+end
+for i = FIRST_WRITE, #ARGV, 2 do
+    if ARGV[i + 1] == '' then
+        call('HDEL', hash, ARGV[i])
+    else
+        call('HSET', hash, ARGV[i], ARGV[i + 1]:sub(2))
+    end
+end
+
+local awaited_value = next_awaited ~= '' and call('HGET', hash, next_awaited)
+if is_fenced then
+    awaited = not awaited_value and next_awaited
+elseif ends_wait then
+    awaited = nil
+end
+if changes then
+    call('HSET', hash, AWAITED_FIELD, awaited or '')
+    call('HSET', queue .. ':attached', id, '')
+end
+
+if ends_wait and record and record.state == JOBQ_DELAYED then
+    local due_at = math.min(now, available_time_of(record.meta))
+    delete_waiting_record(queue, id, record)
+    store_ready_or_blocked(queue, id, record.priority, with_available_time(record.meta, due_at),
+        record.job)
+end
+return {RDS_ATTACHMENTS_OK, now, awaited_value, wants_all and call('HGETALL', hash) or {}}
