@@ -600,8 +600,8 @@ def test_threads_push_during_fenced_statements(
             keep_pushing.clear()
             for thread in threads:
                 thread.join()
-            # After close(), execute_fenced() has to open the connection. The worker closes such a
-            # connection when the job ends, which here happens while the new thread is pushing.
+            # After close(), execute_fenced() has to use the child's own connection. The worker
+            # checks and closes that one while the new thread is pushing.
             queue.close()
             job.execute_fenced([write, [1]])
             pushing.clear()

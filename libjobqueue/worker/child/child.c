@@ -31,6 +31,7 @@
 #include "worker/common/spawn.h"
 
 enum { IDLE_SLEEP_MS = 1000, BUFFER_FULL_SLEEP_MS = 20, OOM_SCORE_INCREASE = 200 };
+enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes its store connection */
 
 /* ---- waking other processes ------------------------------------------------------------------ */
 
@@ -378,6 +379,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
             return rc;
         if (retire_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
+        jobq__child_close_connection(worker, CONNECTION_IDLE_MS);
         if (wait)
             sleep_idle(worker, seen);
         else if (!wait_by_fd(worker, seen))
@@ -421,6 +423,8 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
     jobq_worker_begin_exit(worker);
     fflush(stdout);
     fflush(stderr);
+    if (!worker->interrupted && !worker->abandoned_transaction)
+        jobq__child_close_connection(worker, /* min_idle_ms */ 0);
     if (worker->stdio_flushed || !worker->run_conf->s.preload)
         fflush(NULL);
     if (worker->child->running)

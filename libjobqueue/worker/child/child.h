@@ -18,26 +18,22 @@ typedef struct {
     uint64_t tag; /* identifies the processes that the job starts (common/subprocess.h) */
     jobq_job *job;
     jobq__buf payload;
-    bool uses_connection;
 } jobq__child_attempt;
 
-enum { JOBQ__FD_SET_SIZE = 4096 };
+/* The store connection for steps and fenced statements (store_access.c). */
 typedef struct {
-    uint64_t bits[JOBQ__FD_SET_SIZE / 64];
-} jobq__fd_set;
-
-/* The store connection for fenced statements, which run only while the job is still reserved
- * (store_access.c). */
-typedef struct {
-    bool opened_by_library; /* rather than by the application */
-    bool broken;    /* a handler closed the store's file, so this process cannot reopen it */
-    uint32_t users; /* running jobs that have used it */
+    /* NULL until it is needed. It is not the worker's handle, which the application's threads may
+     * be using when the idle connection is closed. */
+    jobq_queue *queue;
+    bool broken;     /* a handler closed the store's file, so this process cannot reopen it */
+    int64_t used_ms; /* on the monotonic clock */
     size_t count;
     struct {
         int fd;
         jobq__fd_identity identity;
     } fds[16];
-    jobq__fd_set before; /* the descriptors open before the current call */
+    size_t free_count;
+    int free_fds[16]; /* the lowest descriptors that were free before the current call */
 } jobq__child_connection;
 
 struct jobq__child {
@@ -94,9 +90,11 @@ int jobq__child_progress(jobq_job *job);
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
-void jobq__child_release_store(const jobq_job *job);
-/* Call when a job that used the connection ends. The last such job closes it. */
-void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt);
+void jobq__child_release_store(const jobq_job *job, const jobq__job_store_access *access);
+/* Drops the connection if a handler has closed one of its descriptors. */
+void jobq__child_check_connection(jobq_worker *worker);
+/* Closes the connection if no job is running and it has not been used for `min_idle_ms`. */
+void jobq__child_close_connection(jobq_worker *worker, int64_t min_idle_ms);
 
 /* job.c */
 /* Whether the job may start alongside the running ones. */

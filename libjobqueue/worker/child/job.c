@@ -156,8 +156,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
     atomic_store(&run_of(job)->delivery_number, 0);
-    if (attempt_of(job)->uses_connection)
-        jobq__child_release_connection(worker, attempt_of(job));
+    jobq__child_check_connection(worker);
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
@@ -255,7 +254,7 @@ static void release_store(jobq_job *job, jobq__job_store_access *access, bool fo
 {
     if (for_done && access->result == 0)
         atomic_store(&run_of(job)->done_statement_delivery, delivery_of(job));
-    jobq__child_release_store(job);
+    jobq__child_release_store(job, access);
 }
 
 static bool is_job_stopping(const jobq_job *job)

@@ -3,19 +3,21 @@
  * Progress reports, results and fenced statements of jobs that run in a child process. Progress and
  * results go to the dispatcher process through shared memory (the child's slot).
  *
- * The connection for statements is opened on first use and closed when the job ends, so that idle
- * children occupy no server connections. Handlers may close any descriptor, so the connection's
- * descriptors are verified before each use and before closing them.
+ * The connection for steps and statements is opened on first use and closed when the child is idle,
+ * so that idle children occupy no server connections. Handlers may close any descriptor, so the
+ * connection's descriptors are verified before each use, after each job and before closing them.
  */
+#include <errno.h>
 #include <jobqueue/sys/array.h>
+#include <poll.h>
 #include <string.h>
 
+#include "util/clock.h"
 #include "util/error.h"
-#include "util/process.h"
 #include "util/str.h"
 #include "worker/child/child.h"
 
-enum { RESULT_RETAINED_MAX = 65536 };
+enum { RESULT_RETAINED_MAX = 65536, PROBE_SIZE = 64 };
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
@@ -81,28 +83,37 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
         jobq__buf_free(&child->result_data);
 }
 
-/* ---- the connection for fenced statements ---------------------------------------------------- */
+/* ---- the connection for steps and fenced statements ------------------------------------------ */
 
-static int add_fd(void *user_data, int fd)
+/* Marks the descriptors that are not open with POLLNVAL, in one system call. */
+static bool probe_fds(struct pollfd *fds, size_t n)
 {
-    jobq__fd_set *set = user_data;
+    int rc;
 
-    if (fd > 2 && fd < JOBQ__FD_SET_SIZE)
-        set->bits[fd / 64] |= (uint64_t)1 << fd % 64;
-    return 0;
+    while ((rc = poll(fds, (nfds_t)n, 0)) < 0 && errno == EINTR)
+        ;
+    return rc >= 0;
 }
 
-static void list_fds(jobq__fd_set *set)
+/* Before a store call: notes the lowest free descriptors, which are the ones that it would open. */
+static void find_free_fds(jobq__child_connection *connection)
 {
-    memset(set, 0, sizeof(*set));
-    jobq__process_each_fd(add_fd, set);
+    struct pollfd block[PROBE_SIZE];
+    size_t n = 0;
+
+    for (int first = 3; n < JOBQ_ARRAY_LENGTH(connection->free_fds); first += PROBE_SIZE) {
+        for (int i = 0; i < PROBE_SIZE; i++)
+            block[i] = (struct pollfd){.fd = first + i};
+        if (!probe_fds(block, PROBE_SIZE))
+            break;
+        for (int i = 0; i < PROBE_SIZE && n < JOBQ_ARRAY_LENGTH(connection->free_fds); i++)
+            if (block[i].revents & POLLNVAL)
+                connection->free_fds[n++] = block[i].fd;
+    }
+    connection->free_count = n;
 }
 
-static bool contains_fd(const jobq__fd_set *set, int fd)
-{
-    return set->bits[fd / 64] >> fd % 64 & 1;
-}
-
+/* Does nothing if the descriptor is not open. */
 static void record_fd(jobq__child_connection *connection, int fd)
 {
     const size_t n = connection->count;
@@ -112,29 +123,19 @@ static void record_fd(jobq__child_connection *connection, int fd)
         connection->fds[connection->count++].fd = fd;
 }
 
-/* After a store call: records which descriptors belong to the connection, so that is_intact() can
- * detect later that a handler has closed one. These are the descriptors that the call opened and
- * those recorded earlier. The earlier ones are identified again, because the driver may have
- * reconnected under the same descriptor number. */
+/* After a store call that connected: records which descriptors belong to the connection, so that
+ * is_intact() can detect later that a handler has closed one. These are the descriptors that the
+ * call opened and those recorded earlier. The earlier ones are identified again, because the driver
+ * may have reconnected under the same descriptor number. */
 static void record_fds(jobq__child_connection *connection)
 {
-    const jobq__child_connection old = *connection;
-    jobq__fd_set open_fds;
+    const size_t old_count = connection->count;
 
-    list_fds(&open_fds);
     connection->count = 0;
-    for (size_t i = 0; i < old.count; i++)
-        if (contains_fd(&open_fds, old.fds[i].fd))
-            record_fd(connection, old.fds[i].fd);
-    for (int fd = 3; fd < JOBQ__FD_SET_SIZE; fd++)
-        if (contains_fd(&open_fds, fd) && !contains_fd(&old.before, fd))
-            record_fd(connection, fd);
-}
-
-static void clear_fds(jobq__child_connection *connection)
-{
-    connection->opened_by_library = false;
-    connection->count = 0;
+    for (size_t i = 0; i < old_count; i++)
+        record_fd(connection, connection->fds[i].fd);
+    for (size_t i = 0; i < connection->free_count; i++)
+        record_fd(connection, connection->free_fds[i]);
 }
 
 static bool is_intact(const jobq__child_connection *connection)
@@ -145,35 +146,29 @@ static bool is_intact(const jobq__child_connection *connection)
     return true;
 }
 
-/* Drops the connection without closing its descriptors, which may have been reused. A file-based
- * store keeps per-process state that is now invalid, so in that case the child is recycled. */
-static void abandon(jobq_worker *worker)
+/* The connection is dropped without closing its descriptors, which may have been reused. A
+ * file-based store keeps per-process state that is then invalid, so the child is recycled. */
+void jobq__child_check_connection(jobq_worker *worker)
 {
-    jobq__store *store = worker->queue->store;
+    jobq__child_connection *connection = &worker->child->connection;
 
-    jobq__store_abandon(store);
-    clear_fds(&worker->child->connection);
-    if (!(jobq__store_driver(store)->features & JOBQ_FEATURE_FILE))
+    if (is_intact(connection))
         return;
-    worker->child->connection.broken = true;
+    jobq__store_abandon(connection->queue->store);
+    connection->count = 0;
+    if (!(jobq__store_driver(connection->queue->store)->features & JOBQ_FEATURE_FILE))
+        return;
+    connection->broken = true;
     jobq__child_recycle(worker, "a handler closed the connection to the store");
-}
-
-static bool is_open(const jobq_worker *worker)
-{
-    return jobq__store_is_open(worker->queue->store);
 }
 
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     jobq_worker *worker = job->owner;
-    struct jobq__child *child = worker->child;
-    jobq__child_connection *connection = &child->connection;
+    jobq__child_connection *connection = &worker->child->connection;
+    int rc;
 
-    if (connection->opened_by_library && !is_open(worker)) /* closed by the application */
-        clear_fds(connection);
-    if (connection->opened_by_library && !is_intact(connection))
-        abandon(worker);
+    jobq__child_check_connection(worker);
     if (connection->broken)
         return jobq__error_set(JOBQ_EIO,
                                "job %s: the application closed the store's file descriptor; the "
@@ -182,34 +177,35 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
     access->store = worker->queue->store;
     access->lease_ms = worker->run_conf->s.lease_ms;
     access->worker = jobq__slice_text(worker->shared.control_block->worker_id);
-    if (is_open(worker) && !connection->opened_by_library) /* opened by the application */
+    if (jobq__store_is_open(access->store)) /* the application has a connection already */
         return 0;
-    list_fds(&connection->before);
-    connection->opened_by_library = true;
-    connection->users += !child->attempts[job->concurrency_slot].uses_connection;
-    child->attempts[job->concurrency_slot].uses_connection = true;
+    if (!connection->queue && (rc = jobq_queue_clone(worker->queue, &connection->queue)) < 0)
+        return rc;
+    access->store = connection->queue->store;
+    connection->used_ms = jobq__clock_mono_ms();
+    find_free_fds(connection);
     return 0;
 }
 
-void jobq__child_release_store(const jobq_job *job)
+/* Descriptors are recorded only if the connection is new or has changed. Otherwise one that another
+ * thread opened during the call would be mistaken for a part of it. */
+void jobq__child_release_store(const jobq_job *job, const jobq__job_store_access *access)
 {
     const jobq_worker *worker = job->owner;
     jobq__child_connection *connection = &worker->child->connection;
 
-    if (connection->opened_by_library)
+    if (access->store != worker->queue->store && (connection->count == 0 || !is_intact(connection)))
         record_fds(connection);
 }
 
-void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt)
+void jobq__child_close_connection(jobq_worker *worker, int64_t min_idle_ms)
 {
     jobq__child_connection *connection = &worker->child->connection;
 
-    attempt->uses_connection = false;
-    if (--connection->users > 0 || !connection->opened_by_library)
+    if (!connection->queue || worker->child->running > 0 ||
+        jobq__clock_mono_ms() - connection->used_ms < min_idle_ms)
         return;
-    if (!is_open(worker) || is_intact(connection))
-        jobq__store_disconnect(worker->queue->store);
-    else
-        abandon(worker);
-    clear_fds(connection);
+    jobq__child_check_connection(worker);
+    jobq__store_disconnect(connection->queue->store);
+    connection->count = 0;
 }
