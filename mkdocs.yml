@@ -102,5 +102,6 @@ nav:
       - Writing a driver: internals/driver-contract.md
       - Coordination: internals/coordination.md
       - Flows: internals/flows.md
+      - Steps: internals/steps.md
       - Failure cases: internals/cases.md
       - Performance: internals/performance.md

@@ -352,7 +352,9 @@ bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
 
 static int check_job(const jobq_job *job)
 {
-    if (!job || !job->ops)
+    if (!job)
+        return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
+    if (!job->ops)
         return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
     if (jobq__queue_is_internal(job->queue))
         return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
