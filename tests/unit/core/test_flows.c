@@ -951,6 +951,8 @@ static void assert_diagnosis(const char *expected)
 /* rule V1 */
 static void test_doctor_names_a_flow_that_waits_for_a_worker(void **state)
 {
+    jobq_clear_params clear = {.queue = jobq__slice_text("a"), .limit = 1};
+
     (void)state;
     begin(JOBQ_FLOW_CHAIN);
     add("one", 1);
@@ -958,8 +960,8 @@ static void test_doctor_names_a_flow_that_waits_for_a_worker(void **state)
     commit();
     finish(reserve("default"), NULL);
     advance(HOUR_MS);
-    assert_int_equal(count_findings(), 0); /* its job is waiting */
-    assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
+    assert_int_equal(count_findings(), 0);              /* its job is waiting */
+    assert_ok(jobq__store_clear(queue->store, &clear)); /* by a process that then dies */
     assert_diagnosis("queue \"a\" has changes to process and no live worker");
     run();
     advance(HOUR_MS);

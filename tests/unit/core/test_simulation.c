@@ -646,9 +646,11 @@ static void cancel_job(void)
 
 static void clear_queue(void)
 {
+    jobq_clear_params clear = {.queue = jobq__slice_text("q"), .limit = 500, .more = true};
     jobq_batch batch = {0};
 
-    assert_ok(jobq_queue_clear(sim.queue, "q", 1, NULL, NULL));
+    while (clear.more) /* jobq_queue_clear would run a round before the model is updated */
+        assert_ok(jobq__store_clear(sim.queue->store, &clear));
     for (int i = 0; i < sim.job_count; i++)
         if (!sim.jobs[i].is_finished)
             sim.jobs[i].is_finished =
