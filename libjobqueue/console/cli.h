@@ -44,7 +44,7 @@ typedef struct {
     int64_t wait_ms;                          /* -1: not given */
     const char *state;
     bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
-    bool remove;
+    bool remove, fresh;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */
     const char *listen, *token_file, *path_prefix, *assets;

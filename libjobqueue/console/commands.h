@@ -34,7 +34,8 @@ enum {
     JOBQ__OPTS_SCHEDULE = 1 << 22,
     JOBQ__OPTS_SERVE = 1 << 23,
     JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */
-    JOBQ__OPTS_IGNORED = 1 << 25  /* --daemon */
+    JOBQ__OPTS_FRESH = 1 << 25,
+    JOBQ__OPTS_IGNORED = 1 << 26 /* --daemon */
 };
 
 typedef struct jobq__command {
@@ -77,6 +78,7 @@ int jobq__cmd_retry(jobq__cli *cli);
 int jobq__cmd_forget(jobq__cli *cli);
 int jobq__cmd_prune(jobq__cli *cli);
 int jobq__cmd_cancel(jobq__cli *cli);
+int jobq__cmd_signal(jobq__cli *cli);
 int jobq__cmd_clear(jobq__cli *cli);
 int jobq__cmd_pause(jobq__cli *cli);
 int jobq__cmd_resume(jobq__cli *cli);

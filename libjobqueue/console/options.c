@@ -150,6 +150,8 @@ static const cli_option options[] = {
     {"all", NULL, "select all dead jobs", JOBQ__OPTS_ALL_DEAD, FIELD(all), set_flag},
     {"dry-run", NULL, "show what would be done without changing anything", JOBQ__OPTS_DRY_RUN,
      FIELD(dry_run), set_flag},
+    {"fresh", NULL, "discard the stored steps and signals, so that the job starts again",
+     JOBQ__OPTS_FRESH, FIELD(fresh), set_flag},
     {"all", NULL, "apply to all queues", JOBQ__OPTS_ALL_QUEUES, FIELD(all), set_flag},
     {"ttl", "SECONDS", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,
      FIELD(ttl_ms), set_seconds},

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The pause, resume, restart, cancel and clear commands. They return once the store is updated,
- * without waiting for workers to react.
+ * The pause, resume, restart, cancel, signal and clear commands. They return once the store is
+ * updated, without waiting for workers to react.
  */
 #include <jobqueue/control.h>
+#include <jobqueue/steps.h>
 #include <string.h>
 
 #include "console/commands.h"
@@ -216,6 +217,47 @@ int jobq__cmd_cancel(jobq__cli *cli)
         jobq__json_close(&j, '}');
     }
     return totals.unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+}
+
+/* ---- signal ---------------------------------------------------------------------------------- */
+
+static int send_signal(jobq__cli *cli, jobq_writer *writer)
+{
+    const jobq__arg_list *args = &cli->parsed.args;
+    const char *json = args->count > 2 ? args->items[2] : "null";
+    jobq_step_value value = {.format = JOBQ_FORMAT_MSGPACK};
+    int code;
+
+    if (jobq_payload_from_json(writer, json, strlen(json)) < 0 ||
+        jobq_writer_finish(writer, &value.body, &value.n) < 0)
+        return jobq__cli_usage(cli, "the signal's value: %s",
+                               jobq_error_message(jobq_error_last()));
+    if ((code = jobq__cli_open(cli)) != 0)
+        return code;
+    return jobq_queue_signal(cli->queue, args->items[0], args->items[1], value) < 0
+               ? jobq__cli_fail(cli)
+               : JOBQ__EXIT_OK;
+}
+
+int jobq__cmd_signal(jobq__cli *cli)
+{
+    enum { MAX_BYTES = 64 << 20 }; /* the library rejects oversized values */
+    const char *const *args = cli->parsed.args.items;
+    jobq_writer *writer = jobq_writer_new(MAX_BYTES);
+    const int code = writer ? send_signal(cli, writer) : jobq__cli_out_of_memory(cli);
+
+    jobq_writer_free(writer);
+    if (code == 0 && jobq__cli_prints_text(cli))
+        printf("%s: signal \"%s\" sent\n", jobq__cli_sanitize(cli, args[0]),
+               jobq__cli_sanitize(cli, args[1]));
+    if (code == 0 && jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_string(&j, "id", args[0]);
+        jobq__json_string(&j, "signal", args[1]);
+        jobq__json_close(&j, '}');
+    }
+    return code;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */

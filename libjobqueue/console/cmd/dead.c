@@ -46,6 +46,11 @@ static int64_t count_dead(jobq__cli *cli)
     return sum;
 }
 
+static unsigned retry_flags(const jobq__cli_args *parsed)
+{
+    return (parsed->dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (parsed->fresh ? JOBQ_RETRY_FRESH : 0U);
+}
+
 static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
     const jobq__cli_args *parsed = &cli->parsed;
@@ -60,7 +65,7 @@ static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_total
         done =
             jobq_queue_prune(cli->queue, &filter, parsed->dry_run, jobq__progress_show, &progress);
     else if (action == &retry_action)
-        done = jobq_queue_retry_dead(cli->queue, &filter, parsed->dry_run, &totals->skipped,
+        done = jobq_queue_retry_dead(cli->queue, &filter, retry_flags(parsed), &totals->skipped,
                                      jobq__progress_show, &progress);
     else
         done = jobq_queue_delete_dead(cli->queue, &filter, parsed->dry_run, jobq__progress_show,
@@ -81,7 +86,7 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
         return jobq__cli_out_of_memory(cli);
     totals->done = action == &retry_action
                        ? jobq_queue_retry_dead_ids(cli->queue, args->items, args->count,
-                                                   cli->parsed.dry_run, results)
+                                                   retry_flags(&cli->parsed), results)
                        : jobq_queue_delete_dead_ids(cli->queue, args->items, args->count,
                                                     cli->parsed.dry_run, results);
     if (totals->done < 0)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "console/format/print.h"
+#include "console/format/steps.h"
 #include "console/format/table.h"
 #include "payload/json_text.h"
 #include "util/str.h"
@@ -378,6 +379,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
     print_progress(cli, info);
     print_decoded(cli, "result", jobq__job_result(cli, info));
     print_error(cli, info);
+    jobq__steps_print(cli, info);
     print_history(cli, info);
 }
 
@@ -387,6 +389,7 @@ void jobq__job_print(jobq__cli *cli, const jobq_info *info)
         jobq__json j = jobq__json_begin(stdout);
 
         jobq__job_json(cli, &j, info);
+        jobq__steps_json(cli, &j, info);
         jobq__json_close(&j, '}');
     } else if (jobq__cli_prints_text(cli)) {
         print_details(cli, info);

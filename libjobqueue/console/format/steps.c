@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Prints the durable steps of a job, and the step at which it waits.
+ */
+#include "console/format/steps.h"
+
+#include <jobqueue/steps.h>
+
+#include "console/format/print.h"
+#include "console/format/table.h"
+
+enum { MAX_VALUE_BYTES = 200 }; /* in the table; --json has the whole value */
+
+typedef struct {
+    jobq__cli *cli;
+    jobq__json *json;
+    jobq__table table;
+    size_t count;
+    jobq_step_info waiting; /* only a name, kind, due time and flow; no name if there is none */
+} printer;
+
+/* A deployment may have removed an earlier step while the job waited, so the last one counts. */
+static void note_waiting(printer *p, const jobq_step_info *info)
+{
+    if (info->step.state != JOBQ_STEP_SUSPENDED)
+        return;
+    p->waiting = (jobq_step_info){
+        .name = jobq__cli_format(p->cli, "%s", info->name),
+        .kind = info->kind,
+        .due_at_ms = info->due_at_ms,
+        .flow_id = info->flow_id ? jobq__cli_format(p->cli, "%s", info->flow_id) : NULL};
+}
+
+static void visit_steps(printer *p, const jobq_info *job,
+                        void (*visit)(const jobq_step_info *, void *))
+{
+    size_t n = 0;
+    const char *id = jobq_info_text(job, JOBQ_INFO_ID, &n);
+    const int rc =
+        jobq_queue_steps(p->cli->queue, jobq__cli_format(p->cli, "%.*s", (int)n, id), visit, p);
+
+    if (rc < 0 && rc != JOBQ_ENOTFOUND) /* only the summary of a done job may remain */
+        jobq__cli_fail(p->cli);
+    if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DELAYED)
+        p->waiting.name = NULL;
+}
+
+/* Returns -1 if the step has not ended. */
+static int64_t duration_ms(const jobq_step_info *info)
+{
+    if (info->ended_at_ms == 0)
+        return -1;
+    return info->ended_at_ms > info->started_at_ms ? info->ended_at_ms - info->started_at_ms : 0;
+}
+
+/* Returns NULL if there is no value, or sets *error_out. Free the text with jobq_text_free. */
+static char *value_to_json(jobq_step_value value, size_t *n_out, const char **error_out)
+{
+    char *json = NULL;
+
+    if (value.body && jobq_payload_to_json(value.format, value.body, value.n, &json, n_out) < 0)
+        *error_out = jobq_error_message(jobq_error_last());
+    return json;
+}
+
+/* ---- JSON ------------------------------------------------------------------------------------ */
+
+static void put_identity(jobq__json *j, const jobq_step_info *info)
+{
+    jobq__json_string(j, "name", info->name);
+    jobq__json_string(j, "kind", jobq_step_kind_name(info->kind));
+    jobq__json_time(j, "due_at", info->due_at_ms);
+    jobq__json_string(j, "flow_id", info->flow_id);
+}
+
+static void put_step(const jobq_step_info *info, void *user_data)
+{
+    printer *p = user_data;
+    jobq__json *j = p->json;
+    const char *error = NULL;
+    size_t n = 0;
+    char *value = value_to_json(info->step.value, &n, &error);
+
+    jobq__json_open(j, NULL, '{');
+    put_identity(j, info);
+    jobq__json_int(j, "occurrence", info->occurrence);
+    jobq__json_string(j, "state", jobq_step_state_name(info->step.state));
+    jobq__json_time(j, "started_at", info->started_at_ms);
+    jobq__json_time(j, "ended_at", info->ended_at_ms);
+    jobq__json_seconds(j, "duration", duration_ms(info));
+    if (value)
+        jobq__json_raw(j, "value", value, n);
+    else
+        jobq__json_null(j, "value");
+    jobq__json_string(j, "value_error", error);
+    jobq__json_string(j, "error_class", info->step.error_class);
+    jobq__json_string(j, "error_message", info->step.error_message);
+    jobq__json_close(j, '}');
+    jobq_text_free(value);
+    note_waiting(p, info);
+}
+
+void jobq__steps_json(jobq__cli *cli, jobq__json *j, const jobq_info *job)
+{
+    printer p = {.cli = cli, .json = j};
+
+    jobq__json_open(j, "steps", '[');
+    visit_steps(&p, job, put_step);
+    jobq__json_close(j, ']');
+    if (!p.waiting.name) {
+        jobq__json_null(j, "waiting_for");
+        return;
+    }
+    jobq__json_open(j, "waiting_for", '{');
+    put_identity(j, &p.waiting);
+    jobq__json_close(j, '}');
+}
+
+/* ---- text ------------------------------------------------------------------------------------ */
+
+static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
+{
+    const jobq_step *step = &info->step;
+    const char *error = NULL, *text;
+    size_t n = 0, shown;
+    char *json;
+
+    if (step->error_class)
+        return jobq__cli_format(cli, "%s: %s", jobq__cli_sanitize(cli, step->error_class),
+                                jobq__cli_sanitize(cli, step->error_message));
+    if (step->state == JOBQ_STEP_SUSPENDED)
+        return "";
+    if (!(json = value_to_json(step->value, &n, &error)))
+        return error ? jobq__cli_format(cli, "unavailable: %s", jobq__cli_sanitize(cli, error))
+                     : "";
+    shown = n < MAX_VALUE_BYTES ? n : MAX_VALUE_BYTES;
+    while (shown > 0 && (json[shown] & 0xc0) == 0x80) /* inside a UTF-8 sequence */
+        shown--;
+    text = jobq__cli_format(
+        cli, "%s%s%s",
+        step->state == JOBQ_STEP_RUNNING && info->kind == JOBQ_STEP_KIND_FUNCTION ? "cursor " : "",
+        jobq__cli_sanitize_n(cli, json, shown), shown < n ? "..." : "");
+    jobq_text_free(json);
+    return text;
+}
+
+static void add_row(const jobq_step_info *info, void *user_data)
+{
+    printer *p = user_data;
+    jobq__cli *cli = p->cli;
+    const char *name = jobq__cli_sanitize(cli, info->name);
+
+    if (p->count++ == 0)
+        jobq__table_begin(&p->table, cli, "STEP", "KIND", "STATE", "STARTED", ">DURATION", "RESULT",
+                          (char *)NULL);
+    jobq__table_add(&p->table, info->occurrence ? jobq__cli_format(cli, "%s #%lld", name,
+                                                                   (long long)info->occurrence + 1)
+                                                : name);
+    jobq__table_add(&p->table, jobq_step_kind_name(info->kind));
+    jobq__table_add(&p->table, info->kind == JOBQ_STEP_KIND_SIGNAL
+                                   ? "unused"
+                                   : jobq_step_state_name(info->step.state));
+    jobq__table_add(&p->table, jobq__cli_time(cli, info->started_at_ms));
+    jobq__table_add(&p->table, jobq__cli_duration(cli, duration_ms(info)));
+    jobq__table_add(&p->table, format_result(cli, info));
+    note_waiting(p, info);
+}
+
+static void print_waiting(jobq__cli *cli, const jobq_step_info *info)
+{
+    const char *name = jobq__cli_sanitize(cli, info->name);
+    const char *due = jobq__cli_time(cli, info->due_at_ms);
+
+    if (info->kind == JOBQ_STEP_KIND_CALL)
+        printf("waiting    for the children of \"%s\" (%s)\n", name,
+               jobq__cli_sanitize(cli, info->flow_id));
+    else
+        printf("waiting    for the %s \"%s\"%s%s\n",
+               info->kind == JOBQ_STEP_KIND_SLEEP ? "sleep" : "signal", name, *due ? " until " : "",
+               due);
+}
+
+void jobq__steps_print(jobq__cli *cli, const jobq_info *job)
+{
+    printer p = {.cli = cli};
+
+    visit_steps(&p, job, add_row);
+    if (p.waiting.name)
+        print_waiting(cli, &p.waiting);
+    if (p.count == 0)
+        return;
+    puts("steps");
+    jobq__table_end(&p.table);
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The commands signal, retry --fresh and show for a job with durable steps (rules S7, S9). This is
+ * a C program, because the handlers of `work --exec` cannot run steps.
+ */
+#include "harness/harness.h"
+
+#include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/console.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static jobq_queue *queue;
+static jobq_job *job;
+static jobq_step step;
+static char dsn[600], output[8192];
+
+static void reserve(void)
+{
+    assert_int_equal(jobq_queue_reserve(queue, &(const char *){"default"}, 1, 30000, &job), 1);
+}
+
+static void settle(int (*outcome)(jobq_job *))
+{
+    assert_ok(outcome(job));
+    jobq_job_free(job);
+}
+
+/* Runs a command, whose arguments are separated by spaces. `output` gets stdout and stderr. */
+static void run(int exit_code, const char *command)
+{
+    const jobq_console console = {.size = sizeof(console), .program = "jobqueue"};
+    const int out = dup(STDOUT_FILENO), err = dup(STDERR_FILENO);
+    char line[800], *argv[10] = {0}, *rest;
+    FILE *file = tmpfile();
+    int argc = 0, code;
+
+    assert_non_null(file);
+    snprintf(line, sizeof(line), "jobqueue %s", command);
+    for (char *word = strtok_r(line, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
+        argv[argc++] = word;
+    snprintf(output, sizeof(output), "--dsn=%s", dsn);
+    argv[argc++] = output;
+    fflush(stdout);
+    dup2(fileno(file), STDOUT_FILENO);
+    dup2(fileno(file), STDERR_FILENO);
+    code = jobq_console_main(&console, argc, argv);
+    fflush(stdout);
+    dup2(out, STDOUT_FILENO);
+    dup2(err, STDERR_FILENO);
+    close(out);
+    close(err);
+    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
+    output[fread(output, 1, sizeof(output) - 1, file)] = '\0';
+    fclose(file);
+    if (code != exit_code)
+        fail_msg("%s exited with %d: %s", command, code, output);
+}
+
+static void assert_output(const char *text)
+{
+    if (!strstr(output, text))
+        fail_msg("\"%s\" is not in: %s", text, output);
+}
+
+/* Leaves the job "j" reserved, with one stored step. */
+static int set_up(void **state)
+{
+    static int stores;
+
+    (void)state;
+    snprintf(dsn, sizeof(dsn), "sqlite:%s/steps-%d.db", jobq_test_tmpdir(), stores++);
+    run(0, "push order --id=j");
+    assert_ok(jobq_queue_new(dsn, NULL, &queue));
+    reserve();
+    assert_ok(jobq_job_step_begin(job, "charge", &step));
+    return jobq_job_step_done(job, &step, (jobq_step_value){"[42]", 4, JOBQ_FORMAT_JSON});
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    jobq_queue_free(queue);
+    return 0;
+}
+
+static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
+{
+    (void)state;
+    assert_ok(jobq_job_wait_for(job, "approved", 60000, &step));
+    settle(jobq_job_done);
+    run(0, "show j");
+    assert_output("waiting    for the signal \"approved\" until 2");
+    assert_output("charge    function  done");
+    assert_output("s  [42]");
+    run(0, "show j --json");
+    assert_output("\"value\":[42]");
+    assert_output("\"waiting_for\":{\"name\":\"approved\",\"kind\":\"wait\",\"due_at\":\"2");
+    run(2, "signal j approved {");
+    run(1, "signal nobody approved");
+    assert_output("job \"nobody\" does not exist");
+    run(0, "signal j approved {\"by\":7}");
+    assert_output("j: signal \"approved\" sent");
+    run(0, "signal j other --json");
+    assert_output("{\"id\":\"j\",\"signal\":\"other\"}");
+    reserve();
+    assert_ok(jobq_job_wait_for(job, "approved", 60000, &step));
+    run(0, "show j --json");
+    assert_output("\"value\":{\"by\":7}");
+    assert_output("\"name\":\"other\",\"kind\":\"signal\"");
+    assert_output("\"waiting_for\":null");
+    settle(jobq_job_done);
+}
+
+static void test_show_names_the_flow_of_a_call(void **state)
+{
+    jobq_message *m = jobq_message_new();
+    jobq_step child;
+
+    (void)state;
+    assert_ok(jobq_message_set_name(m, "label", strlen("label")));
+    assert_ok(jobq_job_call(job, "print", &m, 1, &step, &child));
+    jobq_message_free(m);
+    settle(jobq_job_done);
+    run(0, "show j");
+    assert_output("waiting    for the children of \"print\" (flow");
+}
+
+static void test_retry_keeps_steps_unless_it_is_fresh(void **state)
+{
+    (void)state;
+    settle(jobq_job_fail);
+    run(0, "retry j --fresh --dry-run");
+    run(0, "retry j");
+    run(0, "show j");
+    assert_output("charge");
+    run(0, "cancel j");
+    run(0, "retry --all --fresh");
+    run(0, "show j --json");
+    assert_output("\"steps\":[]");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_show_lists_steps_and_signal_ends_the_wait),
+        TEST(test_show_names_the_flow_of_a_call),
+        TEST(test_retry_keeps_steps_unless_it_is_fresh),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
