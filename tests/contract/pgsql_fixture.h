@@ -170,6 +170,7 @@ static inline void check_job_states(void)
         "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
         "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "
         "(SELECT count(*) FROM job_detail WHERE seq NOT IN (SELECT seq FROM job)) + "
+        "(SELECT count(*) FROM attachment WHERE seq NOT IN (SELECT seq FROM job)) + "
         "(SELECT count(*) FROM reserved WHERE worker NOT IN (SELECT key FROM worker))";
 
     assert_int_equal(query_int(sql), 0);

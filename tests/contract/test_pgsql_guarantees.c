@@ -788,6 +788,101 @@ static void test_done_under_an_old_snapshot(void **state)
     reserve_one("w", "q", "next");
 }
 
+/* ---- attachments that race with a settlement ------------------------------------------------- */
+
+static const char write_signal[] = "SELECT attachments('q', 'a', NULL, 0, 0, '{signal}', '{x}', "
+                                   "only_new => true, awaited_key => NULL, read_all => false)";
+
+static void reserve_and_await_signal(void)
+{
+    begin_worker("w", 30000);
+    reserve_for_completion("a");
+    execute("SELECT attachments('q', 'a', 'w', seq, nonce, '{step}', '{x}', only_new => false, "
+            "awaited_key => 'signal', read_all => false) FROM reserved");
+}
+
+/* Starts `second` while `first` is uncommitted, and commits once it waits for a lock. */
+static void overlap(const char *first, const char *second)
+{
+    PGconn *holder = connect_client(), *waiter = connect_client();
+    PGresult *res;
+
+    run_sql(holder, "BEGIN");
+    run_sql(holder, first);
+    assert_true(PQsendQuery(waiter, second));
+    while (query_int("SELECT count(*) FROM pg_locks WHERE NOT granted") == 0)
+        assert_true(PQconsumeInput(waiter) && PQisBusy(waiter));
+    run_sql(holder, "COMMIT");
+    res = PQgetResult(waiter);
+    assert_int_equal(PQresultStatus(res), PGRES_TUPLES_OK);
+    PQclear(res);
+    PQfinish(holder);
+    PQfinish(waiter);
+}
+
+static void test_write_during_completion_leaves_no_attachment(void **state)
+{
+    static const char complete[] =
+        "SELECT complete_many(worker, now_ms(), ARRAY[seq], ARRAY[nonce], NULL) FROM reserved";
+
+    (void)state;
+    begin_worker("w", 30000);
+    reserve_for_completion("a");
+    overlap(write_signal, complete);
+    reserve_and_await_signal();
+    overlap(write_signal, complete);
+    reserve_and_await_signal();
+    overlap(complete, write_signal);
+    assert_int_equal(query_int("SELECT count(*) FROM job"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM attachment"), 0);
+}
+
+static void test_write_during_suspension_makes_the_job_ready(void **state)
+{
+    char suspend[300];
+
+    (void)state;
+    snprintf(suspend, sizeof(suspend),
+             "SELECT settle_one(worker, now_ms(), seq, nonce, %d, 0, false, NULL, NULL, "
+             "delay_ms => 3600000, awaits => true) FROM reserved",
+             JOBQ_OP_RETRY);
+    reserve_and_await_signal();
+    overlap(write_signal, suspend);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    reserve_and_await_signal();
+    overlap(suspend, write_signal);
+    reserve_one("w", "q", "a");
+}
+
+/* The transaction could not delete an attachment that its snapshot does not contain. */
+static void test_done_under_a_snapshot_older_than_an_attachment(void **state)
+{
+    PGconn *client;
+
+    (void)state;
+    reserve_and_await_signal();
+    client = connect_client();
+    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
+    execute(write_signal);
+    assert_false(
+        try_sql(client, "SELECT done('a', 'w', seq, nonce, 0, 0, NULL, NULL) FROM reserved"));
+    assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
+    PQfinish(client);
+}
+
+static void test_audit_finds_attachments_without_a_job(void **state)
+{
+    jobq_audit audit = {.queue = TEXT("q"), .limit = 100, .out = &output};
+
+    (void)state;
+    reserve_and_await_signal();
+    execute("INSERT INTO attachment VALUES (999, 'q', 'a', ''), (999, 'q', 'b', '')");
+    assert_ok(jobq__store_audit(store, &audit));
+    assert_non_null(audit.orphans);
+    assert_null(audit.orphans->next);
+    execute("DELETE FROM attachment WHERE seq = 999");
+}
+
 /* ---- the options of the SQL push function ---------------------------------------------------- */
 
 /* Rule B8. */
@@ -1333,6 +1428,10 @@ int main(void)
         TEST(test_commit_wakes_a_worker_that_went_idle),
         TEST(test_done_in_a_transaction),
         TEST(test_done_under_an_old_snapshot),
+        TEST(test_write_during_completion_leaves_no_attachment),
+        TEST(test_write_during_suspension_makes_the_job_ready),
+        TEST(test_done_under_a_snapshot_older_than_an_attachment),
+        TEST(test_audit_finds_attachments_without_a_job),
         TEST(test_sql_push_accepts_options),
         TEST(test_successor_always_inherits_key),
         TEST(test_concurrent_pushes_orphan_no_successor),

@@ -317,7 +317,8 @@ static const char *const operations[] = {
     "job_info(find_seq('later', 'q'), false, 0)",
     "has_ended('later')",
     "cancel('later', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
-    "retry_or_delete_dead('{dead}', false, false)",
+    "retry_or_delete_dead('{dead}', false, false, true)",
+    "attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",
     "push('q', 'n', '1', '{\"unique\": \"k\", \"on_duplicate\": \"replace\"}')",
     "clear('q', 100)",
     "queue_counts('q')",
@@ -329,7 +330,7 @@ static const char *const operations[] = {
     "poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
     ("exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, "
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
-    "generate_series(0, 5) phase, audit(phase, 'q', 100, -1, -1, -1, NULL)",
+    "generate_series(0, 6) phase, audit(phase, 'q', 100, -1, -1, -1, NULL)",
     LIST("0", "'q'"),
     LIST("1", "'q'"),
     LIST("2", "'q'"),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Checks that every job of a queue is in exactly one state. The first phase reads the jobs and the
- * others read their entries in the tables ready, rescued, delayed, reserved and blocked
- * (sql/functions/audit.sql). Each page is read from one snapshot.
+ * others read their entries in the tables ready, rescued, delayed, reserved and blocked,
+ * and their attachments (sql/functions/audit.sql). Each page is read from one snapshot.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"

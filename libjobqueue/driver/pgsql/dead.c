@@ -14,6 +14,7 @@ int jobq__pgsql_update_dead(void *store, jobq_update_dead_params *params)
     jobq__pgsql_add_text_array(&args, params->ids, params->count);
     jobq__pgsql_add_bool(&args, params->action == JOBQ_UPDATE_DEAD_DELETE);
     jobq__pgsql_add_bool(&args, params->dry_run);
+    jobq__pgsql_add_bool(&args, params->fresh);
     rc = jobq__pgsql_call(store, SQL_UPDATE_DEAD, &args,
                           params->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)

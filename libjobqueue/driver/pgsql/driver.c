@@ -99,6 +99,7 @@ const jobq_driver jobq__pgsql_driver = {
     .trim_activity = jobq__pgsql_trim_activity,
     .kv_read = jobq__pgsql_kv_read,
     .kv_commit = jobq__pgsql_kv_commit,
+    .attachments = jobq__pgsql_attachments,
     .execute_fenced = jobq__pgsql_execute_fenced,
     .tx_statement = jobq__pgsql_tx_statement,
     .tx_dialect = &jobq__pgsql_tx_dialect,

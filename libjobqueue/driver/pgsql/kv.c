@@ -155,7 +155,7 @@ int jobq__pgsql_kv_read(void *store, jobq_kv_read *read)
 
 /* ---- kv_commit ------------------------------------------------------------------------------- */
 
-static void add_writes(pgsql_params *args, const jobq_kv *writes, size_t count)
+void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t count)
 {
     jobq__pgsql_add_array(args, PG_BYTEA, count);
     for (size_t i = 0; i < count; i++)
@@ -198,7 +198,7 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     jobq__pgsql_add_int(args, commit->claim);
     jobq__pgsql_add_int(args, commit->wake_at_ms);
     jobq__pgsql_add_int(args, commit->flags);
-    add_writes(args, commit->writes, commit->write_count);
+    jobq__pgsql_add_writes(args, commit->writes, commit->write_count);
     jobq__pgsql_add_deleted_entries(args, commit);
     jobq__pgsql_add_array(args, PG_BYTEA, commit->message_count);
     for (size_t i = 0; i < commit->message_count; i++)

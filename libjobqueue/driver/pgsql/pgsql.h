@@ -38,6 +38,7 @@ enum {
     PG_AUDIT_DELAYED,
     PG_AUDIT_RESERVED,
     PG_AUDIT_BLOCKED,
+    PG_AUDIT_ATTACHMENTS,
     PG_AUDIT_PHASES
 };
 
@@ -346,6 +347,8 @@ int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item);
 void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count);
 /* push.c. Sets the result of each item from the rows of push_items(). */
 void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count);
+/* kv.c. Adds two parameters: the keys and the values. */
+void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t count);
 /* journal.c. Reads an entry from a row of kv_read(). Returns false if out of memory. */
 bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
                             jobq_journal_entry *entry);
@@ -400,6 +403,7 @@ int jobq__pgsql_audit(void *store, jobq_audit *params);
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__pgsql_kv_read(void *store, jobq_kv_read *read);
 int jobq__pgsql_kv_commit(void *store, jobq_kv_commit *commit);
+int jobq__pgsql_attachments(void *store, jobq_attachments *params);
 int jobq__pgsql_execute_fenced(void *store, jobq_fenced_params *params);
 int jobq__pgsql_is_key_locked(void *store, jobq_slice queue, jobq_slice key);
 extern const jobq_tx_dialect jobq__pgsql_tx_dialect;

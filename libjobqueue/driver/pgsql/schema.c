@@ -43,6 +43,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/control.sql.inc"
 #include "driver/pgsql/sql/functions/dead.sql.inc"
 #include "driver/pgsql/sql/functions/list.sql.inc"
+#include "driver/pgsql/sql/functions/attachments.sql.inc"
 #include "driver/pgsql/sql/functions/stats.sql.inc"
 #include "driver/pgsql/sql/functions/audit.sql.inc"
 #include "driver/pgsql/sql/views.sql.inc"

@@ -16,7 +16,7 @@
 #include "util/alloc.h"
 
 /* The array elements per settlement in settle_many(), and per job in push_failure_hook(). */
-enum { SETTLEMENT_NUMBERS = 13, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
+enum { SETTLEMENT_NUMBERS = 15, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
@@ -126,10 +126,11 @@ static void append_numbers(pgsql_params *args, const jobq_settlement *settlement
                                                  counters->crashes,
                                                  counters->releases,
                                                  counters->stalls,
-
                                                  counters->snoozes,
                                                  counters->snoozed_since_ms,
-                                                 settlement->keep_tombstone};
+                                                 settlement->keep_tombstone,
+                                                 counters->suspensions,
+                                                 settlement->awaits};
 
     for (size_t i = 0; i < SETTLEMENT_NUMBERS; i++)
         jobq__pgsql_append_int(args, numbers[i]);

@@ -32,6 +32,8 @@ CREATE TABLE @.job (
     rescued boolean NOT NULL DEFAULT false,
     -- The job has a job_detail row or a successor, so deleting it takes extra steps.
     has_detail boolean NOT NULL DEFAULT false,
+    -- The job may have rows in `attachment`.
+    has_attachments boolean NOT NULL DEFAULT false,
     -- JOBQ_ADMISSION_* flags, and whether the end of the job is reported in the journal.
     admission smallint NOT NULL DEFAULT 0,
     journaled boolean NOT NULL DEFAULT false,
@@ -47,6 +49,7 @@ CREATE TABLE @.job (
     stalls bigint,
     snoozes bigint,
     snoozed_since bigint,
+    suspensions bigint,
     fence bigint,
     -- Set if and only if the job is dead.
     died_at bigint CHECK (died_at >= 0),
@@ -66,6 +69,8 @@ CREATE TABLE @.job (
     name text COLLATE "C" NOT NULL,
     unique_key bytea,
     group_name bytea,
+    -- The key of the attachment whose write ends the job's delay.
+    awaited bytea,
     header bytea,
     body bytea,
     -- Both values are copied to `blocked`, whose constraints would otherwise fail other jobs too.
@@ -85,6 +90,15 @@ CREATE INDEX {PREFIX}job_queue ON @.job (queue, seq) WHERE rank >= 0;
 
 -- The last error, the history, and the progress or result.
 CREATE TABLE @.job_detail (seq bigint PRIMARY KEY, error bytea, history bytea[], result bytea);
+
+-- See functions/attachments.sql.
+CREATE TABLE @.attachment (
+    seq bigint NOT NULL,
+    queue text COLLATE "C" NOT NULL,
+    key bytea NOT NULL,
+    value bytea NOT NULL,
+    PRIMARY KEY (queue, seq, key)
+) WITH (autovacuum_vacuum_scale_factor = 0.05);
 
 -- A live job has an entry in exactly one of ready, rescued, delayed, blocked and reserved.
 -- `size` is the length of its body.

@@ -73,6 +73,15 @@ BEGIN
             b.group_name
         FROM @.list_blocked(
             queue_name, max_rows, after_rank - {RANKS}, after_time, after_seq, after_group, NULL) b;
+    WHEN {AUDIT_ATTACHMENTS} THEN
+        -- One row per job, and one index lookup for each.
+        FOR i IN 1 .. max_rows LOOP
+            SELECT a.seq INTO seq FROM @.attachment a
+            WHERE a.queue = queue_name AND a.seq > after_seq ORDER BY a.seq LIMIT 1;
+            EXIT WHEN NOT FOUND;
+            after_seq := seq;
+            RETURN NEXT;
+        END LOOP;
     END CASE;
 END $$;
 
@@ -110,6 +119,9 @@ BEGIN
         IF phase = {AUDIT_JOBS} THEN
             states := @.recorded_states(job_seq);
             is_valid := cardinality(states) = 1 AND NOT is_orphan;
+        ELSIF phase = {AUDIT_ATTACHMENTS} THEN
+            states := '{}';
+            is_valid := job_id IS NOT NULL;
         ELSIF is_valid THEN
             states := ARRAY[entry_state];
         ELSE

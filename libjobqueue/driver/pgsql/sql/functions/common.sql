@@ -156,14 +156,32 @@ BEGIN
     END IF;
 END $$;
 
+-- Call this after the statement that locked or deleted the job, so that it sees attachments that
+-- were committed while that statement waited.
+CREATE OR REPLACE FUNCTION @.delete_attachments(queue_name text, job_seq bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM @.attachment a WHERE a.queue = queue_name AND a.seq = job_seq;
+END $$;
+
 -- Deletes jobs whose entries are already deleted, and passes their unique keys on.
 CREATE OR REPLACE FUNCTION @.delete_jobs(seqs bigint[], now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     successors bigint[];
+    job record;
 BEGIN
-    WITH deleted AS (DELETE FROM @.job j WHERE j.seq = ANY (seqs) RETURNING j.successor)
-    SELECT array_agg(d.successor) INTO successors FROM deleted d WHERE d.successor IS NOT NULL;
+    FOR job IN
+        WITH deleted AS (
+            DELETE FROM @.job j WHERE j.seq = ANY (seqs)
+            RETURNING j.queue, j.seq, j.successor, j.has_attachments)
+        SELECT * FROM deleted d WHERE d.successor IS NOT NULL OR d.has_attachments
+    LOOP
+        IF job.successor IS NOT NULL THEN
+            successors := successors || job.successor;
+        END IF;
+        PERFORM @.delete_attachments(job.queue, job.seq) WHERE job.has_attachments;
+    END LOOP;
     DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
     IF successors IS NOT NULL THEN
         PERFORM @.promote_successors(seqs, successors, now_ms);

@@ -5,8 +5,8 @@
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
--- Makes a dead job ready or blocked, with fresh counters.
-CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint) RETURNS void
+-- Makes a dead job ready or blocked, with reset counters. `fresh` deletes its attachments.
+CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     job record;
@@ -16,9 +16,12 @@ BEGIN
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        snoozes = NULL, snoozed_since = NULL
+        snoozes = NULL, snoozed_since = NULL, suspensions = NULL, awaited = NULL
     WHERE j.seq = job_seq
-    RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name INTO job;
+    RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name, j.has_attachments INTO job;
+    IF fresh AND job.has_attachments THEN
+        PERFORM @.delete_attachments(job.queue, job_seq);
+    END IF;
     PERFORM @.add_entry(
         job_seq, job.queue, job.rank, now_ms, job.size, now_ms, job.group_name IS NOT NULL);
     PERFORM @.notify_queue(job.queue, now_ms, now_ms);
@@ -26,8 +29,9 @@ END $$;
 
 -- Returns one result per id: 0 or an error code. ELIMIT means that the job's retention has ended,
 -- and EEXISTS that another job owns its unique key.
-CREATE OR REPLACE FUNCTION @.retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean)
-RETURNS TABLE (result int) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+CREATE OR REPLACE FUNCTION @.retry_or_delete_dead(
+    ids text[], is_delete boolean, dry_run boolean, fresh boolean
+) RETURNS TABLE (result int) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
     job_id text;
@@ -58,10 +62,10 @@ BEGIN
             PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
             PERFORM @.free_capacity(job.queue, 1);
         ELSIF job.unique_key IS NULL THEN
-            PERFORM @.retry_dead(job.seq, now_ms);
+            PERFORM @.retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN
-                PERFORM @.retry_dead(job.seq, now_ms);
+                PERFORM @.retry_dead(job.seq, now_ms, fresh);
             EXCEPTION WHEN unique_violation THEN
                 -- A concurrent push took the key.
                 result := {EEXISTS};

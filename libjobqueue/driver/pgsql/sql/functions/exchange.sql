@@ -166,7 +166,7 @@ BEGIN
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
         j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
-        j.deadline_base, 0::bigint, j.rescued, j.cancel, j.header, j.body, j.group_name,
+        j.deadline_base, j.suspensions, j.rescued, j.cancel, j.header, j.body, j.group_name,
         j.admission, j.journaled
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
         -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so

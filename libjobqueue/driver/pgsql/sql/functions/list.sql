@@ -47,7 +47,7 @@ BEGIN
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
         j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since,
         CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
-        j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), 0::bigint,
+        j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
         j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,

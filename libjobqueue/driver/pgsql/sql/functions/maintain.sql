@@ -163,10 +163,13 @@ LANGUAGE plpgsql AS $$
 DECLARE
     dead_job_queues text[];
     journaled_queues text[];
+    attached_queues text[];
+    attached_seqs bigint[];
 BEGIN
     WITH deleted AS (
         DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
-        RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header
+        RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header,
+            j.has_attachments
     ), reported AS (
         -- journal_changes() cannot be used, because only the DELETE tells which jobs have expired.
         INSERT INTO @.journal (queue, kind, event, group_name, id, header)
@@ -175,8 +178,13 @@ BEGIN
         RETURNING queue
     )
     SELECT array_agg(d.seq), array_agg(d.queue) FILTER (WHERE d.state = {DEAD}),
-        ARRAY(SELECT DISTINCT r.queue FROM reported r)
-    INTO seqs, dead_job_queues, journaled_queues FROM deleted d;
+        ARRAY(SELECT DISTINCT r.queue FROM reported r),
+        array_agg(d.queue) FILTER (WHERE d.has_attachments),
+        array_agg(d.seq) FILTER (WHERE d.has_attachments)
+    INTO seqs, dead_job_queues, journaled_queues, attached_queues, attached_seqs FROM deleted d;
+    FOR i IN 1 .. coalesce(cardinality(attached_seqs), 0) LOOP
+        PERFORM @.delete_attachments(attached_queues[i], attached_seqs[i]);
+    END LOOP;
     PERFORM @.notify_queue(q, now_ms, now_ms) FROM unnest(journaled_queues) q;
     DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
     PERFORM @.free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;

@@ -31,8 +31,9 @@ CREATE OR REPLACE FUNCTION @.settle_one(
     job_error bytea DEFAULT NULL, dead_reason bigint DEFAULT NULL, delay_ms bigint DEFAULT NULL,
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
-    new_snoozes bigint DEFAULT NULL,
-    new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL
+    new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
+    new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL,
+    awaits boolean DEFAULT false
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
     adds_detail boolean := num_nonnulls(history_entry, job_error, job_result) > 0;
@@ -93,7 +94,10 @@ BEGIN
             admission = 0, body = CASE WHEN drop_body THEN '' ELSE j.body END,
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
+        WHERE j.seq = job_seq RETURNING j.id, j.successor, j.has_attachments INTO job;
+        IF drop_body AND job.has_attachments THEN
+            PERFORM @.delete_attachments(queue_name, job_seq);
+        END IF;
 
     WHEN {OP_DEAD} THEN
         PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_DEAD}, dead_reason);
@@ -101,7 +105,7 @@ BEGIN
             state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
             admission = 0, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, snoozes = new_snoozes,
+            stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
             snoozed_since = new_snoozed_since,
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
@@ -112,10 +116,13 @@ BEGIN
             kept_flags => {ADMISSION_ORDERED});
         UPDATE @.job j SET
             -- A job with a cancel request is delivered at once, so that a worker cancels it.
-            available_at =
-                now_ms + CASE WHEN j.cancel IS NULL THEN greatest(delay_ms, 0) ELSE 0 END,
+            -- So is a job whose awaited attachment has been written.
+            available_at = now_ms + CASE
+                WHEN j.cancel IS NOT NULL OR (awaits AND j.awaited IS NULL) THEN 0
+                ELSE greatest(delay_ms, 0) END,
+            awaited = CASE WHEN awaits THEN j.awaited END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, snoozes = new_snoozes,
+            stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
             snoozed_since = new_snoozed_since, rescued = false,
             admission = j.admission & {ADMISSION_ORDERED},
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
@@ -171,7 +178,7 @@ CREATE OR REPLACE FUNCTION @.settle_many(
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    field_count CONSTANT int := 13;
+    field_count CONSTANT int := 15;
     fields bigint[];
     job_seq bigint;
     job_nonce bigint;
@@ -188,7 +195,7 @@ BEGIN
             new_failures => fields[7], new_crashes => fields[8], new_releases => fields[9],
             new_stalls => fields[10], new_snoozes => fields[11],
             new_snoozed_since => fields[12], drop_body => fields[13] <> 0,
-            new_group => group_names[i],
+            new_suspensions => fields[14], awaits => fields[15] <> 0, new_group => group_names[i],
             job_error => errors[i], history_entry => history_entries[i], job_result => results[i]);
         PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
         seqs := seqs || job_seq;
@@ -235,8 +242,8 @@ BEGIN
             PERFORM @.free_capacity(completed.queue, cardinality(completed.members));
         END LOOP;
     END LOOP;
-    -- has_detail marks the jobs with a job_detail row or a successor, which need delete_jobs().
-    DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail
+    -- Jobs with a job_detail row, a successor or attachments need delete_jobs().
+    DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail AND NOT j.has_attachments
         AND j.admission = 0 AND NOT j.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
     IF deleted_count < cardinality(seqs) THEN

@@ -38,9 +38,13 @@ BEGIN
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
         deadline_base = @.now_ms(), rescued = false, cancel = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        snoozes = NULL, snoozed_since = NULL
+        snoozes = NULL, snoozed_since = NULL, suspensions = NULL, awaited = NULL
     WHERE j.seq = job_seq
-    RETURNING j.id, j.queue, j.available_at, j.predecessor, j.group_name INTO job;
+    RETURNING j.id, j.queue, j.available_at, j.predecessor, j.group_name, j.has_attachments
+    INTO job;
+    IF job.has_attachments THEN
+        PERFORM @.delete_attachments(job.queue, job_seq);
+    END IF;
     UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
     PERFORM @.add_entry(job_seq, job.queue, job_rank, @.due_of(job.available_at, job.predecessor),
         length(job_body), now_ms, job.group_name IS NOT NULL);

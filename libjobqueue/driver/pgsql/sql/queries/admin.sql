@@ -35,8 +35,8 @@ SELECT * FROM @.queue_counts(:queue);
 SELECT * FROM @.list_queues();
 
 -- name: update_dead
--- params: ids, is_delete, dry_run
-SELECT result FROM @.retry_or_delete_dead(:ids, :is_delete, :dry_run);
+-- params: ids, is_delete, dry_run, fresh
+SELECT result FROM @.retry_or_delete_dead(:ids, :is_delete, :dry_run, :fresh);
 
 -- name: set_control
 -- params: action, queue, ttl

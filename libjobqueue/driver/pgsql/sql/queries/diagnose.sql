@@ -58,6 +58,7 @@ FROM (VALUES
     ('job', 'INDEX', 'job_dead', 'died_at, seq', '((died_at IS NOT NULL) AND (state = {DEAD}))'),
     ('job', 'INDEX', 'job_queue', 'queue, seq', '(rank >= 0)'),
     ('job_detail', 'PRIMARY KEY', NULL, 'seq', NULL),
+    ('attachment', 'PRIMARY KEY', NULL, 'queue, seq, key', NULL),
     ('ready', 'PRIMARY KEY', NULL, 'queue, rank, available_at, seq', NULL),
     ('rescued', 'PRIMARY KEY', NULL, 'queue, rank, available_at, seq', NULL),
     ('delayed', 'PRIMARY KEY', NULL, 'due, seq', NULL),

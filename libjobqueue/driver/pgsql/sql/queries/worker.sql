@@ -16,6 +16,11 @@ SELECT * FROM @.exchange(
     :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
     :running_seqs, :running_nonces);
 
+-- name: attachments
+-- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read
+SELECT * FROM @.attachments(
+    :queue, :id, :worker_id, :seq, :nonce, :keys, :values, :only_new, :awaited, :read);
+
 -- name: repair_entries
 -- params: queues
 SELECT @.repair_entries(:queues);

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Changes and reads a job's attachments (sql/functions/attachments.sql).
+ */
+#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/worker.sql.inc"
+
+enum { COLUMN_RESULT, COLUMN_NOW, COLUMN_KEY, COLUMN_VALUE };
+
+/* The first row is a summary, and the attachments follow it. */
+static int read_result(const PGresult *res, jobq_attachments *params)
+{
+    const int count = PQntuples(res) - 1;
+
+    if (count < 0)
+        return jobq__error_set_driver(JOBQ_EPROTO, 0, "postgresql", 0,
+                                      "postgresql: the function attachments() returned no rows");
+    params->result = (int)jobq__pgsql_integer(res, 0, COLUMN_RESULT);
+    params->now_ms = jobq__pgsql_integer(res, 0, COLUMN_NOW);
+    params->item_count = 0;
+    params->items =
+        count ? jobq_batch_alloc(params->out, (size_t)count * sizeof(*params->items)) : NULL;
+    if ((count && !params->items) ||
+        !jobq__pgsql_copy(res, 0, COLUMN_VALUE, params->out, &params->awaited_value))
+        return jobq__error_nomem();
+    for (int i = 0; i < count; i++)
+        if (!jobq__pgsql_copy(res, i + 1, COLUMN_KEY, params->out, &params->items[i].key) ||
+            !jobq__pgsql_copy(res, i + 1, COLUMN_VALUE, params->out, &params->items[i].value))
+            return jobq__error_nomem();
+    params->item_count = (size_t)count;
+    return 0;
+}
+
+int jobq__pgsql_attachments(void *store, jobq_attachments *params)
+{
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    int rc;
+
+    jobq__pgsql_add_text(&args, params->queue);
+    jobq__pgsql_add_text(&args, params->id);
+    jobq__pgsql_add_text(&args, params->worker);
+    jobq__pgsql_add_int(&args, jobq__sql_token_seq(params->token));
+    jobq__pgsql_add_int(&args, jobq__sql_token_nonce(params->token));
+    jobq__pgsql_add_writes(&args, params->writes, params->write_count);
+    jobq__pgsql_add_bool(&args, params->only_new);
+    jobq__pgsql_add_bytes(&args, params->awaited);
+    jobq__pgsql_add_bool(&args, params->read);
+    rc = jobq__pgsql_call(store, SQL_ATTACHMENTS, &args,
+                          params->write_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, read_result(rows.res, params));
+}

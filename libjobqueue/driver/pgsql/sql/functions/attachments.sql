@@ -1,0 +1,104 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A job's attachments: opaque keys and values that are deleted with the job
+-- (doc/internals/driver-contract.md).
+--
+-- Every change also updates the job's row. A concurrent settlement or deletion of the job therefore
+-- waits and then sees the change, or fails with a serialization error. Locks are taken in the same
+-- order as elsewhere: the reservation, the job, and then its row in `delayed`.
+--
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+
+-- Makes a job due now if it is delayed. The caller has locked the job's row.
+CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    entry record;
+BEGIN
+    DELETE FROM @.delayed d WHERE d.due = due_at AND d.seq = job_seq AND due_at > now_ms
+    RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
+    IF FOUND THEN
+        UPDATE @.job j SET available_at = now_ms WHERE j.seq = job_seq;
+        PERFORM @.add_entry(
+            job_seq, entry.queue, entry.rank, now_ms, entry.size, now_ms, entry.has_group);
+        PERFORM @.notify_queue(entry.queue, now_ms, now_ms);
+    END IF;
+END $$;
+
+-- Executes a jobq_attachments. worker_id is NULL for a call without a lease, and a NULL in
+-- new_values deletes its key. The first row has the result, the time and the value of awaited_key.
+-- With read_all, the attachments follow in key order.
+CREATE OR REPLACE FUNCTION @.attachments(
+    queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint,
+    keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean
+) RETURNS TABLE (result int, now_ms bigint, item_key bytea, item_value bytea)
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    has_writes boolean := cardinality(keys) > 0;
+    is_change boolean := has_writes OR (worker_id IS NOT NULL AND awaited_key IS NOT NULL);
+    job record;
+BEGIN
+    result := 0;
+    IF worker_id IS NULL THEN
+        job_seq := @.find_seq(job_id, queue_name);
+    ELSIF NOT @.lock_reservation(worker_id, job_seq, job_nonce) THEN
+        job_seq := NULL;
+    END IF;
+    IF is_change THEN
+        SELECT j.queue, j.available_at, j.awaited INTO job FROM @.job j
+        WHERE j.seq = job_seq AND j.state <> {DONE} FOR NO KEY UPDATE;
+    ELSE
+        -- Only the lock on the reservation is written, so the commit need not wait for the disk.
+        SET LOCAL synchronous_commit = off;
+        SELECT j.queue INTO job FROM @.job j WHERE j.seq = job_seq;
+    END IF;
+    IF NOT FOUND OR job.queue <> queue_name THEN
+        result := CASE WHEN worker_id IS NULL THEN {ENOTFOUND} ELSE {ELEASE} END;
+    ELSIF only_new THEN
+        PERFORM FROM unnest(keys) k(key), LATERAL (
+            SELECT FROM @.attachment a
+            WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, k.key) LIMIT 1) existing;
+        IF FOUND THEN
+            -- As in push_single(), an existing key must be replicated before it is reported.
+            PERFORM @.await_standbys();
+            result := {EEXISTS};
+        END IF;
+    END IF;
+    now_ms := @.now_ms();
+    IF result <> 0 THEN
+        RETURN NEXT;
+        RETURN;
+    END IF;
+
+    FOR i IN 1 .. cardinality(keys) LOOP
+        IF new_values[i] IS NULL THEN
+            DELETE FROM @.attachment a
+            WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, keys[i]);
+        ELSE
+            INSERT INTO @.attachment (queue, seq, key, value)
+            VALUES (job.queue, job_seq, keys[i], new_values[i])
+            ON CONFLICT (queue, seq, key) DO UPDATE SET value = excluded.value;
+        END IF;
+    END LOOP;
+    IF awaited_key IS NOT NULL THEN
+        SELECT a.value INTO item_value FROM @.attachment a
+        WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);
+    END IF;
+    IF is_change THEN
+        UPDATE @.job j SET
+            has_attachments = j.has_attachments OR has_writes,
+            awaited = CASE
+                WHEN worker_id IS NOT NULL THEN CASE WHEN item_value IS NULL THEN awaited_key END
+                WHEN j.awaited <> ALL (keys) THEN j.awaited END
+        WHERE j.seq = job_seq;
+        IF worker_id IS NULL AND job.awaited = ANY (keys) THEN
+            PERFORM @.end_delay(job_seq, job.available_at, now_ms);
+        END IF;
+    END IF;
+    RETURN NEXT;
+
+    IF read_all THEN
+        RETURN QUERY SELECT NULL::int, NULL::bigint, a.key, a.value FROM @.attachment a
+        WHERE a.queue = job.queue AND a.seq = job_seq ORDER BY a.key;
+    END IF;
+END $$;
