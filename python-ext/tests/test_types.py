@@ -65,8 +65,8 @@ BAD = {
     "send_invoice.push(invoice=7)": "call-arg",
     "queue.push(7)": "arg-type",
     "asyncio.run(queue.apush(7))": "arg-type",
-    'def f(job: Job) -> None: job.call("a", double, "two")': "call-overload",
-    'def g(job: Job) -> str: return job.step("a", load, "file")': "arg-type",
+    'def f(job: Job) -> None: job.call("a", double, "two")': "arg-type",
+    'def g(job: Job) -> str: n = job.step("a", load, "file"); return n': "return-value",
     'double("two")': "arg-type",
     'text: str = count.delay("a").wait()': "assignment",
     'task("a", trys=3)': "call-arg",
@@ -132,6 +132,9 @@ def test_stub_matches_the_module(directory: Path) -> None:
     options = ["--ignore-disjoint-bases"] if knows_decorator else []
     (directory / "mypy.ini").write_text("[mypy]\nenable_incomplete_feature = Unpack\n")
     options.append("--mypy-config-file=mypy.ini")
+    # Older versions misreport positional-only parameters of overloads. These are written in Python.
+    (directory / "allowed").write_text(r"jobqueue\._core\.Job\.a?(step|call)")
+    options += ["--allowlist=allowed", "--ignore-unused-allowlist"]
     result = subprocess.run(
         [sys.executable, "-m", "mypy.stubtest", *options, "jobqueue._core"],
         capture_output=True,

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: MIT
+"""Durable steps refuse the open transactions of their caller, and only those."""
+import asyncio
+import os
+
+import psycopg
+import pytest
+from sqlalchemy import create_engine, text
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session
+
+from jobqueue import UncommittedTransaction
+from jobqueue.testing import JobTester
+
+DSN = os.environ["JOBQUEUE_TEST_POSTGRES"]
+SELECT = text("SELECT 1")
+URL = "postgresql+psycopg:" + DSN.partition(":")[2]
+
+
+def steps_until_refused(handler):
+    with JobTester() as tester:
+        tester.worker.handle("a", handler)
+        id = tester.queue.push("a")
+        with pytest.raises(UncommittedTransaction, match='the step "refused" cannot'):
+            tester.run_pending()
+        return sorted(step.name for step in tester.queue.steps(id) if step.state == "done")
+
+
+@pytest.mark.parametrize("client", ["session", "connection", "psycopg"])
+def test_a_transaction_belongs_inside_a_step(client):
+    engine = create_engine(URL)
+    connect = {
+        "session": lambda: Session(engine),
+        "connection": engine.connect,
+        "psycopg": lambda: psycopg.connect(DSN),
+    }[client]
+    query = str(SELECT) if client == "psycopg" else SELECT
+
+    def handler(job, payload):
+        with connect() as db:
+            job.step("committed", lambda: db.execute(query) and db.commit())
+            job.step("idle", lambda: None)
+            db.execute(query)
+            job.sleep("refused", 1)
+
+    assert steps_until_refused(handler) == ["committed", "idle"]
+    engine.dispose()
+
+
+def test_a_concurrent_step_may_have_its_own_transaction_but_not_share_one():
+    async def handler(job, payload):
+        engine, began, stored = create_async_engine(URL), asyncio.Event(), asyncio.Event()
+
+        async def slow():
+            async with AsyncSession(engine) as session, session.begin():
+                await session.execute(SELECT)
+                began.set()
+                await stored.wait()
+
+        async def other():
+            await began.wait()
+            await job.astep("other", lambda: None)
+            stored.set()
+
+        try:
+            await asyncio.gather(job.astep("slow", slow), other())
+            async with AsyncSession(engine) as session, session.begin():
+                await session.execute(SELECT)
+                await asyncio.gather(job.astep("refused", lambda: session.scalar(SELECT)))
+        finally:
+            await engine.dispose()
+
+    assert steps_until_refused(handler) == ["other", "slow"]
