@@ -1,0 +1,62 @@
+--TEST--
+call() and callAll() return the results of child jobs
+--EXTENSIONS--
+jobqueue
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{AsJob, ChildFailed, Job, Queue, Worker};
+
+#[AsJob('square', queue: 'other')]
+final class Square
+{
+    public function __construct(public int $n) {}
+
+    public function handle(): int
+    {
+        return $this->n ** 2;
+    }
+}
+
+$queue = new Queue(store());
+$worker = new Worker($queue, processes: 0, tries: 1);
+$worker->register(Square::class);
+$worker->handle('queue', fn (Job $job) => $job->queue);
+$worker->handle('bad', fn (Job $job) => throw new RuntimeException('out of paper'));
+$worker->handle('parent', function (Job $job) {
+    $results['object'] = $job->call('object', new Square(3));
+    $results['options'] = $job->call('options', 'queue', queue: 'other');
+    $results['none'] = $job->callAll('none', []);
+    $results['generator'] = $job->callAll('generator', (function () {
+        yield 'a' => new Square(4);
+        yield 7 => 'queue';
+    })());
+    try {
+        $job->callAll('mixed', ['good' => new Square(5), 'bad' => ['bad', null]]);
+    } catch (ChildFailed $e) {
+        $results += ['reason' => $e->reason, 'results' => $e->results, 'errors' => $e->errors];
+    }
+    print_exception(fn () => $job->callAll('repeated', (function () {
+        yield from ['queue'];
+        yield from ['queue'];
+    })()));
+    print_exception(fn () => $job->call('unique', 'queue', unique: 'key'));
+    return $results;
+});
+$id = $queue->push('parent', track: true);
+work($worker, ['default', 'other']);
+foreach ($queue->wait($id, 0) as $label => $value) {
+    show($label, $value);
+}
+?>
+--EXPECTF--
+Queue job bad %s failed permanently: out of paper
+ValueError: jobs: the key "0" occurs twice; each child needs its own key
+ValueError: option "unique" cannot be used for a job in a flow
+object: 9
+options: "other"
+none: []
+generator: {"a":16,"7":"default"}
+reason: "attempts_exhausted"
+results: {"good":25}
+errors: {"bad":"RuntimeException: out of paper"}
