@@ -7,7 +7,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Tests;
 
-use JobQueue\{AsJob, Job, JobInfo, PayloadException};
+use JobQueue\{AsJob, Job, JobInfo, PayloadException, SignalTimedOut};
 use JobQueue\Testing\{InteractsWithJobs, JobFailed};
 use PHPUnit\Framework\{AssertionFailedError, TestCase};
 
@@ -60,6 +60,34 @@ final class InteractsWithJobsTest extends TestCase
         $this->assertJobPushed('second', times: 1);
         $this->assertJobNotPushed('alert');
         $this->assertCount(605, $this->pushedJobs());
+    }
+
+    public function testRunsAJobWithStepsSleepsSignalsAndChildren(): void
+    {
+        $this->jobWorker()->handle('double', fn(Job $job, int $n) => 2 * $n);
+        $this->jobWorker()->handle('order', function (Job $job): array {
+            $job->sleep('cool-off', 3600);
+
+            return $job->callAll('children', [['double', $job->waitFor('amount'), 'queue' => 'other'], ['double', 1]]);
+        });
+        $id = $this->jobQueue()->push('order', track: true);
+
+        $this->assertSame(1, $this->runPendingJobs());
+        $this->advanceTime(3600);
+        $this->assertSame(1, $this->runPendingJobs());
+        $this->signalJob('order', 'amount', 21);
+        $this->assertSame(4, $this->runPendingJobs());
+        $this->assertSame([42, 2], $this->jobQueue()->wait($id, 0));
+    }
+
+    public function testASignalTimesOutWhenTheTimeIsAdvanced(): void
+    {
+        $this->jobWorker()->handle('order', fn(Job $job) => $job->waitFor('approved', timeout: 86400));
+        $this->jobQueue()->push('order');
+        $this->runPendingJobs();
+        $this->advanceTime(86400);
+
+        $this->assertInstanceOf(SignalTimedOut::class, $this->thrownBy($this->runPendingJobs(...)));
     }
 
     public function testFailedAssertionsListThePushedJobs(): void

@@ -55,8 +55,8 @@ trait InteractsWithJobs
     }
 
     /**
-     * Runs the ready jobs of all queues, including jobs that they push, and returns the number of
-     * attempts. It stops at the first failure, after the job was scheduled for a retry or became dead.
+     * Runs the ready jobs of all queues, including jobs that they push or call, and returns the number
+     * of runs. It stops at the first failure, after the job was scheduled for a retry or became dead.
      *
      * @param int $limit the test fails after more attempts than this, so that a job that keeps pushing itself ends
      * @throws \Throwable the exception that a handler threw
@@ -74,7 +74,7 @@ trait InteractsWithJobs
         return $attempts;
     }
 
-    /** Moves the queue's clock forward, so that delays and backoffs elapse and schedules come due. PHP's own clock is not affected. */
+    /** Moves the queue's clock forward, so that delays, backoffs, sleeps and signal timeouts elapse and schedules come due. PHP's own clock is not affected. */
     protected function advanceTime(int|float $seconds): void
     {
         $this->jobWorker()->storeSchedules();
@@ -82,9 +82,20 @@ trait InteractsWithJobs
     }
 
     /**
+     * Sends a signal for Job::waitFor() to the matching job. The test fails unless exactly one job matches.
+     *
+     * @param (callable(JobInfo): bool)|null $where
+     */
+    protected function signalJob(string|object $job, string $name, mixed $value = null, ?callable $where = null): void
+    {
+        $this->assertJobPushed($job, $where, times: 1);
+        $this->jobQueue()->signal($this->pushedJobs($job, $where)[0]->id, $name, $value);
+    }
+
+    /**
      * Returns the matching jobs in push order, even if they have run since. A push that stored no new
      * job, because its unique key was in use, is not included. The members of a flow are included as
-     * soon as it is created, but its callbacks are not.
+     * soon as it is created, but its callbacks and the children of Job::call() are not.
      *
      * @param (callable(JobInfo): bool)|null $where
      * @return list<JobInfo>
