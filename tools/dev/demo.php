@@ -3,9 +3,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | remaining DSN | flow DSN | flow-work DSN |
- * flow-result DSN ID. LEDGER is a file that gets a line for each job that succeeded.
+ * flow-result DSN ID | order DSN | order-work DSN LEDGER | order-result DSN ID. LEDGER is a file that gets a line for
+ * each job or step that succeeded.
  */
-use JobQueue\{Job, Queue, Worker};
+use JobQueue\{Job, Queue, Step, Worker};
 
 [, $command, $dsn] = $argv;
 $queue = new Queue($dsn);
@@ -19,6 +20,32 @@ function greet(string $ledger, Job $job, array $payload): void
     usleep(30_000);
     printf("  PHP process %d says hello to %s (attempt %d)\n", getmypid(), $payload['to'], $job->attempt);
     file_put_contents($ledger, $job->id . "\n", FILE_APPEND);
+}
+
+function ship(string $ledger, Job $job, int $order): string
+{
+    printf("  PHP process %d runs the handler from the top (attempt %d)\n", getmypid(), $job->attempt);
+    $job->step('charge', function () use ($ledger): string {
+        echo "    charges the card\n";
+        file_put_contents($ledger, "charge\n", FILE_APPEND);
+        return 'ch_1';
+    });
+    $job->step('pack', function (Step $step) use ($job, $ledger): void {
+        for ($item = ($step->cursor ?? 0) + 1; $item <= 4; $item++) {
+            if ($item === 3 && $job->attempt === 1) {
+                echo "    is killed with SIGKILL\n";
+                exec('kill -KILL ' . getmypid());
+            }
+            echo "    packs item $item of 4\n";
+            file_put_contents($ledger, "pack-$item\n", FILE_APPEND);
+            $step->checkpoint($item);
+        }
+    });
+    $label = $job->call('label', 'label.print', ['order' => $order], queue: 'python');
+    echo "    has $label from Python\n";
+    $customer = $job->waitFor('collected', timeout: 86400);
+    echo "    hands the parcel to $customer\n";
+    return "$customer collected $label";
 }
 
 switch ($command) {
@@ -54,6 +81,19 @@ switch ($command) {
 
     case 'flow-result':
         echo $queue->wait($argv[3], 0)->state, ' ', $queue->flowResult($argv[3], 'sum'), "\n";
+        break;
+
+    case 'order':
+        echo $queue->push('order.ship', 42, queue: 'php', backoff: 0, track: true), "\n";
+        break;
+
+    case 'order-work':
+        $worker = new Worker($queue, output: 'quiet');
+        $worker->handle('order.ship', fn(Job $job, int $order) => ship($argv[3], $job, $order));
+        exit($worker->run('php', stopWhenEmpty: true));
+
+    case 'order-result':
+        echo $queue->wait($argv[3], 0), "\n";
         break;
 
     case 'remaining':

@@ -36,12 +36,18 @@ def report(job: Job) -> None:
     print(f"  Python reports that there are {job.result_of('sum')} words")
 
 
+@task("label.print")
+def print_label(order: int) -> str:
+    print(f"  Python prints the label for order {order}")
+    return f"label-{order}"
+
+
 if command == "push":
     print(" ", greet.push(queue, to="Guido"))
     for id in queue.push_many(greet.message(to=name) for name in ("Margaret", "Frances", "Hedy")):
         print(" ", id, "(bulk push)")
 elif command == "flow-work":
-    worker = Worker(queue, tasks=[count_words, report], output="quiet")
+    worker = Worker(queue, tasks=[count_words, report, print_label], output="quiet")
     sys.exit(worker.run("python", stop_when_empty=True))
 else:
     sys.exit(Worker(queue, tasks=[greet], processes=2).run(stop_when_empty_for=1.5))

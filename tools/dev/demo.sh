@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-# ./dev demo: jobs pushed from PHP and C into one SQLite file and processed by Python, then the reverse, and one flow
-# with members in both languages. With --dashboard, it shows the dashboard instead.
+# ./dev demo: jobs pushed from PHP and C into one SQLite file and processed by Python, then the reverse, one flow
+# with members in both languages, and a job with steps that is killed midway. With --dashboard, it shows the dashboard instead.
 # shellcheck shell=bash
 
 demo() {
-    local directory dsn php python pushed=11 runs jobs remaining flow
+    local directory dsn php python pushed=11 runs jobs remaining flow order
     directory=$(mktemp -d)
     # shellcheck disable=SC2064 # expand the directory name now
     trap "rm -rf '$directory'" EXIT
@@ -41,12 +41,25 @@ demo() {
     "$BUILD/.libs/jobqueue" flows --dsn="$dsn"
     say
     [ "$("${php[@]}" flow-result "$dsn" "$flow")" = "done 10" ] || die "demo: the flow did not count 10 words"
+    say "== 8. A PHP job with steps is killed midway. It continues, calls a Python job and waits for a signal"
+    order=$("${php[@]}" order "$dsn")
+    "${php[@]}" order-work "$dsn" "$directory/steps"
+    "${python[@]}" flow-work "$dsn"
+    "${php[@]}" order-work "$dsn" "$directory/steps"
+    say "  The C program sends the signal"
+    "$BUILD/.libs/jobqueue" signal "$order" collected '"Ada"' --quiet --dsn="$dsn"
+    "${php[@]}" order-work "$dsn" "$directory/steps"
+    say
+    "$BUILD/.libs/jobqueue" show "$order" --dsn="$dsn"
+    say
+    [ "$("${php[@]}" order-result "$dsn" "$order")" = "Ada collected label-42" ] || die "demo: the order was not shipped"
+    [ "$(xargs <"$directory/steps")" = "charge pack-1 pack-2 pack-3 pack-4" ] || die "demo: a step was lost or ran twice"
     runs=$(wc -l <"$directory/ledger")
     jobs=$(sort -u "$directory/ledger" | wc -l)
     remaining=$("${php[@]}" remaining "$dsn")
     [ "$runs" = "$pushed" ] && [ "$jobs" = "$pushed" ] && [ "$remaining" = 0 ] ||
         die "demo: $pushed jobs were pushed, $jobs were completed in $runs runs, and $remaining remain"
-    say "== Done: $pushed jobs pushed from PHP, C and Python, each completed exactly once, and one flow. The queues are empty."
+    say "== Done: $pushed jobs pushed from PHP, C and Python, each completed exactly once, one flow, and one job with steps. The queues are empty."
 }
 
 # demo_dashboard: runs the shop in examples/python/traffic and serves the dashboard, until it is interrupted.
