@@ -67,6 +67,7 @@ nav:
       - Dashboard: guides/dashboard.md
       - Limits and fairness: guides/limits.md
       - Chains, batches and graphs: guides/flows.md
+      - Durable steps: guides/steps.md
       - Weighted queues, autoscaling and pools: guides/scaling.md
       - Periodic jobs: guides/schedules.md
       - Forking: guides/forking.md

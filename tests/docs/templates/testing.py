@@ -18,4 +18,4 @@ def send_invoice(job: Job, invoice: int) -> None:
 
 # SAMPLE
 with JobTester() as tester:
-    test_invoice_is_sent(tester)
+    next(value for name, value in globals().items() if name.startswith("test_"))(tester)
