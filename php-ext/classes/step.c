@@ -181,15 +181,28 @@ ZEND_METHOD(JobQueue_Job, guardSteps)
 
 /* ---- step() and checkpoint() ----------------------------------------------------------------- */
 
+static void add_step_to_message(zend_object *exception, const char *name)
+{
+    zval rv;
+    const zval *cause = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
+    zend_string *message = zend_strpprintf(0, "step \"%s\": %s", name, Z_STRVAL_P(cause));
+    zend_update_property_str(zend_get_exception_base(exception), exception, ZEND_STRL("message"),
+                             message);
+    zend_string_release(message);
+}
+
 /* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. */
 static zend_result store(step_object *self, zval *value,
                          int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
 {
     php_jobq_job *job = self->job;
     jobq_step_value encoded;
-    jobq_writer *w =
-        check_can_store(job, job->running_step) == SUCCESS ? encode(value, &encoded) : NULL;
+    if (check_can_store(job, job->running_step) == FAILURE) {
+        return FAILURE;
+    }
+    jobq_writer *w = encode(value, &encoded);
     if (!w) {
+        add_step_to_message(EG(exception), job->running_step);
         return FAILURE;
     }
     const int rc = write(job->job, &self->step, encoded);
