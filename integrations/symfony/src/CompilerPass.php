@@ -9,8 +9,10 @@ use Doctrine\DBAL\Logging\Middleware as LoggingMiddleware;
 use JobQueue\Symfony\Doctrine\AfterCommit;
 use JobQueue\Symfony\Doctrine\SchemaFilter;
 use JobQueue\Symfony\Doctrine\WriteTracker;
+use JobQueue\Symfony\Steps\HandlerTracker;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
+use Symfony\Component\DependencyInjection\ContainerInterface;
 use Symfony\Component\DependencyInjection\Reference;
 
 /**
@@ -28,12 +30,31 @@ final class CompilerPass implements CompilerPassInterface
     {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
             if ($container->hasParameter($name = "$bus.middleware")) {
-                $own = [['id' => 'jobqueue.tracing_middleware'], ['id' => 'jobqueue.abort_middleware'], ['id' => 'jobqueue.transaction_guard']];
-                $container->setParameter($name, [...$own, ...(array) $container->getParameter($name)]);
+                /** @var list<array{id: string}> $middleware */
+                $middleware = $container->getParameter($name);
+                $container->setParameter($name, self::withOwn($middleware));
+                $container->register("jobqueue.handler_tracker.$bus", HandlerTracker::class)
+                    ->setDecoratedService("$bus.messenger.handlers_locator", invalidBehavior: ContainerInterface::IGNORE_ON_INVALID_REFERENCE)
+                    ->addArgument(new Reference('.inner'));
             }
         }
         $this->addFailureTransports($container);
         $this->addConnections($container);
+    }
+
+    /**
+     * @param list<array{id: string}> $middleware
+     * @return list<array{id: string}>
+     */
+    private static function withOwn(array $middleware): array
+    {
+        foreach (['dispatch_after_current_bus' => 'deferred_dispatch_guard', 'send_message' => 'child_middleware'] as $next => $own) {
+            $positions = array_keys(array_intersect(array_column($middleware, 'id'), [$next, "messenger.middleware.$next"]));
+            array_splice($middleware, $positions[0] ?? 0, 0, [['id' => "jobqueue.$own"]]);
+        }
+        $first = ['tracing_middleware', 'abort_middleware', 'step_middleware', 'transaction_guard'];
+
+        return [...array_map(static fn(string $own) => ['id' => "jobqueue.$own"], $first), ...$middleware];
     }
 
     private function addFailureTransports(ContainerBuilder $container): void

@@ -13,6 +13,10 @@ use JobQueue\Symfony\Doctrine\SearchPath;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
+use JobQueue\Symfony\Steps\ChildMiddleware;
+use JobQueue\Symfony\Steps\DeferredDispatchGuard;
+use JobQueue\Symfony\Steps\StepMiddleware;
+use JobQueue\Symfony\Testing\MessageRunner;
 use Psr\Log\LogLevel;
 use Symfony\Component\Config\Definition\Configurator\DefinitionConfigurator;
 use Symfony\Component\Console\ConsoleEvents;
@@ -46,6 +50,17 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.open_transactions', OpenTransactions::class)
                 ->args([service('doctrine')->nullOnInvalid()])
             ->set('jobqueue.abort_middleware', AbortMiddleware::class)
+            ->set(Steps::class)
+                ->args([service('jobqueue.step_middleware'), service('jobqueue.transports'), service('messenger.routable_message_bus'), service('messenger.senders_locator')])
+            ->set('jobqueue.step_middleware', StepMiddleware::class)
+                ->args([service('jobqueue.transports'), service('jobqueue.connections'), service('logger')])
+                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.child_middleware', ChildMiddleware::class)
+            ->set('jobqueue.deferred_dispatch_guard', DeferredDispatchGuard::class)
+                ->args([service('jobqueue.step_middleware')])
+            ->set(MessageRunner::class)
+                ->public()
+                ->args([service('jobqueue.transports'), service('messenger.routable_message_bus'), service('event_dispatcher')])
             ->set('jobqueue.limits', Limits::class)
                 ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
                 ->tag('monolog.logger', ['channel' => 'messenger'])

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\Job;
+use Symfony\Component\Messenger\Handler\HandlerDescriptor;
 use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
 
 /** Links a received envelope to its job in the store. Middleware and event listeners can read it. */
@@ -25,6 +26,18 @@ final class JobStamp implements NonSendableStampInterface
 
     /** @internal the error with which the message fails instead of being handled. See AbortMiddleware. */
     public ?\Throwable $abort = null;
+
+    /** @internal the handler that is running */
+    public ?HandlerDescriptor $handler = null;
+
+    /** @internal the name of the handler that has used a step in this run */
+    public ?string $stepHandler = null;
+
+    /** @internal whether the job belongs to jobqueue:work, which takes $result as the return value of its handler */
+    public bool $inPool = false;
+
+    /** @internal what the handler of a child message has returned */
+    public mixed $result = null;
 
     /**
      * @param Transport $transport the transport whose queue holds the job

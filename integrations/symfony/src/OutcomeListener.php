@@ -7,6 +7,7 @@ namespace JobQueue\Symfony;
 
 use JobQueue\LeaseLost;
 use JobQueue\QueueException;
+use JobQueue\Symfony\Steps\DeadJobStamp;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\Messenger\Event\AbstractWorkerMessageEvent;
@@ -86,8 +87,14 @@ final class OutcomeListener implements EventSubscriberInterface
     public function onFailed(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
-        if ($stamp && ! $stamp->settled && ! $event->willRetry() && ! $this->transports->copiesFailuresOf($event->getReceiverName())) {
+        if (! $stamp || $stamp->settled || $event->willRetry()) {
+            return;
+        }
+        if (! $this->transports->copiesFailuresOf($event->getReceiverName())) {
             $stamp->failure = $event->getThrowable();
+        } elseif ($stamp->transport->mustKeep($stamp)) {
+            $stamp->failure = $event->getThrowable();
+            $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
         }
     }
 }

@@ -10,6 +10,7 @@ use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
+use JobQueue\PayloadException;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
@@ -84,16 +85,13 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $stamp = $envelope->last(JobStamp::class);
         $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
         $delay = max(0, $milliseconds) / 1000;
-        if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job) && $this->isUnchanged($envelope, $job)) {
+        if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job) && ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp))) {
             // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has counted an abort.
             $this->settle($stamp, static fn() => $job->release($delay, $stamp->abort ? null : self::causeOf($stamp->retrying)));
 
             return $envelope;
         }
-        $encoded = $this->serializer->encode($envelope);
-        // The name of an anonymous class contains a NUL byte.
-        $class = explode("\0", $envelope->getMessage()::class)[0];
-        $payload = ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []];
+        [$class, $payload] = $this->encode($envelope);
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []]; // Messenger's retry strategy limits the tries.
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
@@ -103,6 +101,38 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed || $retry));
 
         return $envelope->with(new TransportMessageIdStamp($id));
+    }
+
+    /**
+     * @internal
+     * @return array<mixed> an item for Job::callAll()
+     */
+    public function describeChild(Envelope $envelope): array
+    {
+        [$class, $payload] = $this->encode($envelope);
+        $delay = max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000;
+        $options = array_filter(self::pushOptions(JobOptions::of($envelope), $class, $delay, retry: false), static fn(mixed $value) => $value !== null);
+
+        return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
+    }
+
+    /** @return array{string, array<string, mixed>} the message's class and the job's payload */
+    private function encode(Envelope $envelope): array
+    {
+        $encoded = $this->serializer->encode($envelope);
+
+        // The name of an anonymous class contains a NUL byte.
+        return [explode("\0", $envelope->getMessage()::class)[0], ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []]];
+    }
+
+    /** @internal Returns whether a copy cannot replace the job, because the job has steps or signals, or a parent waits for it. */
+    public function mustKeep(JobStamp $stamp): bool
+    {
+        try {
+            return $stamp->job && ($stamp->stepHandler !== null || $stamp->job->flowId !== null || $this->store->steps($stamp->id));
+        } catch (QueueException) {
+            return true;
+        }
     }
 
     /** @return array<string, mixed> */
@@ -180,7 +210,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         }
         // Retrying a dead job resets its deliveries, but not its fence. The message gets all of its retries again.
         $requeued = $job->fence > $job->deliveries;
-        $info = $requeued || $job->failures ? $this->info($job->id) : null;
+        $info = $job->fence > 1 ? $this->info($job->id) : null;
         $stamp->abort = $this->abortOf($job, $info);
         $retries = $job->failures - ($stamp->abort instanceof AttemptAbortedException ? 1 : 0);
         if ($requeued || $retries) {
@@ -216,11 +246,29 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $failure = self::causeOf($stamp->failure);
         $this->settle($stamp, fn() => match (true) {
             $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
+            $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
             $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
             $stamp->dead => $this->store->forget($stamp->id),
             // The store deletes only dead jobs by id, and cancelling a waiting job makes it dead.
             default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),
         });
+    }
+
+    /** Stores the first result that is not null for the parent. A child that was rejected must not look successful. */
+    private static function finishChild(JobStamp $stamp, Job $job, Envelope $envelope): void
+    {
+        foreach ($envelope->all(HandledStamp::class) as $handled) {
+            $stamp->result ??= $handled->getResult();
+        }
+        try {
+            match (true) {
+                $stamp->error !== null => $job->fail(self::causeOf($stamp->error) ?? $stamp->error),
+                $stamp->inPool => $job->delete(),
+                default => $job->done($stamp->result),
+            };
+        } catch (PayloadException $e) {
+            $job->fail($e);
+        }
     }
 
     /** Deletes a message of which Messenger has sent a copy. A message that has failed for good without one becomes a dead job. */
@@ -233,6 +281,17 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     public function postpone(JobStamp $stamp): void
     {
         $this->settle($stamp, fn() => $stamp->job?->release($this->redeliverTimeout));
+    }
+
+    /** @internal Settles a job that a step has suspended. Its next run skips the handlers that have a HandledStamp. */
+    public function suspend(JobStamp $stamp, Envelope $envelope): void
+    {
+        $this->settle($stamp, static function () use ($stamp, $envelope): void {
+            if (($note = self::noteOf($envelope)) !== '') {
+                $stamp->job?->progress(0, $note);
+            }
+            $stamp->job?->release();
+        });
     }
 
     /** @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if its unique key is in use. */

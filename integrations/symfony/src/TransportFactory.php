@@ -34,6 +34,9 @@ final class TransportFactory implements TransportFactoryInterface
     /** One less than the library allows. See Transport::receive(). */
     private const MAX_CRASHES = 999_999;
 
+    /** @var array<string, Queue> by store key. Each Queue on "memory:" has its own data, so the transports must share one. */
+    private array $memoryStores = [];
+
     public function __construct(
         private readonly LoggerInterface $logger = new NullLogger(),
         private readonly ?Transports $transports = null,
@@ -86,6 +89,9 @@ final class TransportFactory implements TransportFactoryInterface
         $storeOptions = ['maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload, 'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0] + $dsn->storeOptions();
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
+        if (str_starts_with($dsn->storeDsn(), 'memory:')) {
+            $store = $this->memoryStores[$storeKey] ??= $store;
+        }
         $sender = new Sender($store, $this->transactions, $afterCommit, $tracing);
 
         return new Transport($store, $storeKey, $queue, $timeout, $maxCrashes, $sender, $serializer, $this->logger, $tracing);

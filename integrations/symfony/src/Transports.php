@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Queue;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 use Symfony\Component\Messenger\Transport\Sync\SyncTransport;
@@ -93,6 +94,12 @@ final class Transports
         }
 
         throw new InvalidArgumentException('No transport has a DSN that starts with "jobqueue:".');
+    }
+
+    /** @return array<string, Queue> the stores of all jobqueue transports, each once */
+    public function stores(): array
+    {
+        return array_column(array_filter(array_map($this->find(...), $this->names())), 'store', 'storeKey');
     }
 
     /** @return list<string> the names of all transports that a worker can consume, except the failure transports */

@@ -73,6 +73,7 @@ class Application:
         self.store = f"sqlite:{directory}/queue.db"
         self.env = {**os.environ, "TEST_DIRECTORY": str(directory), "COLUMNS": "300"}
         self.env["TEST_DATABASE_URL"] = f"sqlite:///{directory}/app.db"
+        self.env["TEST_PLAIN_DSN"] = f"jobqueue:sqlite:{directory}/plain.db"
         self.drop_database = None
         self.configure(redeliver_timeout=3600)
 

@@ -172,6 +172,19 @@ def test_the_example_runs(site):
     assert site.shell(blocks("sh")[1]) == "sending invoice 7\n"
 
 
+def test_the_example_with_steps_runs_in_a_test(site):
+    site.env["APP_ENV"] = "test"
+    site.write(
+        {**first_example(), "config/packages/test.yaml": "framework: {test: true}"},
+        lambda text: re.sub(r"jobqueue:sqlite:[^']*", "jobqueue:memory:", text),
+    )
+    script = """$kernel = require "kernel.php"; $kernel->boot();
+        $container = $kernel->getContainer()->get("test.service_container");
+        require "tests/shipping.php";"""
+    expected = "charging order 7\nsending invoice 7\nshipped, approved by Ann\n"
+    assert site.shell(f"php -r '{script}'") == expected
+
+
 def test_without_a_failure_transport_the_last_failure_is_a_dead_job(site):
     throw = (
         r"throw new \Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException("

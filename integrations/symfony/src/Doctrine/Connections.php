@@ -114,6 +114,12 @@ final class Connections
         return $written;
     }
 
+    /** @return array<string, int> the number of nested transactions on each of Doctrine's connections, by name */
+    public function nestingLevels(): array
+    {
+        return array_map(static fn(Connection $db) => $db->getTransactionNestingLevel(), $this->all());
+    }
+
     /** Replaces the entity managers that an error has closed. With $clear, the others discard their unflushed changes. */
     public function resetManagers(bool $clear): void
     {

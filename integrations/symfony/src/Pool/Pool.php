@@ -119,7 +119,8 @@ final class Pool
         return ! $this->messenger->stopped;
     }
 
-    private function handleJob(Job $job): void
+    /** Returns the result of a child message. */
+    private function handleJob(Job $job): mixed
     {
         // End the process without unwinding, so that no catch block, finally block or destructor commits partial work.
         $job->onInterrupt(static fn() => posix_kill(posix_getpid(), self::SIGKILL));
@@ -127,14 +128,19 @@ final class Pool
         if (! $this->transports) {
             $this->poll($job);
 
-            return;
+            return null;
         }
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
         try {
-            if ($envelope = $transport->receive($job)) {
-                $this->step(fn() => $this->messenger->handle($name, $envelope));
+            if (! $envelope = $transport->receive($job)) {
+                return null;
             }
+            $stamp = Transport::stampOf($envelope);
+            $stamp->inPool = true;
+            $this->step(fn() => $this->messenger->handle($name, $envelope));
+
+            return $stamp->result;
         } catch (\Throwable $e) {
             $this->logger->error('Message {id} will be delivered again: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
 

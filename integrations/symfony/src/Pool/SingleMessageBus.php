@@ -8,6 +8,7 @@ namespace JobQueue\Symfony\Pool;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Stamp\AckStamp;
+use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
 
 /**
  * The message bus of the Messenger worker in a child process.
@@ -26,10 +27,12 @@ final class SingleMessageBus implements MessageBusInterface
 
     public function dispatch(object $message, array $stamps = []): Envelope
     {
-        if ($this->failure) {
+        $envelope = Envelope::wrap($message, $stamps);
+        // A flush concerns an earlier message, which is suspended. See StepMiddleware.
+        if ($this->failure && ! $envelope->last(FlushBatchHandlersStamp::class)) {
             throw $this->failure;
         }
 
-        return $this->bus->dispatch(Envelope::wrap($message, $stamps)->withoutAll(AckStamp::class));
+        return $this->bus->dispatch($envelope->withoutAll(AckStamp::class));
     }
 }

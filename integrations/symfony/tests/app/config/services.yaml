@@ -1,4 +1,7 @@
 # The whole configuration of the test application. Each test has its own directory and chooses the transport.
+parameters:
+    env(TEST_PLAIN_DSN): 'jobqueue:memory:'
+
 services:
     App\:
         resource: ../src/
@@ -42,7 +45,7 @@ framework:
             failed:
                 dsn: '%env(TEST_FAILURE_DSN)%'
                 retry_strategy: { delay: 2000, jitter: 0 }
-            plain: 'jobqueue:sqlite:%env(TEST_DIRECTORY)%/plain.db'
+            plain: '%env(TEST_PLAIN_DSN)%'
             doctrine: 'doctrine://messages?queue_name=other'
             sync: 'sync://'
         routing:

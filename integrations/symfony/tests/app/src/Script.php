@@ -6,6 +6,8 @@ declare(strict_types=1);
 namespace App;
 
 use Doctrine\DBAL\Connection;
+use JobQueue\Symfony\Steps;
+use JobQueue\Symfony\Testing\MessageRunner;
 use Psr\Container\ContainerInterface;
 use Symfony\Component\Console\Attribute\Argument;
 use Symfony\Component\Console\Attribute\AsCommand;
@@ -32,6 +34,8 @@ final class Script implements ResetInterface
         private readonly EventDispatcherInterface $events,
         #[Autowire(service: 'messenger.receiver_locator')]
         private readonly ContainerInterface $transports,
+        private readonly Steps $steps,
+        private readonly MessageRunner $runner,
     ) {}
 
     public function __invoke(#[Argument] string $code): int
@@ -42,9 +46,9 @@ final class Script implements ResetInterface
     }
 
     #[AsMessageHandler]
-    public function handle(Run|Sync $message): void
+    public function handle(Run|Sync $message): mixed
     {
-        $this->run($message->code);
+        return $this->run($message->code);
     }
 
     #[AsMessageHandler(priority: -1)]
@@ -53,6 +57,7 @@ final class Script implements ResetInterface
         if (isset($this->state['second handler throws'])) {
             throw new \DomainException();
         }
+        $this->run($message->second);
     }
 
     public function run(string $code): mixed

@@ -1,0 +1,39 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Steps;
+
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
+use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
+use Symfony\Component\Messenger\Middleware\StackInterface;
+use Symfony\Component\Messenger\Stamp\DispatchAfterCurrentBusStamp;
+
+/**
+ * Refuses DispatchAfterCurrentBusStamp inside a step. Messenger drops such a message if the handler is suspended or fails later, and
+ * the stored step would not dispatch it again.
+ *
+ * @internal
+ */
+final class DeferredDispatchGuard implements MiddlewareInterface
+{
+    public function __construct(private readonly StepMiddleware $current) {}
+
+    public function handle(Envelope $envelope, StackInterface $stack): Envelope
+    {
+        if ($envelope->last(ChildStamp::class)) {
+            $envelope = $envelope->withoutAll(DispatchAfterCurrentBusStamp::class);
+        } elseif ($this->current->step !== null && $envelope->last(DispatchAfterCurrentBusStamp::class)) {
+            throw new UnrecoverableMessageHandlingException(sprintf(
+                'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, because a later suspension or failure would lose it. '
+                    . 'Remove the stamp, or dispatch it after the last step.',
+                $this->current->step,
+                $envelope->getMessage()::class,
+            ));
+        }
+
+        return $stack->next()->handle($envelope, $stack);
+    }
+}

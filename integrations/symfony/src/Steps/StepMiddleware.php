@@ -1,0 +1,141 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Steps;
+
+use JobQueue\Job;
+use JobQueue\Suspended;
+use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\JobStamp;
+use JobQueue\Symfony\Transports;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\HandlerFailedException;
+use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
+use Symfony\Component\Messenger\Handler\BatchHandlerInterface;
+use Symfony\Component\Messenger\Handler\HandlerDescriptor;
+use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
+use Symfony\Component\Messenger\Middleware\StackInterface;
+use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
+use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
+use Symfony\Component\Messenger\Stamp\HandledStamp;
+use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
+
+/**
+ * Makes the received message available to Steps, and suspends its job when a step asks for that.
+ *
+ * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class therefore presents
+ * itself as the batch handler of a suspended message. It has nothing to flush.
+ *
+ * @internal
+ */
+final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
+{
+    /** The message from a jobqueue transport that is being handled. */
+    public ?Envelope $envelope = null;
+
+    /** The name of the step whose function is running. */
+    public ?string $step = null;
+
+    public function __construct(private readonly Transports $transports, private readonly Connections $connections, private readonly LoggerInterface $logger) {}
+
+    public function handle(Envelope $envelope, StackInterface $stack): Envelope
+    {
+        $stamp = $envelope->last(JobStamp::class);
+        if ($envelope->last(NoAutoAckStamp::class)?->getHandlerDescriptor()->getBatchHandler() === $this) {
+            return $envelope;
+        }
+        if ($this->envelope || ! $envelope->last(ConsumedByWorkerStamp::class) || $envelope->last(FlushBatchHandlersStamp::class)) {
+            return $stack->next()->handle($envelope, $stack);
+        }
+        if ($dead = $envelope->last(DeadJobStamp::class)) {
+            $this->requeue($dead);
+
+            return $envelope;
+        }
+        if (! $stamp?->job) {
+            return $stack->next()->handle($envelope, $stack);
+        }
+        $this->envelope = $envelope;
+        try {
+            return $this->run($envelope, $stack, $stamp, $stamp->job);
+        } finally {
+            $this->envelope = null;
+        }
+    }
+
+    public function flush(bool $force): void {}
+
+    private function run(Envelope $envelope, StackInterface $stack, JobStamp $stamp, Job $job): Envelope
+    {
+        $levels = $this->connections->nestingLevels();
+        // The job owns the callback. A reference back to it would delay the end of the lease of an abandoned envelope.
+        $job->guardSteps(fn(string $step) => $this->guard($step, $levels));
+        try {
+            $result = $stack->next()->handle($envelope, $stack);
+        } catch (\Throwable $e) {
+            $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
+            if (! $job->isSuspended()) {
+                throw $e instanceof HandlerFailedException && $stamp->stepHandler !== null
+                    ? new HandlerFailedException(self::withoutStepHandler($result, $stamp), $e->getWrappedExceptions()) : $e;
+            }
+            foreach ($e instanceof HandlerFailedException ? $e->getWrappedExceptions(null, true) : [$e] as $error) {
+                if (! $error instanceof Suspended) {
+                    $context = ['id' => $job->id, 'error' => $error->getMessage(), 'exception' => $error];
+                    $this->logger->error('A handler of the suspended message {id} failed, and will run again when the message continues: {error}', $context);
+                }
+            }
+        }
+        if (! $job->isSuspended()) {
+            return $result;
+        }
+        $stamp->transport->suspend($stamp, self::withoutStepHandler($result, $stamp));
+        $this->logger->info('Message {id} is suspended.', ['id' => $job->id]);
+
+        return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
+    }
+
+    /**
+     * Steps belong to the job, and Messenger skips the handlers that have succeeded. A second handler would get the first one's results.
+     *
+     * @param array<string, int> $levels each Doctrine connection's transaction nesting level before the handlers
+     */
+    private function guard(string $step, array $levels): void
+    {
+        $stamp = $this->envelope?->last(JobStamp::class);
+        $handler = $stamp?->handler;
+        $open = array_keys(array_filter($this->connections->nestingLevels(), static fn(int $level, string $name) => $level > $levels[$name], ARRAY_FILTER_USE_BOTH));
+        $problem = match (true) {
+            ! $stamp || ! $handler => 'only a message handler can use steps',
+            $handler->getBatchHandler() !== null => 'a batch handler cannot use steps',
+            ($stamp->stepHandler ??= $handler->getName()) !== $handler->getName() => "only one handler of a message can use steps, but both $stamp->stepHandler "
+                . "and {$handler->getName()} do. Dispatch a separate message for each",
+            $open !== [] => "a transaction is open on the connection \"$open[0]\", and a rollback would not undo the stored step. "
+                . 'Use a bus without the middleware doctrine_transaction, and begin and commit each transaction inside a step',
+            default => null,
+        };
+        if ($problem !== null) {
+            throw new UnrecoverableMessageHandlingException("Step \"$step\": $problem.");
+        }
+    }
+
+    /** The handler with the steps runs in every run of the job. It only seems to have succeeded if it has caught Suspended. */
+    private static function withoutStepHandler(Envelope $envelope, JobStamp $stamp): Envelope
+    {
+        $others = array_filter($envelope->all(HandledStamp::class), static fn(HandledStamp $handled) => $handled->getHandlerName() !== $stamp->stepHandler);
+
+        return $envelope->withoutAll(HandledStamp::class)->with(...$others);
+    }
+
+    private function requeue(DeadJobStamp $dead): void
+    {
+        $transport = $this->transports->find($dead->transportName);
+        $this->logger->warning(
+            $transport?->requeue($dead->id) ? 'Message {id} is back in the transport "{name}", where a worker will handle it.'
+                : 'Message {id} was not returned to the transport "{name}". It may have been retried or deleted already.',
+            ['id' => $dead->id, 'name' => $dead->transportName],
+        );
+    }
+}

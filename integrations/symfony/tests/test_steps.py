@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: MIT
+"""Handlers use durable steps, under messenger:consume and jobqueue:work."""
+import pytest
+from symfony_app import POOL, TRANSPORT, php_string, wait_until
+
+CHARGE = "$this->steps->step('charge', function () { $this->note('charged'); return 42; })"
+WAIT = "$this->steps->waitFor('go')"
+FAIL = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
+
+
+@pytest.fixture(params=[TRANSPORT, POOL])
+def app(make_app, request):
+    with make_app(request.param) as app:
+        yield app
+
+
+def message(first, second=""):
+    return f"new Run({php_string(first)}, {php_string(second)})"
+
+
+def in_memory(app, code):
+    """Runs the code in one process, in which $send() dispatches and $this->runner handles."""
+    app.store = "memory:"
+    app.configure(redeliver_timeout=3600)
+    send = "$send = fn ($message, ...$stamps) => $this->bus->dispatch($message, $stamps)"
+    return app.console("app:run", f"{send}; {code}").output()
+
+
+def errors(app):
+    return [event[-1] for event in app.events("Failed")]
+
+
+@pytest.mark.smoke
+def test_a_suspension_is_neither_handled_nor_failed(app):
+    [id] = app.send(f"$this->note([{CHARGE}, {WAIT}, $this->steps->job()->id])")
+    assert "error" not in app.work_until_empty("async")
+    assert [len(app.events(name)) for name in ("Received", "Handled", "Failed")] == [1, 0, 0]
+    app.run(f"$this->steps->signal('{id}', 'go', 'yes')")
+    app.work_until_empty("async")
+    assert app.notes() == ["charged", [42, "yes", id]]
+    assert app.events("Handled") == [["async", 0]]
+
+
+def test_children_return_their_results_and_failures(app):
+    app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+    high = "new Stamp\\TransportNamesStamp('high')"
+    retried = message("if ($this->first()) throw new DomainException(); return 'second try'")
+    app.send(
+        f"""$results = $this->steps->callAll('both', [
+            'a' => {retried},
+            'b' => Symfony\\Component\\Messenger\\Envelope::wrap({message(f"return {CHARGE}")}, [{high}]),
+        ]);
+        try {{ $this->steps->call('bad', {message(FAIL)}); }}
+        catch (JobQueue\\ChildFailed $e) {{ $this->note([$results, str_contains($e->getMessage(), 'boom')]); }}"""
+    )
+    app.work("async", "high")
+    wait_until(lambda: len(app.notes()) == 2)
+    assert app.notes() == ["charged", [{"a": "second try", "b": 42}, True]]
+
+
+@pytest.mark.parametrize("failure_transport", ["jobqueue", "doctrine"])
+def test_retries_and_the_failure_transport_keep_the_steps(app, failure_transport):
+    """Without steps, the stamp would make each retry a copy."""
+    if failure_transport == "doctrine":
+        app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+    add_stamp = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
+        fn ($event) => $event->addStamps(new Stamp\\ValidationStamp([])))"""
+    [id] = app.send(
+        f"""if ($this->steps->job()->fence === 2) throw new DomainException('before the step');
+        {CHARGE};
+        if ($this->steps->job()->fence <= 3) throw new DomainException('after the step');
+        $this->note($this->steps->job()->id)"""
+    )
+    app.work("async", on_boot=add_stamp, stop_after=3).output()
+    assert errors(app)[1].endswith("before the step")
+    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
+    app.work_until_empty("async")
+    assert app.notes() == ["charged", id]
+    assert (app.failed_ids(), app.dead_reasons()) == ([], [])
+
+
+def test_other_handlers_run_once_and_a_caught_suspension_is_not_a_success(app):
+    catches = f"try {{ $this->note({WAIT} . {WAIT}); }} catch (Throwable) {{}}"
+    other = "$this->note('other')"
+    id = app.run(
+        f"""$envelope = $this->bus->dispatch({message(catches, other)});
+        return $envelope->last(Stamp\\TransportMessageIdStamp::class)->getId()"""
+    )
+    app.work("async")
+    for runs, value in enumerate("ab", 1):
+        wait_until(lambda: app.ledger("event").count(["Running"]) == runs)
+        app.run(f"$this->steps->signal('{id}', 'go', '{value}')")
+    wait_until(lambda: app.events("Handled"))
+    assert app.notes() == ["other", "ab"]
+
+
+def test_a_test_can_advance_time_through_sleeps_and_timeouts(make_app):
+    handler = """$this->steps->sleep('pause', 3600);
+        try { $this->steps->waitFor('never', 60); } catch (JobQueue\\SignalTimedOut) { $this->note('timed out'); }
+        $this->note($this->steps->call('child', new Symfony\\Component\\Messenger\\Envelope(
+            new Run('return 7'), [new Stamp\\TransportNamesStamp('high'), new Stamp\\DelayStamp(5000)])))"""
+    with make_app(TRANSPORT) as app:
+        app.env["TEST_PLAIN_DSN"] = "jobqueue:memory:"
+        in_memory(
+            app,
+            f"""$send({message(handler)});
+            $this->runner->run();
+            foreach ([3500, 100, 60, 5] as $seconds) {{ $this->note($seconds); $this->runner->advance($seconds); }}""",
+        )
+        assert app.notes() == [3500, 100, 60, "timed out", 5, "timed out", 7]
+
+
+def test_misuse_fails_with_a_clear_error(make_app):
+    deferred = """$this->steps->step('mail', fn () => $this->bus->dispatch(
+        new Run(''), [new Stamp\\DispatchAfterCurrentBusStamp()]) && true)"""
+
+    def child(transport):
+        stamp = f"new Stamp\\TransportNamesStamp('{transport}')"
+        envelope = f"new Symfony\\Component\\Messenger\\Envelope({message(CHARGE)}, [{stamp}])"
+        return message(f"$this->steps->call('child', {envelope})")
+
+    cases = {
+        f"{message(CHARGE)}, new Stamp\\BusNameStamp('transactional')": "without the middleware doctrine_transaction",
+        message("$this->steps->sleep('a', 0)", CHARGE): "only one handler of a message",
+        message(deferred): 'Step "mail" cannot dispatch App\\Run with DispatchAfterCurrentBusStamp',
+        child("sync"): 'is routed to "sync"',
+        child("plain"): "with the same store as its parent",
+    }
+    with make_app(TRANSPORT) as app:
+        in_memory(
+            app,
+            "".join(f"$send({arguments}); $this->runner->run();" for arguments in cases)
+            + f"""try {{ $send({message(CHARGE)}, new Stamp\\TransportNamesStamp('sync')); }}
+            catch (Exception\\HandlerFailedException $e) {{ $this->note($e->getMessage()); }}
+            try {{ $this->steps->signal('unknown', 'go'); }} catch (JobQueue\\NotFound) {{ $this->note('not found'); }}""",
+        )
+        final = [event[-1] for event in app.events("Failed") if not event[-2]]
+        assert len(final) == len(cases)
+        for error, expected in zip(final, cases.values()):
+            assert expected in error
+        assert "Route the message to such a transport" in app.notes()[0]
+        assert app.notes()[1:] == ["not found"]
