@@ -9,7 +9,6 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Support\Facades\Date;
 use Illuminate\Support\LazyCollection;
-use Illuminate\Support\Str;
 use JobQueue\JobInfo;
 use JobQueue\NotFound;
 use JobQueue\State;
@@ -56,8 +55,12 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function find($id)
     {
-        foreach (Str::isUuid($id) ? Queue::all($this->app) : [] as $driver) {
-            $info = $driver->native()->find($id);
+        foreach (Queue::all($this->app) as $driver) {
+            try {
+                $info = $driver->native()->find((string) $id);
+            } catch (\ValueError) {
+                break; // No job can have this id.
+            }
             if ($info?->state === State::Dead && str_starts_with($info->name, Queue::PREFIX)) {
                 return self::row($driver, $info);
             }

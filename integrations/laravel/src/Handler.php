@@ -12,14 +12,14 @@ use JobQueue\JobInfo;
 final class Handler
 {
     /**
-     * @param \Closure(Native): void $process
+     * @param \Closure(Native): mixed $process
      * @param \Closure(JobInfo, ?\Throwable): void $failed
      */
     public function __construct(private readonly \Closure $process, private readonly \Closure $failed) {}
 
-    public function __invoke(Native $job): void
+    public function __invoke(Native $job): mixed
     {
-        ($this->process)($job);
+        return ($this->process)($job);
     }
 
     public function failed(JobInfo $info, ?\Throwable $e): void

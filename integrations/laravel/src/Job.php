@@ -11,16 +11,28 @@ use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\Jobs\Job as Base;
 use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Queue\TimeoutExceededException;
+use Illuminate\Support\Carbon;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 use JobQueue\OpenTelemetry\WorkerTracing;
+use JobQueue\PayloadException;
+use JobQueue\SignalTimedOut;
 use JobQueue\UncommittedTransaction;
 
-/** A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored. */
+/**
+ * A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored.
+ * A job that a step has suspended looks released to Laravel, and ignores all three.
+ */
 final class Job extends Base implements JobContract
 {
     /** The cache key prefix of a deadline that queue:retry has renewed. A retry in the store cannot change the payload. */
     public const RETRY_UNTIL_KEY = 'jobqueue:retry-until:';
+
+    /** The field of a failed job's payload that holds the id of its dead job, if another failed-job driver records the failure too. */
+    public const DEAD_ID_FIELD = 'jobqueueDeadId';
+
+    /** @internal What handle() has returned, if this job is the child of a call(). */
+    public mixed $result = null;
 
     /** @internal Whether this object stands for the job's previous attempt, whose timeout is being reported late. */
     public bool $previousAttempt = false;
@@ -32,6 +44,7 @@ final class Job extends Base implements JobContract
     private readonly TransactionGuard $transactions;
     private bool $running = false;
     private bool $settled = false;
+    private bool $suspended = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
     private ?\Closure $postponed = null;
@@ -39,7 +52,7 @@ final class Job extends Base implements JobContract
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
 
-    public function __construct(Container $container, private readonly Queue $driver, private readonly Native $native)
+    public function __construct(Container $container, private readonly Queue $driver, private readonly Native $native, private readonly bool $inPool = false)
     {
         $this->transactions = $container->make(TransactionGuard::class);
         $this->container = $container;
@@ -52,6 +65,103 @@ final class Job extends Base implements JobContract
     public function native(): Native
     {
         return $this->native;
+    }
+
+    /**
+     * Returns the job that is running a command with the trait HasSteps.
+     *
+     * @internal
+     */
+    public static function of(object $command): self
+    {
+        $job = $command->job ?? null;
+
+        return $job instanceof self ? $job : throw new \LogicException(sprintf(
+            '%s uses steps, which need a worker of a jobqueue connection, but %s. In tests, set QUEUE_CONNECTION=jobqueue and run queue:work.',
+            $command::class,
+            $job instanceof JobContract ? "it is running on the [{$job->getConnectionName()}] connection" : 'it was called directly or lacks the trait InteractsWithQueue',
+        ));
+    }
+
+    /** @internal */
+    public static function hasSteps(mixed $command): bool
+    {
+        return (is_object($command) || (is_string($command) && class_exists($command))) && method_exists($command, 'assignJobId');
+    }
+
+    /** @internal */
+    public static function toSeconds(\DateTimeInterface|\DateInterval|int|float $duration): int|float
+    {
+        $now = Carbon::now();
+        $end = $duration instanceof \DateInterval ? $now->copy()->add($duration) : $duration;
+
+        return $end instanceof \DateTimeInterface ? max(0, $end->format('U.u') - $now->format('U.u')) : $end;
+    }
+
+    /**
+     * Returns the extension's job, prepared for a step.
+     *
+     * @internal
+     */
+    public function forSteps(): Native
+    {
+        if ($this->released || $this->deleted || $this->failed) {
+            throw new \LogicException("{$this->resolveName()} cannot begin a step after release(), delete() or fail().");
+        }
+        // The extension does not see a savepoint inside a test's transaction.
+        $transactions = $this->transactions;
+        $this->native->guardSteps(static fn(string $name) => $transactions->isOpen() && throw new \LogicException(
+            "Step [$name] cannot be used inside a database transaction, because a rollback would not undo it. Put the transaction inside the step.",
+        ));
+
+        return $this->native;
+    }
+
+    /**
+     * Describes a child of a step in the form of Native::callAll().
+     *
+     * @internal
+     */
+    public function child(string $step, mixed $job): array
+    {
+        if (is_object($job)) {
+            return $this->driver->childItem($job, $this->queue);
+        }
+
+        return is_array($job) && isset($job['queue']) ? $job : throw new \InvalidArgumentException(
+            "Step [$step]: a named job needs the option `queue`, because the workers of [$this->queue] run only Laravel's jobs.",
+        );
+    }
+
+    /** @internal Whether an earlier run has stored a step. */
+    public function hasStoredSteps(): bool
+    {
+        return collect($this->driver->native()->steps($this->native->id))->contains('kind', '!==', 'signal');
+    }
+
+    /** Whether a step has ended this run, so that the job continues later. */
+    public function isSuspended(): bool
+    {
+        return $this->suspended = $this->suspended || (! $this->settled && $this->native->isSuspended());
+    }
+
+    /**
+     * Calls the job's code, and returns normally if it was suspended, whatever it has thrown since.
+     *
+     * @internal
+     */
+    public function untilSuspended(\Closure $code): mixed
+    {
+        try {
+            return $code();
+        } catch (\Throwable $e) {
+            return $this->isSuspended() ? null : throw $e;
+        }
+    }
+
+    public function isReleased()
+    {
+        return $this->released || $this->isSuspended();
     }
 
     public function fire()
@@ -70,7 +180,7 @@ final class Job extends Base implements JobContract
         if (! $error = $this->transactions->rollBack()) {
             return;
         }
-        if ($this->released || $this->failed) {
+        if ($this->isReleased() || $this->failed) {
             report($error);
 
             return;
@@ -83,6 +193,9 @@ final class Job extends Base implements JobContract
 
     public function release($delay = 0)
     {
+        if ($this->isSuspended()) {
+            return;
+        }
         parent::release($delay);
         $release = fn() => $this->releaseInStore($this->secondsUntil($delay));
         $this->isInTransaction() ? $this->postponed ??= $release : $release();
@@ -91,6 +204,9 @@ final class Job extends Base implements JobContract
     /** Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in failed_jobs. */
     public function fail($e = null)
     {
+        if ($this->isSuspended()) {
+            return;
+        }
         if ($e instanceof TimeoutExceededException) {
             $this->endRun(); // The process is about to be killed, so the job will not end.
         } elseif ($this->isInTransaction()) {
@@ -110,11 +226,16 @@ final class Job extends Base implements JobContract
     /** Inside a transaction this takes effect with the commit, as with the database driver, or else when the job has returned. */
     public function delete()
     {
+        if ($this->isSuspended()) {
+            return;
+        }
         parent::delete();
         if ($this->isInTransaction()) {
             $this->container->make('db.transactions')->addCallback(fn() => $this->isInTransaction() || $this->delete());
-        } elseif ($this->failed && FailedJobs::isConfigured($this->container)) {
+        } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
             $this->settle(fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.'));
+        } elseif ($this->result !== null && ! $this->inPool) {
+            $this->settle($this->storeResult(...));
         } else {
             $this->settle($this->native->delete(...));
         }
@@ -154,8 +275,13 @@ final class Job extends Base implements JobContract
         return $this->native->id;
     }
 
+    /** Laravel stores this as the payload of a failed job, and queue:retry passes it to Queue::pushRaw(). */
     public function getRawBody(): string
     {
+        if ($this->failed && $this->decoded && $this->needsDeadJob()) {
+            return json_encode([self::DEAD_ID_FIELD => $this->native->id] + $this->decoded, JSON_UNESCAPED_UNICODE);
+        }
+
         return (string) $this->native->payload;
     }
 
@@ -177,13 +303,43 @@ final class Job extends Base implements JobContract
     {
         $this->running = true;
         try {
-            parent::fire();
+            $this->forgetEarlierFailure();
+            $this->untilSuspended(fn() => parent::fire());
             $this->checkTransactions();
             if ($this->deleted) {
                 $this->delete();
             }
+        } catch (SignalTimedOut $e) {
+            $this->fail($e); // The timeout is stored, so another attempt would end in the same way.
+
+            throw $e;
         } finally {
             $this->endRun();
+            $this->isSuspended() && $this->releaseInStore(0);
+        }
+    }
+
+    /** Deleting a failed job would discard its steps, or tell its parent that it has succeeded. */
+    private function needsDeadJob(): bool
+    {
+        return $this->native->flowId !== null || self::hasSteps($this->payload()['data']['commandName'] ?? null);
+    }
+
+    /** A dead job that was retried in the dashboard still has its row in failed_jobs. A retry resets `deliveries`, but not `fence`. */
+    private function forgetEarlierFailure(): void
+    {
+        if ($this->native->fence > $this->native->deliveries && $this->needsDeadJob()) {
+            $this->container->make(DuplicateFailures::class)->deleteRow((string) $this->uuid());
+        }
+    }
+
+    private function storeResult(): void
+    {
+        try {
+            $this->native->done($this->result);
+        } catch (PayloadException $e) {
+            report($e);
+            $this->native->fail($e);
         }
     }
 

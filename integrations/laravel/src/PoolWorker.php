@@ -237,12 +237,13 @@ final class PoolWorker extends Worker
         $this->awaitingJob = false;
     }
 
-    private function handleJob(NativeJob $native): void
+    /** Returns the job's result. */
+    private function handleJob(NativeJob $native): mixed
     {
         $native->onInterrupt($this->interruptJob(...));
         $this->awaitingJob = false;
         $this->preparedUntilNs = 0;
-        $this->runningJob = $job = new Job($this->app, $this->driver, $native);
+        $this->runningJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
         $this->jobsProcessed++;
         try {
             $this->raiseAfterJobPopEvent($this->connectionName, $job);
@@ -254,6 +255,8 @@ final class PoolWorker extends Worker
             $this->lastJobProcessedAt = hrtime(true) / 1e9;
             $job->abandon();
         }
+
+        return $job->result;
     }
 
     /** Kills this process without unwinding, so that no catch block, finally block or destructor commits partial work. */

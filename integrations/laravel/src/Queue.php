@@ -8,11 +8,15 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Contracts\Queue\ShouldQueue;
+use Illuminate\Queue\Attributes\Connection as ConnectionAttribute;
 use Illuminate\Queue\Attributes\Delay;
+use Illuminate\Queue\Attributes\Queue as QueueAttribute;
 use Illuminate\Queue\Queue as Base;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\DuplicateJob;
+use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
 
@@ -109,9 +113,23 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
     }
 
-    /** queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. */
+    /**
+     * queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. A job that the
+     * store has kept for its steps is retried there instead.
+     */
     public function pushRaw($payload, $queue = null, array $options = [])
     {
+        $fields = json_decode($payload, true);
+        if (($id = $fields[Job::DEAD_ID_FIELD] ?? null) && $this->native()->find($id)) {
+            try {
+                $this->retryDead($id, $fields['retryUntil'] ?? null);
+            } catch (DuplicateJob $e) {
+                return $e->id;
+            }
+
+            return $id;
+        }
+
         return $this->store(Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'onDuplicate', 'maxWait']));
     }
 
@@ -159,6 +177,61 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $job?->keepAlive();
 
         return $job ? new Job($this->container, $this, $job) : null;
+    }
+
+    /**
+     * Sends a signal, which the job receives from waitFor(). Inside a database transaction it is sent after the commit.
+     *
+     * @param string $id the result of the job's jobId()
+     * @throws NotFound the job does not exist or is done
+     */
+    public function signal(string $id, string $name, mixed $value = null): void
+    {
+        $send = fn() => $this->native()->signal($id, $name, $value);
+        $this->container->bound('db.transactions') ? $this->container['db.transactions']->addCallback($send) : $send();
+    }
+
+    /**
+     * Returns false if the job is not dead.
+     *
+     * @internal
+     * @param int|null $retryUntil the job's new deadline
+     * @throws DuplicateJob a queued job has the same unique key
+     */
+    public function retryDead(string $id, ?int $retryUntil): bool
+    {
+        if ($retryUntil) {
+            $this->container['cache.store']->put(Job::RETRY_UNTIL_KEY . $id, $retryUntil, $retryUntil - $this->currentTime() + 1);
+        }
+        try {
+            return (bool) $this->native()->retry($id);
+        } catch (NotFound) {
+            return false;
+        }
+    }
+
+    /**
+     * Describes a Laravel job as a child of a step. Its parent waits for it, so it is never dropped or debounced.
+     *
+     * @internal
+     * @return array<mixed> the name, the payload and the push options
+     */
+    public function childItem(object $job, string $parentQueue): array
+    {
+        if (! $job instanceof ShouldQueue) {
+            throw new \InvalidArgumentException($job::class . ' cannot be a child job, because it does not implement ShouldQueue.');
+        }
+        $hasRoutes = method_exists($this, 'resolveQueueFromQueueRoute'); // Laravel 13
+        $connection = $this->declared($job, ConnectionAttribute::class, 'connection')
+            ?? ($hasRoutes ? $this->resolveConnectionFromQueueRoute($job) : null) ?? $this->connectionName;
+        if (($connection = $connection->value ?? $connection->name ?? $connection) !== $this->connectionName) {
+            throw new \InvalidArgumentException($job::class . " is on the connection [$connection], but a child must be on that of its parent, [$this->connectionName].");
+        }
+        $queue = $this->declared($job, QueueAttribute::class, 'queue') ?? ($hasRoutes ? $this->resolveQueueFromQueueRoute($job) : null) ?? $parentQueue;
+        $message = $this->message($this->createPayload($job, $this->getQueue($queue)), $queue, delay: 0);
+        $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
+
+        return [$message['job'], $message['payload']] + Arr::whereNotNull(Arr::only($message, ['queue', 'delay', 'tries', 'timeout', 'group', 'priority', 'tags']));
     }
 
     public function clear($queue = null): int
@@ -242,6 +315,20 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return parent::createObjectPayload($job, $queue) + (new JobOptions($job))->payloadFields();
     }
 
+    /** The UUID becomes the job's id. It is chosen here, so that the hooks see it. */
+    protected function withCreatePayloadHooks($queue, array $payload)
+    {
+        $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
+
+        return parent::withCreatePayloadHooks($queue, is_object($job) && Job::hasSteps($job) ? ['uuid' => $job->assignJobId()] + $payload : $payload);
+    }
+
+    protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay)
+    {
+        is_object($job) && Job::hasSteps($job) && $job->assignJobId($jobId);
+        parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay);
+    }
+
     /** A store in memory cannot join a transaction. Waiting for the commit has the same result. */
     protected function shouldDispatchAfterCommit($job)
     {
@@ -274,9 +361,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     private function delayOf(mixed $job): mixed
     {
+        return $this->declared($job, Delay::class, 'delay');
+    }
+
+    /** The value of a job's property or, since Laravel 13, of its attribute. */
+    private function declared(mixed $job, string $attribute, string $property): mixed
+    {
         return is_object($job) && method_exists($this, 'getAttributeValue')
-            ? $this->getAttributeValue($job, Delay::class, 'delay')
-            : $job->delay ?? null;
+            ? $this->getAttributeValue($job, $attribute, $property)
+            : $job->$property ?? null;
     }
 
     /** @param list<array{mixed, string}> $immediate */

@@ -8,7 +8,6 @@ namespace JobQueue\Laravel;
 use Illuminate\Queue\Console\RetryCommand as Base;
 use Illuminate\Queue\Events\JobRetryRequested;
 use JobQueue\DuplicateJob;
-use JobQueue\NotFound;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
@@ -48,13 +47,8 @@ final class RetryCommand extends Base
 
             return true;
         }
-        if (isset(json_decode($row->payload)->retryUntil) && $deadline = json_decode($this->refreshRetryUntil($row->payload))->retryUntil) {
-            $this->laravel['cache.store']->put(Job::RETRY_UNTIL_KEY . $row->id, $deadline, $deadline - now()->getTimestamp() + 1);
-        }
-        try {
-            return (bool) Queue::of($this->laravel, $row->connection)->native()->retry($row->id);
-        } catch (NotFound) {
-            return false;
-        }
+        $deadline = isset(json_decode($row->payload)->retryUntil) ? json_decode($this->refreshRetryUntil($row->payload))->retryUntil : null;
+
+        return Queue::of($this->laravel, $row->connection)->retryDead($row->id, $deadline);
     }
 }

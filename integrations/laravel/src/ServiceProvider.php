@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
+use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
@@ -16,6 +17,7 @@ use Illuminate\Queue\Events\QueueResumed;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\ServiceProvider as Base;
+use JobQueue\Suspended;
 
 /** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
@@ -44,8 +46,11 @@ final class ServiceProvider extends Base
                 $event->job->thrown = $event->exception;
             }
         });
+        // A job may catch the exception that suspends it and pass it to report(), as rescue() does.
+        $this->callAfterResolving(ExceptionHandler::class, static fn($handler) => method_exists($handler, 'ignore') && $handler->ignore(Suspended::class));
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
+            $this->app->make(DuplicateFailures::class)->listen();
         }
     }
 

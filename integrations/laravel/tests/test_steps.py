@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: MIT
+"""Durable steps in Laravel jobs, with queue:work and jobqueue:work."""
+import json
+
+import pytest
+from application import DRIVER, POOL
+
+STORE = "Queue::connection()->native()"
+SAVE_ID = "file_put_contents(storage_path('id'), $job->jobId());"
+ID = "file_get_contents(storage_path('id'))"
+
+
+@pytest.fixture(params=[DRIVER, POOL])
+def app(request, make_app):
+    with make_app(request.param) as app:
+        yield app
+
+
+def reported(app):
+    return [value for kind, value in app.trace()["ledger"] if kind == "reported"]
+
+
+def work_until(app, note):
+    worker = app.start_worker()
+    app.wait_for(note)
+    worker.terminate()
+    worker.output()
+
+
+def test_suspension_is_neither_a_failure_nor_a_success(app):
+    app.php(
+        rf"""
+        use Illuminate\Queue\Middleware\{{ThrottlesExceptions, WithoutOverlapping}};
+        $body = function ($job) {{
+            record($job->step('charge', fn () => record('charged') ?? ['id' => 7]));
+            try {{
+                $job->sleep('pause', 0.05);
+                record($job->waitFor('approved', timeout: now()->addHour()));
+            }} catch (Throwable $e) {{
+                report($e);
+                $job->fail($e);
+                $job->delete();
+                $job->release(3600);
+                count({STORE}->steps($job->jobId())) === 3 && record('waiting');
+                throw new DomainException('wrapped', previous: $e);
+            }}
+        }};
+        $middleware = [new ThrottlesExceptions(1), new WithoutOverlapping('key')];
+        $job = durable('a', $body, tries: 1, maxExceptions: 1, middleware: $middleware);
+        {SAVE_ID}
+        Bus::batch([[$job, job('next')]])
+            ->then(fn () => record('batch done'))
+            ->dispatch();
+        """
+    )
+    work_until(app, "waiting")
+    assert "next 1" not in app.notes() and "batch done" not in app.notes()
+
+    app.php(f"DB::transaction(fn () => Queue::signal({ID}, 'approved', 'yes'));")
+    app.work()
+
+    notes = app.notes()
+    assert notes[-5:] == ["a 1", {"id": 7}, "yes", "next 1", "batch done"]
+    assert notes.count("charged") == 1
+    assert reported(app) == [] and app.failed_jobs() == []
+    assert not {"JobExceptionOccurred", "JobFailed", "JobReleasedAfterException"} & {*app.events()}
+
+
+def test_unique_locks_are_released_once(app):
+    app.on_boot(
+        """
+        function send(string $name, string $class) {
+            $body = fn ($job) => $job->waitFor('go');
+            dispatch($job = durable($name, $body, class: "Fixtures\\\\Durable{$class}Job", uniqueId: 1, delay: $name[0] === '+' ? 600 : null));
+            return $job->jobId();
+        }
+        """
+    )
+    ids = app.php("echo json_encode([send('a', 'Unique'), send('b', 'UniqueUntilProcessing')]);")
+    app.work()
+    size = "echo Queue::size();"
+    again = "send('+a', 'Unique'); send('+b', 'UniqueUntilProcessing');"
+    signal = "".join(f"Queue::signal('{id}', 'go');" for id in json.loads(ids))
+    assert app.php(again + size + signal) == "3"  # only the second lock is free
+
+    app.work()
+
+    assert app.php(again + size) == "2"  # the resumed job has left the new lock alone
+
+
+def test_children_return_results_and_failures(app):
+    app.php(
+        """
+        $one = durable('one', fn ($job) => $job->step('s', fn () => ['n' => 1]));
+        $two = durable('two', fn () => 2, queue: Queue::getQueue());
+        $bad = durable('bad', fn () => throw new DomainException('boom'));
+        dispatch(durable('parent', function ($job) use ($one, $two, $bad) {
+            $results = [$job->call('first', $one), $job->callAll('both', ['x' => $one, 'y' => $two])];
+            try {
+                $job->call('failing', $bad);
+            } catch (JobQueue\\ChildFailed $e) {
+                $results[] = str_contains($e->getMessage(), 'boom');
+            }
+            $job->step('announce', fn () => record('calling'));
+            $results[] = $job->call('foreign', 'label.print', ['order' => 7], queue: Queue::getQueue() . 'py');
+            record($results);
+            record('finished');
+        }));
+        """
+    )
+    worker = app.start_worker()
+    app.wait_for("calling")
+    app.php(
+        f"""
+        while (! $job = {STORE}->reserve(Queue::getQueue() . 'py')) usleep(20_000);
+        $job->done("$job->name {{$job->payload['order']}}");
+        {STORE}->reserve(Queue::getQueue() . 'py');
+        """
+    )
+    app.wait_for("finished")
+    worker.terminate()
+    worker.output()
+
+    assert app.notes()[-2] == [{"n": 1}, {"x": {"n": 1}, "y": 2}, True, "label.print 7"]
+    assert [app.notes().count(note) for note in ("one 1", "two 1", "bad 1")] == [2, 1, 1]
+    assert reported(app) == ["DomainException"]
+
+
+FLAKY = """
+    dispatch(durable('a', function ($job) {
+        $job->step('charge', fn () => record('charged'));
+        $job->step('ship', fn () => throw_unless(is_file(storage_path('gate')), new DomainException()));
+        record('shipped');
+    }, tries: 2));
+"""
+DEAD = f"echo count({STORE}->dead(Queue::getQueue()));"
+
+
+@pytest.mark.parametrize("failer", ["database-uuids", "jobqueue"])
+def test_retries_keep_the_steps(app, failer):
+    dsn = f"sqlite:{app.storage}/queue.db"
+    app.configure({"queue.failed.driver": failer, "queue.connections.tested.dsn": dsn})
+    app.php(FLAKY)
+    app.work()
+    app.artisan("queue:retry", "all")
+    app.open_gate()
+    app.work()
+
+    assert app.notes() == ["a 1", "charged", "a 2", "a failed: DomainException", "a 1", "shipped"]
+    assert app.failed_jobs() == [] and app.php(DEAD) == "0"
+
+
+def test_row_and_dead_job_are_deleted_together(pool):
+    pool.configure({"queue.connections.tested.dsn": f"sqlite:{pool.storage}/queue.db"})
+    pool.php(FLAKY)
+    pool.work()
+    pool.php(f"{STORE}->retry(queue: Queue::getQueue());")
+    pool.work()
+    assert pool.failed_jobs() == ["DomainException"]
+    assert reported(pool) == ["DomainException"] * 4
+
+    pool.artisan("queue:flush")
+
+    assert pool.php(DEAD) == "0"
+
+
+def test_misuse_and_timeouts_fail_clearly(app):
+    app.php(
+        """
+        dispatch(durable('transaction', fn ($job) => DB::transaction(fn () => $job->step('s', fn () => record('ran')))));
+        dispatch(durable('queue', fn ($job) => $job->call('c', 'label.print')));
+        dispatch(durable('timeout', fn ($job) => $job->waitFor('never', timeout: 0), tries: 3));
+        """
+    )
+    work_until(app, "timeout failed: SignalTimedOut")
+
+    assert "ran" not in app.notes() and "timeout 2" not in app.notes()
+    assert app.failed_jobs() == ["LogicException", "InvalidArgumentException", "SignalTimedOut"]
+    assert "transaction" in app.query("SELECT exception FROM failed_jobs")[0].splitlines()[0]
+
+
+def test_application_tests_advance_time_and_send_signals(make_app):
+    with make_app(DRIVER) as app:
+        app.configure({"queue.connections.tested.dsn": "memory:"})
+        app.php(
+            rf"""
+            DB::beginTransaction(); // as RefreshDatabase does
+            app()->instance('db.transactions', new Illuminate\Foundation\Testing\DatabaseTransactionsManager(['sqlite']));
+            DB::connection()->setTransactionManager(app('db.transactions'));
+            $work = fn () => Artisan::call('queue:work --stop-when-empty --sleep=0');
+            $child = durable('child', fn () => 'label');
+            $job = durable('a', function ($job) use ($child) {{
+                try {{
+                    DB::transaction(fn () => $job->sleep('nested', 1));
+                }} catch (LogicException) {{
+                    $job->step('refused', fn () => record('refused'));
+                }}
+                $job->sleep('cool-off', new DateInterval('PT1H'));
+                record([$job->waitFor('approved'), $job->call('label', $child)]);
+            }});
+            dispatch($job);
+            $work();
+            Queue::signal($job->jobId(), 'approved', true);
+            $work();
+            record('an hour later');
+            {STORE}->advanceTime(3600);
+            $work();
+            try {{
+                dispatch_sync($job);
+            }} catch (LogicException $e) {{
+                record($e->getMessage());
+            }}
+            """
+        )
+        notes = [note for note in app.notes() if note != "a 1"]
+        assert notes[:4] == ["refused", "an hour later", "child 1", [True, "label"]]
+        assert "jobqueue connection, but it is running on the [sync] connection" in notes[-1]
