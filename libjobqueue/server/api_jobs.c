@@ -90,6 +90,7 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
     jobq_info_fields(job, &(jobq_field_visitor){visit_summary_field, &filter});
     write_display_name(json, job);
     write_completion(json, job);
+    jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');
         jobq__json_string(json, "class", class_name);
@@ -213,23 +214,6 @@ static int list_jobs(jobq__request *request)
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
-/* Writes an encoded payload or result as JSON, or null if `p` is NULL. Returns NULL, or why it
- * could not be decoded; that message is valid until the next library call. */
-static const char *write_body(jobq__json *json, const char *key, int format, const void *p,
-                              size_t n)
-{
-    char *text = NULL;
-    size_t length = 0;
-
-    if (!p || jobq_payload_to_json(format, p, n, &text, &length) < 0) {
-        jobq__json_null(json, key);
-        return p ? jobq_error_message(jobq_error_last()) : NULL;
-    }
-    jobq__json_raw(json, key, text, length);
-    jobq_text_free(text);
-    return NULL;
-}
-
 static void write_context(jobq__json *json, const jobq_info *job)
 {
     const char *key, *value;
@@ -255,11 +239,11 @@ static void write_application_data(jobq__json *json, const jobq_info *job)
         jobq__json_null(json, "payload");
         error = jobq_error_message(jobq_error_last());
     } else {
-        error = write_body(json, "payload", format, body, n);
+        error = jobq__api_write_body(json, "payload", format, body, n);
     }
     jobq__json_string(json, "payload_error", error);
     body = jobq_info_result(job, &n, &format, &storage_error);
-    error = write_body(json, "result", format, body, n);
+    error = jobq__api_write_body(json, "result", format, body, n);
     jobq__json_string(json, "result_error", error ? error : storage_error);
     write_context(json, job);
 }
@@ -305,6 +289,7 @@ static int get_job(jobq__request *request)
     jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
     write_display_name(json, job);
     write_completion(json, job);
+    jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
     write_tags(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
     jobq_info_body(job, &size, NULL);
@@ -335,7 +320,7 @@ static int find_state(jobq__request *request)
     return rc;
 }
 
-static int update_dead_job(jobq__request *request, bool retries)
+static int update_dead_job(jobq__request *request, bool retries, unsigned retry_flags)
 {
     const char *id = request->segment, *verb = retries ? "retry" : "delete";
     const int state = find_state(request);
@@ -344,7 +329,7 @@ static int update_dead_job(jobq__request *request, bool retries)
 
     if (state < 0)
         return state;
-    rc = retries ? jobq_queue_retry_dead_ids(request->queue, &id, 1, /* flags */ 0, &result)
+    rc = retries ? jobq_queue_retry_dead_ids(request->queue, &id, 1, retry_flags, &result)
                  : jobq_queue_delete_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);
@@ -357,12 +342,16 @@ static int update_dead_job(jobq__request *request, bool retries)
 
 static int retry_job(jobq__request *request)
 {
-    return update_dead_job(request, /* retries */ true);
+    bool fresh = false;
+
+    if (jobq__request_bool(request, "fresh", &fresh) < 0)
+        return JOBQ_EINVAL;
+    return update_dead_job(request, /* retries */ true, fresh ? JOBQ_RETRY_FRESH : 0);
 }
 
 static int delete_job(jobq__request *request)
 {
-    return update_dead_job(request, /* retries */ false);
+    return update_dead_job(request, /* retries */ false, /* retry_flags */ 0);
 }
 
 static int cancel_job(jobq__request *request)
@@ -380,7 +369,7 @@ const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/jobs", .handle = list_jobs},
     {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
-    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true},
+    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true, .parameters = "fresh"},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .changes = true},
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .changes = true},
     {0},

@@ -58,6 +58,42 @@ test("a bulk deletion spares jobs that its confirmation did not count", async ({
     await ui.expectLoaded("No dead jobs");
 });
 
+test("a job shows its steps, takes a signal and can be retried fresh", async ({ ui, site }) => {
+    const [id] = site.push({ name: "ship", track: true, payload: { steps: true } });
+    const waiting = "Waiting for the signal approved, without a timeout.";
+    site.startWorker("default");
+    await ui.open(`jobs/${id}`);
+    await ui.expectLoaded(waiting);
+    await expect(ui.card("Steps")).toContainText("9223372036854775807");
+    await expect(ui.card("Steps")).toContainText("label.pdf");
+
+    await ui.button("Send signal").click();
+    await ui.dialog.getByLabel("Name").fill("<b>other</b>");
+    await ui.confirm("Send signal");
+    await expect(ui.card("Steps")).toContainText("<b>other</b>Unused");
+    await ui.expectAccessible("a job with steps");
+    await ui.link("View child jobs").click();
+    await expect(ui.heading()).toHaveText("print");
+    await ui.open("jobs?state=delayed");
+    await expect(ui.row("ship")).toContainText("Waiting for a signal or child jobs");
+
+    site.run(["cancel", id]);
+    await ui.open(`jobs/${id}`);
+    await ui.button("Retry fresh").click();
+    await ui.confirm("Retry fresh");
+    await expect(ui.card("Steps")).not.toContainText("Unused");
+    await ui.expectLoaded(waiting);
+
+    await ui.button("Send signal").click();
+    await expect(ui.dialog.getByLabel("Name")).toHaveValue("approved");
+    await ui.dialog.getByLabel("Value").fill("{by");
+    await ui.button("Send signal", ui.dialog).click();
+    await expect(ui.dialog).toContainText("must be JSON");
+    await ui.dialog.getByLabel("Value").fill('{"by": "ada"}');
+    await ui.confirm("Send signal");
+    await expect(ui.card("Result")).toContainText('"by": "ada"');
+});
+
 test("a job can be retried, deleted and cancelled", async ({ ui, site }) => {
     const [failing, crashing, running, waiting] = site.push(
         { name: "send", track: true, payload: { fail: "no", unless: site.repairFile, result: 42 } },

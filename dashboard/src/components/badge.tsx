@@ -15,6 +15,7 @@ const STATE_TONES: Record<string, Tone> = {
     ok: "success",
     blocked: "warning",
     paused: "warning",
+    unused: "info",
     held: "warning",
     lease_lost: "warning",
     abandoned: "warning",

@@ -1,5 +1,6 @@
 // The table of jobs, and the descriptions of a job's state that other screens also use.
 import type { ComponentChildren } from "preact";
+import { serverNow } from "../lib/api";
 import { duration, label, number } from "../lib/format";
 import { jobLink, queueLink } from "../lib/router";
 import type { JobSummary } from "../lib/types";
@@ -18,10 +19,17 @@ const BLOCKED_BY = {
     turn: "its turn",
 };
 
+/** A wait without a timeout makes the job due in ten years, which is the longest delay. */
+const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
+
+const waitsWithoutTimeout = (job: JobSummary) =>
+    job.suspensions > 0 && Date.parse(job.available_at ?? "") - serverNow() > NO_TIMEOUT_MS;
+
 /** Explains why a job is in its state. Returns null if the state needs no explanation. */
 export function explainState(job: JobSummary): ComponentChildren {
     switch (job.state) {
         case "delayed":
+            if (waitsWithoutTimeout(job)) return "Waiting for a signal or child jobs";
             return (
                 <>
                     Due <Time at={job.available_at} />

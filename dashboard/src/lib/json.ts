@@ -1,4 +1,4 @@
-// Parses the API's replies without rounding the 64-bit integers in a job's payload or result.
+// Parses the API's replies without rounding the 64-bit integers in a job's payload, result or steps.
 
 declare global {
     interface JSON {
@@ -14,6 +14,7 @@ function keepLargeInteger(_key: string, value: unknown, context?: { source?: str
 
 export function parseReply(text: string) {
     const reply = JSON.parse(text);
+    if ("steps" in reply) return { ...reply, steps: JSON.parse(text, keepLargeInteger).steps };
     if (!("payload" in reply)) return reply;
     // These two fields are only displayed. All others must remain ordinary numbers.
     const { payload, result } = JSON.parse(text, keepLargeInteger);

@@ -32,5 +32,7 @@ export type Schedule = Schemas["Schedule"];
 export type ScheduleList = Schemas["ScheduleList"];
 export type ScheduleRun = Schemas["ScheduleRun"];
 export type State = Schemas["State"];
+export type Step = Schemas["Step"];
+export type StepList = Schemas["StepList"];
 export type Worker = Schemas["Worker"];
 export type WorkerList = Schemas["WorkerList"];

@@ -1,5 +1,5 @@
-// One job: its attempts, payload, result and properties.
-import { Ban, EyeOff, RotateCcw, Trash2 } from "lucide-preact";
+// One job: its steps, attempts, payload, result and properties.
+import { Ban, EyeOff, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
 import { ActionButton, DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
@@ -8,14 +8,15 @@ import { JobProgress } from "../components/job-table";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Empty, Loaded, Notice } from "../components/states";
+import { explainWaiting, SignalDialog, StepsCard } from "../components/steps";
 import { Tags } from "../components/tags";
 import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
 import { post } from "../lib/api";
 import { plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { flowLink, link, navigate, queueLink } from "../lib/router";
-import type { Cancelled, Job } from "../lib/types";
+import { flowLink, link, navigate, queueLink, route } from "../lib/router";
+import type { Cancelled, Job, StepList } from "../lib/types";
 import { path } from "../lib/url";
 
 function DeleteDialog({ job }: { job: Job }) {
@@ -55,7 +56,30 @@ function CancelDialog({ job }: { job: Job }) {
     );
 }
 
-function Actions({ job }: { job: Job }) {
+function FreshRetryDialog({ job }: { job: Job }) {
+    async function retry() {
+        await post(path`jobs/${job.id}/retry`, { fresh: true });
+        return "Retried the job from the beginning.";
+    }
+    return (
+        <Dialog
+            title="Retry from the beginning?"
+            submitLabel="Retry fresh"
+            destructive
+            onSubmit={retry}
+        >
+            <p>
+                The steps and signals of <strong>{job.display_name}</strong> will be discarded.
+                Steps that have finished will run again.
+            </p>
+        </Dialog>
+    );
+}
+
+/** `steps` is undefined if the job has none. */
+type JobProps = { job: Job; steps?: StepList };
+
+function Actions({ job, steps }: JobProps) {
     async function retry() {
         await post(path`jobs/${job.id}/retry`);
         return "Retried the job.";
@@ -64,17 +88,31 @@ function Actions({ job }: { job: Job }) {
     if (job.state === "done") return null;
     if (job.state !== "dead") {
         return (
-            <DialogButton
-                label="Cancel job"
-                icon={Ban}
-                variant="caution"
-                dialog={<CancelDialog job={job} />}
-            />
+            <>
+                <DialogButton
+                    label="Send signal"
+                    icon={Send}
+                    dialog={<SignalDialog job={job} waiting={steps?.waiting_for} />}
+                />
+                <DialogButton
+                    label="Cancel job"
+                    icon={Ban}
+                    variant="caution"
+                    dialog={<CancelDialog job={job} />}
+                />
+            </>
         );
     }
     return (
         <>
             <ActionButton label="Retry" icon={RotateCcw} variant="primary" run={retry} />
+            {steps && (
+                <DialogButton
+                    label="Retry fresh"
+                    icon={RefreshCcw}
+                    dialog={<FreshRetryDialog job={job} />}
+                />
+            )}
             <DialogButton
                 label="Delete"
                 icon={Trash2}
@@ -141,6 +179,7 @@ function Details({ job }: { job: Job }) {
                     ["Failures", job.failures],
                     ["Crashes", job.crashes > 0 && job.crashes],
                     ["Releases", job.releases > 0 && job.releases],
+                    ["Suspensions", job.suspensions > 0 && job.suspensions],
                     ["Expired leases", job.stalls > 0 && job.stalls],
                     ["Payload size", job.payload_size > 0 && plural(job.payload_size, "byte")],
                     ["Enqueued", <Time at={job.enqueued_at} />],
@@ -163,12 +202,15 @@ function MapCard({ title, map }: { title: string; map: object | null }) {
     );
 }
 
-function Body({ job }: { job: Job }) {
+function Body({ job, steps }: JobProps) {
     return (
         <div class="with-aside">
             <div class="stack">
                 {job.cancel_requested && (
                     <Notice tone="warning">This job has been asked to stop.</Notice>
+                )}
+                {job.state === "delayed" && steps?.waiting_for && (
+                    <Notice tone="info">{explainWaiting(steps.waiting_for)}</Notice>
                 )}
                 {job.progress && (
                     <Card title="Progress">
@@ -177,6 +219,7 @@ function Body({ job }: { job: Job }) {
                         </div>
                     </Card>
                 )}
+                {steps && <StepsCard list={steps} job={job} />}
                 <Card title="Timeline">
                     <Timeline job={job} />
                 </Card>
@@ -201,6 +244,12 @@ function Body({ job }: { job: Job }) {
 export function JobScreen({ id }: { id: string }) {
     const resource = usePoll<Job>(path`jobs/${id}`, {}, 2000);
     const job = resource.data;
+    const list = usePoll<StepList>(
+        path`jobs/${id}/steps`,
+        { after: route.value.query.after },
+        2000,
+    );
+    const steps = list.data?.total ? list.data : undefined;
     return (
         <>
             <PageHeader
@@ -212,13 +261,20 @@ export function JobScreen({ id }: { id: string }) {
                 }}
                 badge={job && <StateBadge state={job.state} />}
             >
-                {job && <Actions job={job} />}
+                {job && <Actions job={job} steps={steps} />}
             </PageHeader>
             <Loaded
                 resource={resource}
                 notFound="The job may have been deleted, or have finished some time ago. The last 1,000 completed jobs of each queue are shown for 24 hours."
             >
-                {(data) => <Body job={data} />}
+                {(data) => (
+                    <>
+                        {list.error?.status !== 404 && list.error && !list.error.isOutage && (
+                            <Notice tone="danger">{list.error.message}</Notice>
+                        )}
+                        <Body job={data} steps={steps} />
+                    </>
+                )}
             </Loaded>
         </>
     );

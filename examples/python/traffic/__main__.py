@@ -77,6 +77,13 @@ def build_report(to: str = "finance@example.com") -> None:
     queue.graph(members)
 
 
+def request_refund() -> None:
+    """A job with steps. Most refunds are approved in advance, and the others wait for a visitor."""
+    refund = jobs.refund_order.push(queue, next(numbers), random.randrange(500, 30_000))
+    if random.random() < 0.7:
+        refund.signal("approved", {"by": "rules"})
+
+
 def push_for(second: int) -> None:
     load = 1 + 0.4 * math.sin(second / 110) + 0.2 * math.sin(second / 37)
     for _ in range(round(random.uniform(0, 3) * load)):
@@ -85,6 +92,7 @@ def push_for(second: int) -> None:
     queue.push_many(jobs.index_product.message(product) for product in products)
     for period, push in (
         (31, upload_video),
+        (41, request_refund),
         (47, build_report),
         (71, upload_album),
         (97, import_catalog),
@@ -99,6 +107,7 @@ def main() -> None:
     for _ in range(20):
         place_order(trouble=0.3)
     build_report(to="finance@example.invalid")
+    jobs.refund_order.push(queue, next(numbers), 4900)
     for second in itertools.count():
         # A visitor may lower a queue's capacity in the dashboard.
         with contextlib.suppress(QueueFull):

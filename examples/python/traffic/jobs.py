@@ -67,6 +67,18 @@ def render_report(extension: str) -> str:
     return f"reports/sales.{extension}"
 
 
+@task("order.refund", track=True)
+def refund_order(job: Job, order: int, cents: int) -> str:
+    """Waits for the signal "approved". A visitor can send it from the job's page."""
+    job.step("check-return", lambda: {"order": order, "condition": "unopened"})
+    job.call("notify", send_mail, "support@example.com", "refund-request")
+    job.wait_for("approved")
+    refund: str = job.step("pay", services.refund, cents)
+    job.sleep("settle", 20)
+    job.call("confirm", send_mail, "ada@example.com", "refunded")
+    return refund
+
+
 @task("rates.refresh", every=30)
 def refresh_rates() -> None:
     services.wait(0.3)
@@ -95,6 +107,7 @@ worker = Worker(
         fetch_sales,
         merge_sales,
         render_report,
+        refund_order,
         refresh_rates,
         expire_carts,
         create_backup,

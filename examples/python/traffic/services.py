@@ -38,5 +38,10 @@ def charge(card: str) -> str:
     return f"ch_{random.getrandbits(48):x}"
 
 
+def refund(cents: int) -> str:
+    wait(0.3)
+    return f"re_{cents}_{random.getrandbits(32):x}"
+
+
 def tax_rate(country: str) -> float:
     return {"DE": 0.19, "FR": 0.2, "GB": 0.2, "US": 0.0}[country]

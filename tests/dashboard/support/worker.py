@@ -4,6 +4,7 @@
     fail       raise an error with this message, unless the file named by `unless` exists
     hold       report progress with this note, and run until the job is cancelled
     crash      kill the process
+    steps      run a step and a child job, and return the value of the signal "approved"
     result     return this value
 """
 import logging
@@ -21,6 +22,10 @@ def call_service(message):
 
 def handle(job: Job, payload):
     payload = payload or {}
+    if "steps" in payload:
+        job.step("charge", lambda: {"charge": 2**63 - 1})
+        job.call("label", "print", {"result": "label.pdf"})
+        return job.wait_for("approved")
     if "fail" in payload and not os.path.exists(payload.get("unless", "")):
         call_service(payload["fail"])
     if "crash" in payload:

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: MIT
+"""The steps of a job in the JSON API: listing them, signals and fresh retries."""
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+
+import pytest
+from openapi import Api
+from serving import Server
+
+from jobqueue import Dashboard, Queue, Suspended
+
+STEPS, SIGNAL = "jobs/{id}/steps", "jobs/{id}/signal"
+
+
+@pytest.fixture
+def waiting(queue: Queue) -> str:
+    """A job that has stored two steps and waits for the signal "approved"."""
+    job_id = queue.push("ship")
+    job = queue.reserve()
+    assert job is not None
+    for _ in range(2):
+        job.step("charge", lambda: {"card": "secret"})
+    with pytest.raises(Suspended):
+        job.wait_for("approved")
+    job.release()
+    return job_id
+
+
+def test_steps_are_listed_in_pages(server: Server, waiting: str) -> None:
+    api = Api(server)
+    first = api.get(STEPS, waiting, limit=2)
+    assert [(step["name"], step["occurrence"], step["value"]) for step in first["steps"]] == [
+        ("charge", occurrence, {"card": "secret"}) for occurrence in range(2)
+    ]
+    assert first["steps"][0]["duration"] >= 0
+    assert first["total"] == 3
+    assert first["waiting_for"] == {"name": "approved", "kind": "wait", "due_at": None}
+    last = api.get(STEPS, waiting, after=first["next"])
+    assert ([step["state"] for step in last["steps"]], last["next"]) == (["suspended"], None)
+    assert api.get("jobs", state="delayed", queue="default")["jobs"][0]["suspensions"] == 1
+    assert api.request("GET", STEPS, "unknown").error == (404, "not_found")
+
+
+def test_a_signal_ends_the_wait(server: Server, queue: Queue, waiting: str) -> None:
+    api = Api(server)
+    for query in ({}, {"name": "approved", "value": "{by"}, {"name": "a\n"}):
+        assert api.request("POST", SIGNAL, waiting, **query).status == 400, query
+    assert api.request("POST", SIGNAL, "unknown", name="approved").error == (404, "not_found")
+    api.post(SIGNAL, waiting, name="other")
+    assert api.get(STEPS, waiting)["steps"][-1]["kind"] == "signal"
+    assert queue.reserve() is None
+
+    api.post(SIGNAL, waiting, name="approved", value='{"by": "é & ü"}')
+    job = queue.reserve()
+    assert job is not None
+    assert job.wait_for("approved") == {"by": "é & ü"}
+    assert job.wait_for("other") is None
+    job.release()
+
+
+@pytest.mark.parametrize("fresh, total", [(None, 3), ("true", 0)])
+def test_only_a_fresh_retry_discards_steps(
+    server: Server, queue: Queue, waiting: str, fresh: str | None, total: int
+) -> None:
+    queue.cancel(waiting)
+    Api(server).post("jobs/{id}/retry", waiting, fresh=fresh)
+    assert Api(server).get(STEPS, waiting)["total"] == total
+
+
+def test_hidden_payloads_include_the_values_of_steps_and_signals(
+    serve: Callable[..., Server], queue: Queue, waiting: str
+) -> None:
+    queue.signal(waiting, "other", "secret")
+    reply = Api(serve("--hide-payloads")).request("GET", STEPS, waiting)
+    assert reply.json["total"] == 4
+    assert "secret" not in reply.text
+
+
+@pytest.mark.parametrize("read_only, status, total", [(True, 403, 3), (False, 200, 4)])
+def test_an_embedded_dashboard_sends_signals_unless_it_is_read_only(
+    queue: Queue, waiting: str, read_only: bool, status: int, total: int
+) -> None:
+    dashboard = Dashboard(queue, read_only=read_only)
+    assert (
+        dashboard.handle("POST", f"/api/jobs/{waiting}/signal?name=a", "/jobs", "X-CSRF", "token")[
+            0
+        ]
+        == status
+    )
+    body = dashboard.handle("GET", f"/api/jobs/{waiting}/steps", "/jobs", "X-CSRF", "token")[2]
+    assert json.loads(body)["total"] == total
