@@ -1459,7 +1459,7 @@ static void test_audit_finds_inconsistencies(void **state)
          * audit_queue(). In the scripts:
          *   c         is redis.call
          *   q         is the prefix of the queue's key names
-         *   sub(109)  removes the 108-byte prefix from a record in "jobs"
+         *   sub(117)  removes the 116-byte prefix from a record in "jobs"
          *   sub(3)    removes the priority ("0:") from a value in "ids", leaving the entry id */
         const char *script, *orphans;
     } rows[] = {
@@ -1469,7 +1469,7 @@ static void test_audit_finds_inconsistencies(void **state)
          "a 1"},
         {"c('ZADD', q .. 'dead', 1, 'later')", "later 12"},
         {"c('ZADD', q .. 'delayed', 1, 'b')", "b 3"},
-        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(109))", "dead 11"},
+        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(117))", "dead 11"},
         /* index entries without jobs, and jobs without index entries */
         {"c('ZREM', q .. 'delayed', 'later')", "later 0"},
         {"c('HDEL', q .. 'jobs', 'dead')", "dead 10"},
