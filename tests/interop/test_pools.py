@@ -281,6 +281,16 @@ def test_one_stop_signal_lets_jobs_finish(site, name):
 
 
 @slow
+def test_stop_signal_after_a_pool_has_stopped_is_no_failure(site):
+    app = site.current / "app.py"
+    late = "if 'JOBQUEUE_POOL' in os.environ: os.kill(os.getpid(), 15)"
+    app.write_text(f"import atexit; atexit.register(exec, {late!r}, globals())\n{app.read_text()}")
+    site.start()
+    site.process.terminate()
+    assert site.process.wait(60) == 0, site.log()
+
+
+@slow
 def test_second_signal_interrupts_jobs(site):
     site.start()
     site.run("a", "long")

@@ -300,6 +300,15 @@ static void handle_exit(supervisor *s, process *proc, int code)
                            proc->name, (int)proc->child.pid, code);
 }
 
+/* A service manager may signal every process. A pool can then stop at this process's request before
+ * its own signal arrives. That signal kills it, because only a running worker handles signals. */
+static int exit_code(const supervisor *s, int status)
+{
+    if (s->stopping && WIFSIGNALED(status) && is_stop_signal(WTERMSIG(status)))
+        return 0;
+    return jobq__successor_exit_code(status);
+}
+
 /* Reaps every child, because as PID 1 this process also inherits the orphans of a container. */
 static void reap(supervisor *s)
 {
@@ -314,7 +323,7 @@ static void reap(supervisor *s)
             continue;
         *link = proc->next;
         watch_process(s, proc);
-        handle_exit(s, proc, jobq__successor_exit_code(status));
+        handle_exit(s, proc, exit_code(s, status));
         close(proc->child.fd);
         jobq__free(proc);
     }
