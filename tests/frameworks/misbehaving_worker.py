@@ -298,5 +298,7 @@ if MODE == "concurrent":
     worker.queue.limit("default", concurrency=1)
 if not os.path.exists("runs"):
     worker.queue.push_many((name, {"args": [label]}) for label in JOBS)
+    if {"tasks", "manual"} <= set(VARIANT):  # the pushes have joined Django's transaction
+        transaction.commit()
 processes = int(MODE != "inline")
 sys.exit(worker.run(processes=processes, tries=2, backoff=0, stop_when_empty=True, output="jobs"))
