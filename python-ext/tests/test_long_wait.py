@@ -28,7 +28,7 @@ worker.on("queue.long_wait", lambda e: record([e.queue, e.data["wait"]]))
 @contextmanager
 def busy_workers(program: Program, count: int = 1, processes: int = 1) -> Iterator[None]:
     """Runs workers with long_wait=1, and waits until each has started a job that does not end."""
-    options = {"processes": processes, "long_wait": 1, "scale_down_after": 0.2}
+    options = {"processes": processes, "long_wait": 1, "scale_down_after": 0.2, "timeout": 0}
     started = []
     try:
         for _ in range(count):
