@@ -391,6 +391,21 @@ def test_the_steps_of_another_task_do_not_make_a_failure_permanent(tester):
     assert handle.wait(0) == 1
 
 
+@pytest.mark.parametrize("concurrency", [1, 2])
+def test_a_failed_step_does_not_abandon_the_others_in_gather(program, concurrency):
+    id = program.queue.push("a")
+    run = program.run(
+        f"""
+        @on("a", async_concurrency={concurrency})
+        async def a(job, payload):
+            slow = job.astep("slow", asyncio.sleep, 0.1, "stored")
+            await asyncio.gather(slow, job.astep("broken", lambda: 1 / 0))
+        """
+    )
+    assert run.dead("a").last_error["class"] == "ZeroDivisionError"
+    assert [(step.name, step.value) for step in run.queue.steps(id)] == [("slow", "stored")]
+
+
 def test_a_step_that_waits_for_the_store_does_not_block_the_event_loop(program):
     """The handler holds the store's write lock, which only the event loop can release."""
     id = program.queue.push("a", track=True)

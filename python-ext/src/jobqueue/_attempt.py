@@ -34,6 +34,7 @@ from .errors import (
     UncommittedTransaction,
 )
 from .records import Event, JobInfo
+from .steps import has_running_steps, let_running_steps_finish
 from .tasks import Task, as_handler, split_options
 
 if TYPE_CHECKING:
@@ -320,10 +321,16 @@ class Attempt:
         try:
             if value is not None and ok:
                 ok, value = self.runner.complete(value, context)
+            if self._has_steps_to_finish():
+                self.runner.call(let_running_steps_finish, self.job)
             self.worker._restore_signal_handlers()  # one could raise in the code that follows
             self._finish_handler(ok, value)
         finally:
             del value  # avoids a reference cycle through an exception's traceback
+
+    def _has_steps_to_finish(self) -> bool:
+        """When one step in gather() raises, the handler ends while the others still run."""
+        return has_running_steps(self.job) and not self._interrupt()[0]
 
     def _entry_point(self) -> tuple[Any, ...]:
         """Returns the handler or the middleware chain, followed by its arguments."""

@@ -23,6 +23,7 @@ from ._process import sentry_scope
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception
 from ._transactions import Scope
+from .steps import let_running_steps_finish
 
 if TYPE_CHECKING:
     from .worker import Worker
@@ -91,7 +92,13 @@ class ConcurrentAttempt(Attempt):
             if error is not None:
                 self._handle_result(False, error)
                 return
-        self._finish_handler(*await self.runner.acall(self._call_middleware, 0, self.job.payload))
+        result = await self.runner.acall(self._call_middleware, 0, self.job.payload)
+        try:
+            if self._has_steps_to_finish():
+                await self.runner.acall(let_running_steps_finish, self.job)
+            self._finish_handler(*result)
+        finally:
+            del result  # avoids a reference cycle through an exception's traceback
 
     def _interrupt(self) -> tuple[int, BaseException | None]:
         return self.job._interrupt, self.interrupt_error

@@ -152,8 +152,12 @@ def _counted_as_running(job: Job) -> Iterator[None]:
         finished.set_result(None)
 
 
-async def _let_running_steps_finish(job: Job) -> None:
-    """Precedes a suspension, because the exception ends a gather() and cancels a TaskGroup."""
+def has_running_steps(job: Job) -> bool:
+    return job._run is not None and bool(_Run.of(job).running)
+
+
+async def let_running_steps_finish(job: Job) -> None:
+    """Precedes a suspension, which ends a gather() and cancels a TaskGroup, and settling."""
     while running := _Run.of(job).running:
         await asyncio.wait(running)
 
@@ -162,7 +166,7 @@ async def _await_step(job: Job, begin: Callable[[], Any], finish: Callable[[Any]
     try:
         return finish(await _in_thread(begin))
     except Suspended:
-        await _let_running_steps_finish(job)
+        await let_running_steps_finish(job)
         raise
 
 
@@ -462,7 +466,7 @@ class StepMethods:
             with _counted_as_running(self):
                 return await _astep(self, name, function, args, kwargs)
         except Suspended:
-            await _let_running_steps_finish(self)
+            await let_running_steps_finish(self)
             raise
 
     def sleep(self: Any, name: str, seconds: Seconds) -> None:
