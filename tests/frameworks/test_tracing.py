@@ -155,6 +155,14 @@ def test_a_suspended_python_job_is_no_error_and_its_child_continues_the_trace(pe
     assert (child["parent"], second["parent"]) == (first["id"], first["parent"])
 
 
+def test_a_suspended_php_job_is_no_error_and_can_pass_the_trace_to_its_child(peers):
+    peers.run("php", "push", "push", "calls")
+    peers.run("php", "work", "0")
+    first, _child, _second = spans = peers.all("process mail")
+    assert {(span["status"], span["trace"]) for span in spans} == {("UNSET", first["trace"])}
+    assert peers.all("sentry") == []
+
+
 def load_adapter_suite(framework, module):
     """Returns the helper module of the Laravel or Symfony suite, and its installed project."""
     directory = PEERS.parents[2] / "integrations" / framework / "tests"

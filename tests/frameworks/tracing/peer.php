@@ -57,6 +57,7 @@ $worker->handle('works', fn (Job $job) => $tracer->spanBuilder('query')->setAttr
 $worker->handle('throws', fn () => throw new DomainException('no stock'));
 $worker->handle('fails', fn (Job $job) => $job->fail('no stock'));
 $worker->handle('sleeps', fn () => sleep(60), timeout: 1);
+$worker->handle('calls', fn (Job $job) => $job->call('child', 'works', context: $job->context));
 $worker->handle('fatal', fn () => eval('final abstract class Invalid {}'));
 $worker->handle('tags', function (): void {
     Sentry\configureScope(fn ($scope) => $scope->setUser(['id' => 7])->setTag('tenant', 'acme'));
