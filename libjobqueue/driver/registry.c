@@ -135,7 +135,7 @@ static bool has_required_operations(const jobq_driver *d)
     const char *end = (const char *)(&d->now + 1);
 
     for (const char *p = (const char *)&d->open; p < end; p += sizeof(d->now))
-        if (p != (const char *)&d->attachments && memcmp(p, null_pointer, sizeof(d->now)) == 0)
+        if (memcmp(p, null_pointer, sizeof(d->now)) == 0)
             return false;
     return (d->execute_fenced || !(d->features & JOBQ_FEATURE_USER_STATEMENT)) &&
            (d->tx_statement || !(d->features & JOBQ_FEATURE_TX_STATEMENT));

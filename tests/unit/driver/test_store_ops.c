@@ -179,6 +179,15 @@ static int fake_kv_commit(void *store, jobq_kv_commit *commit)
     return 0;
 }
 
+/* Replies with the request's writes as the job's attachments. */
+static int fake_attachments(void *store, jobq_attachments *a)
+{
+    (void)store;
+    a->items = (jobq_kv *)a->writes;
+    a->item_count = a->write_count;
+    return 0;
+}
+
 static int fake_now(void *store, int64_t *now_ms_out)
 {
     (void)store;
@@ -222,6 +231,7 @@ static const jobq_driver fake = {
     .diagnose = fake_diagnose,
     .kv_read = fake_kv_read,
     .kv_commit = fake_kv_commit,
+    .attachments = fake_attachments,
     .now = fake_now,
 };
 
@@ -412,6 +422,9 @@ static void test_rejects_invalid_driver_tables(void **state)
 
     (void)state;
     assert_ok(jobq__driver_check(&fake));
+    bad.attachments = NULL;
+    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
+    bad = fake;
     bad.update_dead = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
     assert_error_contains("lacks a required operation");
@@ -475,6 +488,21 @@ static void test_key_outside_its_range_is_an_error(void **state)
     assert_ok(jobq__store_kv_read(&store, &read));
 }
 
+static void test_malformed_attachments_are_an_error(void **state)
+{
+    jobq_kv items[] = {{{"a", 1}, {"", 0}}, {{"b", 1}, {"", 0}}};
+    jobq_attachments a = {.queue = {"q", 1}, .id = {"id", 2}, .writes = items, .write_count = 2};
+
+    (void)state;
+    assert_ok(jobq__store_attachments(&store, &a));
+    items[0].key.p = "c";
+    assert_code(jobq__store_attachments(&store, &a), JOBQ_EPROTO);
+    assert_error_contains("not sorted");
+    items[0] = (jobq_kv){.key = {"a", 1}};
+    assert_code(jobq__store_attachments(&store, &a), JOBQ_EPROTO);
+    assert_error_contains("without a valid key or value");
+}
+
 static void test_impossible_time_is_an_error(void **state)
 {
     int64_t now_ms;
@@ -501,6 +529,7 @@ int main(void)
         cmocka_unit_test_setup(test_rejects_invalid_arguments, set_up),
         cmocka_unit_test_setup(test_conflict_without_key_owner_is_an_error, set_up),
         cmocka_unit_test_setup(test_key_outside_its_range_is_an_error, set_up),
+        cmocka_unit_test_setup(test_malformed_attachments_are_an_error, set_up),
         cmocka_unit_test_setup(test_impossible_time_is_an_error, set_up),
     };
 
