@@ -193,7 +193,7 @@ def test_without_a_failure_transport_the_last_failure_is_a_dead_job(site):
         first_example(),
         lambda text: text.replace("failure_transport: failed", "")
         .replace('echo "sending', throw + '"sending')
-        .replace('\\n";', '");'),
+        .replace('number\\n";', 'number");'),
     )
     site.shell(blocks("sh")[1])
     dead = 'echo (new JobQueue\\Queue("sqlite:var/queue.db"))->dead()[0]->lastError["message"];'
