@@ -297,6 +297,30 @@ abstract class Benchmark
         }
     }
 
+    /* ---- other libraries ------------------------------------------------------------------------- */
+
+    /* Runs a script of peers/ on an empty store, and returns the rate that it prints. */
+    protected function runPeer(string $script, string $peer, int ...$sizes): float
+    {
+        $rate = $this->execute(['env', "NODE_PATH={$this->installPeers()}", 'timeout', '600', 'node', __DIR__ . "/peers/$script",
+            $peer, strtok($this->fresh('peer'), '?'), ...array_map(strval(...), $sizes)]);
+        $this->store->drop('peer');
+        return (float) $rate;
+    }
+
+    /* Installs the packages of peers/package.json unless they are up to date, and returns their directory. */
+    private function installPeers(): string
+    {
+        [$manifest, $directory] = [__DIR__ . '/peers/package.json', "$this->build/bench-peers"];
+        if (@file_get_contents("$directory/installed.json") !== file_get_contents($manifest)) {
+            @mkdir($directory);
+            copy($manifest, "$directory/package.json");
+            $this->execute(['npm', 'install', '--prefix', $directory, '--ignore-scripts', '--no-audit', '--no-fund']);
+            copy($manifest, "$directory/installed.json");
+        }
+        return "$directory/node_modules";
+    }
+
     /* ---- strace output --------------------------------------------------------------------------- */
 
     /* Counts system calls and round trips. A round trip is a write to a TCP socket followed by a read. */

@@ -20,6 +20,7 @@ require __DIR__ . '/scheduling.php';
 require __DIR__ . '/laravel.php';
 require __DIR__ . '/store_workloads.php';
 require __DIR__ . '/orchestration.php';
+require __DIR__ . '/steps.php';
 require __DIR__ . '/dashboard_client.php';
 require __DIR__ . '/dashboard.php';
 require __DIR__ . '/compare_builds.php';
@@ -27,7 +28,7 @@ require __DIR__ . '/compare_builds.php';
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
 const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
-    'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class, 'dashboard' => Dashboard::class];
+    'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class, 'steps' => Steps::class, 'dashboard' => Dashboard::class];
 /* name => [class, driver name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
@@ -114,6 +115,13 @@ const TARGETS = [
     'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
     'chain_link' => ['one link of a chain, against push to start', 'ms', 'plain_latency', '<= ratio', 4],
     'large_batch_memory' => ['memory to create a batch of 1,000,000, against 10,000', 'MB', 'small_batch_memory', '<= ratio', 1.5],
+    'step_trips' => ['round trips per step', '', null, '<=', 1.05],
+    'step_syncs' => ['disk syncs per step', '', null, '<=', 1.05],
+    'step_rate' => ['steps of eight jobs at a time', '/s', null, null, null],
+    'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'dbos_step_rate', '>= ratio', 2],
+    'signal_latency' => ['signal to resumed handler, against push to start', 'ms', 'start_latency', '<= ratio', 3],
+    'waiting_drain' => ['drain beside 1,000,000 suspended jobs', '/s', 'none_waiting_drain', '>= ratio', 0.85],
+    'calls_for_300' => ['store calls for 300 children, against 30', '', 'calls_for_30', '<= ratio', 12],
     'large_page_overview' => ['large store against small: overview', 'ms', 'small_page_overview', '<= ratio', 3],
     'large_page_queues' => ['large store against small: list of queues', 'ms', 'small_page_queues', '<= ratio', 3],
     'large_page_queue' => ['large store against small: one queue', 'ms', 'small_page_queue', '<= ratio', 3],

@@ -35,7 +35,7 @@ final class StoreWorkloads extends Benchmark
             [$rate] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $jobs);
             $this->record('analyzed_drain', $rate);
             $this->record('against_graphile', $rate);
-            $this->recordPeer('graphile', $jobs);
+            $this->record('graphile_drain', $this->runPeer('drain.js', 'graphile', $jobs));
         }
         $this->store->setAutovacuum(true);
     }
@@ -49,7 +49,7 @@ final class StoreWorkloads extends Benchmark
             $this->record('plain_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
             $this->record('tracked_drain', $this->timeDrain($this->backlog($jobs, ['track' => true]), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
             $this->record('kept_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs, function: 'drain_and_keep')[0]);
-            $this->recordPeer('bullmq', $jobs);
+            $this->record('bullmq_drain', $this->runPeer('drain.js', 'bullmq', $jobs));
         }
     }
 
@@ -103,26 +103,5 @@ final class StoreWorkloads extends Benchmark
     {
         $this->call('push_backlog', $dsn = $this->fresh(), $jobs, json_encode($pushOptions));
         return $dsn;
-    }
-
-    private function recordPeer(string $peer, int $jobs): void
-    {
-        $rate = $this->execute(['env', "NODE_PATH={$this->installPeers()}", 'timeout', '600', 'node', __DIR__ . '/peers/drain.js',
-            $peer, strtok($this->fresh('peer'), '?'), "$jobs"]);
-        $this->record("{$peer}_drain", (float) $rate);
-        $this->store->drop('peer');
-    }
-
-    /* Installs the packages of peers/package.json unless they are up to date, and returns their directory. */
-    private function installPeers(): string
-    {
-        [$manifest, $directory] = [__DIR__ . '/peers/package.json', "$this->build/bench-peers"];
-        if (@file_get_contents("$directory/installed.json") !== file_get_contents($manifest)) {
-            @mkdir($directory);
-            copy($manifest, "$directory/package.json");
-            $this->execute(['npm', 'install', '--prefix', $directory, '--ignore-scripts', '--no-audit', '--no-fund']);
-            copy($manifest, "$directory/installed.json");
-        }
-        return "$directory/node_modules";
     }
 }

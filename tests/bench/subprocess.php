@@ -10,6 +10,7 @@ use JobQueue\{Bytes, Event, Job, Queue, Worker};
 
 require __DIR__ . '/aged.php';
 require __DIR__ . '/dashboard_client.php';
+require __DIR__ . '/steps_subprocess.php';
 
 $startedAt = hrtime(true); /* when the interpreter started this script */
 const QUEUE = 'bench';
