@@ -260,7 +260,7 @@ class Fleet:
             return False
         targets = pids if random.random() < 0.3 else [random.choice(pids[1:])]
         if random.random() < 0.5:
-            self.application.log("kill", worker=worker)
+            self.application.log("kill", worker=worker, pids=targets)
             send(targets, signal.SIGKILL)
         else:
             # A short freeze can outlast the coordinator's claim, and a long one the lease.
@@ -269,7 +269,7 @@ class Fleet:
                 if random.random() < 0.1
                 else random.uniform(0.05, 0.5)
             )
-            self.application.log("freeze", worker=worker)
+            self.application.log("freeze", worker=worker, pids=targets)
             send(targets, signal.SIGSTOP)
             self.frozen[worker] = (time.monotonic() + seconds, targets)
         return True

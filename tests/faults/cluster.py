@@ -18,14 +18,9 @@ def run(*command: object) -> str:
     ).stdout
 
 
-def redis_cluster() -> Iterator[str]:
-    """Provides the cluster's DSN, and removes the cluster afterwards."""
-    directories = [tempfile.mkdtemp() for _ in range(3)]
-    nodes = []
-    for directory in directories:
-        options = ["--owner", os.getpid(), "--", "--cluster-enabled", "yes"]
-        dsn = run(SERVER, "start", "redis", directory, *options)
-        nodes.append(dsn.strip().removeprefix("redis://"))
+def join_cluster(dsns: list[str]) -> str:
+    """Makes a cluster of these servers and returns its DSN."""
+    nodes = [dsn.strip().removeprefix("redis://") for dsn in dsns]
     run("redis-cli", "--cluster", "create", *nodes, "--cluster-yes")
     deadline = time.monotonic() + 30
     for node in nodes:
@@ -34,6 +29,13 @@ def redis_cluster() -> Iterator[str]:
         ):
             assert time.monotonic() < deadline, "the cluster did not start"
             time.sleep(0.1)
-    yield "redis-cluster://" + ",".join(nodes)
+    return "redis-cluster://" + ",".join(nodes)
+
+
+def redis_cluster() -> Iterator[str]:
+    """Provides the cluster's DSN, and removes the cluster afterwards."""
+    directories = [tempfile.mkdtemp() for _ in range(3)]
+    options = ["--owner", os.getpid(), "--", "--cluster-enabled", "yes"]
+    yield join_cluster([run(SERVER, "start", "redis", path, *options) for path in directories])
     for directory in directories:
         run(SERVER, "remove", directory)
