@@ -30,6 +30,7 @@ struct jobq__steps {
     jobq__begun_step *failed;          /* the failures that are not stored yet */
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
+    int64_t last_call_ms;              /* how long that call took */
     jobq__step_key awaited;            /* by the last write; empty if none */
 };
 
@@ -140,6 +141,11 @@ int64_t jobq__steps_now(const jobq_job *job)
     return job->steps->now_ms + (jobq__clock_mono_us() - job->steps->now_mono_us) / 1000;
 }
 
+int64_t jobq__steps_clock_lag(const jobq_job *job)
+{
+    return job->steps->last_call_ms;
+}
+
 int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name)
 {
     return jobq__error_set_subject(JOBQ_EPAYLOAD, name, strlen(name),
@@ -175,7 +181,7 @@ static int call_once(jobq_job *job, jobq_attachments *call, int64_t *lease_ms_ou
 static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments *call)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
-    int64_t lease_ms = 0;
+    int64_t lease_ms = 0, sent_us = jobq__clock_mono_us();
     int pause_ms = FIRST_RETRY_MS, rc;
 
     while ((rc = call_once(job, call, &lease_ms)) < 0) {
@@ -184,10 +190,12 @@ static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments
             return rc;
         poll(NULL, 0, pause_ms);
         pause_ms = pause_ms * 2 < MAX_RETRY_MS ? pause_ms * 2 : MAX_RETRY_MS;
+        sent_us = jobq__clock_mono_us();
     }
     jobq__error_clear();
     steps->now_ms = call->now_ms;
     steps->now_mono_us = jobq__clock_mono_us();
+    steps->last_call_ms = (steps->now_mono_us - sent_us) / 1000;
     return 0;
 }
 

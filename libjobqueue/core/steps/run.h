@@ -36,6 +36,8 @@ jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key);
  * The signal may not exist yet. */
 jobq_slice jobq__steps_next_signal(const jobq_job *job, const char *name, jobq__step_key *out);
 int64_t jobq__steps_now(const jobq_job *job); /* the store's clock */
+/* Returns by how many milliseconds jobq__steps_now can be behind, if a reply was read late. */
+int64_t jobq__steps_clock_lag(const jobq_job *job);
 
 /* One fenced write. Every part is optional. */
 typedef struct {

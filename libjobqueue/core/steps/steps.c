@@ -110,6 +110,9 @@ static int await_key(jobq_job *job, jobq__begun_step *begun, jobq_slice key, int
     jobq__step_write write = {.record = begun->is_stored ? NULL : &record, .awaited = key};
 
     record.state = JOBQ_STEP_SUSPENDED;
+    /* The wait must not end early, so it counts from the latest time that it can be now. */
+    if (duration_ms > 0)
+        record.started_at_ms += jobq__steps_clock_lag(job);
     record.due_at_ms = duration_ms < 0 ? 0 : record.started_at_ms + duration_ms;
     return jobq__steps_write(job, begun, &write);
 }
@@ -149,6 +152,8 @@ static int end_wait(jobq_job *job, jobq__begun_step *begun, jobq_slice key)
 
     record.state = stored.p ? JOBQ_STEP_DONE : JOBQ_STEP_TIMED_OUT;
     record.ended_at_ms = jobq__steps_now(job);
+    if (record.ended_at_ms < record.started_at_ms) /* see await_key */
+        record.ended_at_ms = record.started_at_ms;
     if (stored.p) {
         if (!jobq__step_record_decode(stored, &signal_record))
             return jobq__steps_unreadable(job, "signal", begun->name);

@@ -11,6 +11,7 @@
 #include <jobqueue/jobqueue.h>
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/worker.h>
+#include <poll.h>
 
 #include "core/steps/record.h"
 #include "driver/store.h"
@@ -348,6 +349,38 @@ static void test_full_store_keeps_earlier_steps(void **state)
 /* ---- suspension ------------------------------------------------------------------------------ */
 
 /* Rules S4, S6. */
+static int (*prompt_attachments)(void *store, jobq_attachments *call);
+
+static int late_attachments(void *store, jobq_attachments *call)
+{
+    const int rc = prompt_attachments(store, call);
+
+    poll(NULL, 0, 30);
+    return rc;
+}
+
+static void read_due_time(const jobq_step_info *info, void *due_at_ms)
+{
+    *(int64_t *)due_at_ms = info->due_at_ms;
+}
+
+/* The time in a reply is out of date if the process was frozen before it read the reply. */
+static void test_late_reply_does_not_shorten_a_sleep(void **state)
+{
+    jobq_driver *scripted = (jobq_driver *)(uintptr_t)jobq__store_driver(queue->store);
+    int64_t now_ms, due_at_ms = 0;
+
+    (void)state;
+    start("tries", "1");
+    prompt_attachments = scripted->attachments;
+    scripted->attachments = late_attachments;
+    assert_runs("first", "1");
+    assert_ok(jobq__store_now(queue->store, &now_ms));
+    sleep_for(HOUR_MS);
+    assert_ok(jobq_queue_steps(queue, id, read_due_time, &due_at_ms));
+    assert_true(due_at_ms >= now_ms + HOUR_MS - 3); /* each reading is rounded down */
+}
+
 static void test_sleep_uses_no_try_and_keeps_its_due_time(void **state)
 {
     (void)state;
@@ -725,6 +758,7 @@ int main(void)
         STEP_TEST(test_stale_worker_cannot_store_a_step),
         STEP_TEST(test_write_is_repeated_after_a_store_error),
         STEP_TEST(test_full_store_keeps_earlier_steps),
+        STEP_TEST(test_late_reply_does_not_shorten_a_sleep),
         STEP_TEST(test_sleep_uses_no_try_and_keeps_its_due_time),
         STEP_TEST(test_no_outcome_overrides_a_suspension),
         STEP_TEST(test_concurrent_step_ends_after_the_suspension),
