@@ -126,6 +126,11 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
         return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
                                     name);
     }
+    if (job->decided) {
+        return php_jobq_throw_logic(
+            "step \"%s\" cannot run or be stored: the job's outcome is already set (%s)", name,
+            jobq_outcome_name(job->decision));
+    }
     const php_jobq_attempt *a = attempt_of(job);
     zend_string *connection =
         php_jobq_transactions_find_open(a ? a->worker->foreign_databases : job->foreign_databases);
@@ -150,9 +155,6 @@ static php_jobq_job *require_can_begin(zval *self, const char *name)
     if (job->running_step) {
         php_jobq_throw_logic("step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
                              name, job->running_step);
-    } else if (job->decided) {
-        php_jobq_throw_logic("step \"%s\" cannot begin: the job's outcome is already set (%s)",
-                             name, jobq_outcome_name(job->decision));
     }
     return EG(exception) ? NULL : job;
 }

@@ -64,6 +64,6 @@ ValueError: a step name must be 1 to 128 bytes of UTF-8 without control characte
 ValueError: seconds must be a number of seconds, 0 or more
 LogicException: checkpoint() cannot be called after the step has ended
 an optional parameter gets no Step: 7
-LogicException: step "late" cannot begin: the job's outcome is already set (done)
+LogicException: step "late" cannot run or be stored: the job's outcome is already set (done)
 JobQueue\NotFound: job "unknown" does not exist
 JobQueue\NotFound: job "unknown" does not exist

@@ -17,6 +17,7 @@ use JobQueue\LeaseLost;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\PayloadException;
 use JobQueue\SignalTimedOut;
+use JobQueue\Suspended;
 use JobQueue\UncommittedTransaction;
 
 /**
@@ -105,14 +106,11 @@ final class Job extends Base implements JobContract
      */
     public function forSteps(): Native
     {
-        if ($this->released || $this->deleted || $this->failed) {
+        if ($this->hasOutcome()) {
             throw new \LogicException("{$this->resolveName()} cannot begin a step after release(), delete() or fail().");
         }
-        // The extension does not see a savepoint inside a test's transaction.
-        $transactions = $this->transactions;
-        $this->native->guardSteps(static fn(string $name) => $transactions->isOpen() && throw new \LogicException(
-            "Step [$name] cannot be used inside a database transaction, because a rollback would not undo it. Put the transaction inside the step.",
-        ));
+        $job = \WeakReference::create($this);
+        $this->native->guardSteps(static fn(string $name) => $job->get()?->checkCanStore($name));
 
         return $this->native;
     }
@@ -146,7 +144,7 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Calls the job's code, and returns normally if it was suspended, whatever it has thrown since.
+     * Calls the job's code, and returns normally if a step has ended the run, whatever the code has thrown since a suspension.
      *
      * @internal
      */
@@ -155,7 +153,7 @@ final class Job extends Base implements JobContract
         try {
             return $code();
         } catch (\Throwable $e) {
-            return $this->isSuspended() ? null : throw $e;
+            return $this->isSuspended() || ($e instanceof Suspended && $this->hasOutcome()) ? null : throw $e;
         }
     }
 
@@ -316,6 +314,24 @@ final class Job extends Base implements JobContract
         } finally {
             $this->endRun();
             $this->isSuspended() && $this->releaseInStore(0);
+        }
+    }
+
+    private function hasOutcome(): bool
+    {
+        return $this->released || $this->deleted || $this->failed;
+    }
+
+    private function checkCanStore(string $step): void
+    {
+        if ($this->hasOutcome()) {
+            throw new Suspended("Step [$step] has called release(), delete() or fail(), which ends this run. Let this exception pass.");
+        }
+        // The extension does not see a savepoint inside a test's transaction.
+        if ($this->transactions->isOpen()) {
+            throw new \LogicException(
+                "Step [$step] cannot be used inside a database transaction, because a rollback would not undo it. Put the transaction inside the step.",
+            );
         }
     }
 

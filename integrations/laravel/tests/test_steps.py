@@ -66,6 +66,26 @@ def test_suspension_is_neither_a_failure_nor_a_success(app):
     assert not {"JobExceptionOccurred", "JobFailed", "JobReleasedAfterException"} & {*app.events()}
 
 
+def test_step_that_releases_or_fails_its_job_runs_again(app):
+    app.php(
+        """
+        dispatch(durable('a', tries: 2, body: fn ($job) => record($job->step('charge', fn () => match (true) {
+            Cache::add('released', true, 600) => $job->release(),
+            Cache::add('failed', true, 600) => $job->fail('declined'),
+            default => 'charged',
+        }))));
+        """
+    )
+    app.work()
+    assert len(app.failed_jobs()) == 1
+
+    app.artisan("queue:retry", "all")
+    app.work()
+
+    assert app.notes()[-1] == "charged" and None not in app.notes()
+    assert reported(app) == [] and app.failed_jobs() == []
+
+
 def test_unique_locks_are_released_once(app):
     app.on_boot(
         """
