@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: eb3d699ee020b7aedc1b499df97b51abbf80a8e8 */
+ * Stub hash: 6c1d40a5247273e9b839ef2d62e292f49d2d6e99 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

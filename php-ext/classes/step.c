@@ -299,6 +299,12 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
 
 /* ---- sleep() and waitFor() ------------------------------------------------------------------- */
 
+/* Every run computes `deadline - time()` again, so it is negative once the deadline has passed. */
+static zend_result read_duration(double seconds, const char *name, int64_t *ms_out)
+{
+    return php_jobq_seconds(seconds < 0 ? 0 : seconds, name, ms_out);
+}
+
 ZEND_METHOD(JobQueue_Job, sleep)
 {
     char *name;
@@ -311,7 +317,7 @@ ZEND_METHOD(JobQueue_Job, sleep)
         Z_PARAM_DOUBLE(seconds)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_can_begin(ZEND_THIS, name);
-    if (job && php_jobq_seconds(seconds, "seconds", &ms) == SUCCESS) {
+    if (job && read_duration(seconds, "seconds", &ms) == SUCCESS) {
         check(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
     }
 }
@@ -330,7 +336,7 @@ ZEND_METHOD(JobQueue_Job, waitFor)
         Z_PARAM_DOUBLE_OR_NULL(timeout, timeout_is_null)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_can_begin(ZEND_THIS, name);
-    if (!job || (!timeout_is_null && php_jobq_seconds(timeout, "timeout", &ms) == FAILURE) ||
+    if (!job || (!timeout_is_null && read_duration(timeout, "timeout", &ms) == FAILURE) ||
         check(job, name, jobq_job_wait_for(job->job, name, ms, &step), &step) == FAILURE) {
         RETURN_THROWS();
     }
@@ -381,6 +387,18 @@ static void collect_outcomes(const php_jobq_job *job, const char *name, HashTabl
         throw_child_failed(name, first_failed, results, &errors);
     }
     zval_ptr_dtor(&errors);
+}
+
+static int compare_keys(Bucket *a, Bucket *b)
+{
+    if (a->key && b->key) {
+        return zend_binary_strcmp(ZSTR_VAL(a->key), ZSTR_LEN(a->key), ZSTR_VAL(b->key),
+                                  ZSTR_LEN(b->key));
+    }
+    if (a->key || b->key) {
+        return a->key ? 1 : -1;
+    }
+    return ((zend_long)a->h > (zend_long)b->h) - ((zend_long)a->h < (zend_long)b->h);
 }
 
 /* `items` are as in Queue::batch(), and `results` is an empty array. */
@@ -454,7 +472,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
 {
     char *name;
     size_t n;
-    zval *jobs, items;
+    zval *jobs, items, results;
     ZEND_PARSE_PARAMETERS_START(2, 2)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ITERABLE(jobs)
@@ -465,10 +483,17 @@ ZEND_METHOD(JobQueue_Job, callAll)
         array_init(&items);
         spl_iterator_apply(jobs, collect_item, Z_ARRVAL(items));
     }
-    array_init(return_value);
+    /* The library matches children by position, and a query may return its rows in any order. */
+    HashTable *sorted = zend_array_dup(Z_ARRVAL(items));
+    zend_hash_sort(sorted, compare_keys, /* renumber */ false);
+    array_init(&results);
     if (!EG(exception)) {
-        call_children(ZEND_THIS, name, Z_ARRVAL(items), return_value);
+        call_children(ZEND_THIS, name, sorted, &results);
     }
+    RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* for the order of the keys */
+    zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);
+    zval_ptr_dtor(&results);
+    zend_array_destroy(sorted);
     zval_ptr_dtor(&items);
 }
 

@@ -575,7 +575,7 @@ final class Job
     /**
      * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
      * keys of $jobs. If ChildFailed fails this attempt, the next attempt repeats only the failed children.
-     * The items are as in Queue::batch(), and must have the same order in every run.
+     * The items are as in Queue::batch(). They are pushed in the order of their keys, which must be the same in every run.
      *
      * @template TKey of array-key
      * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs

@@ -39,7 +39,7 @@ print_exception(fn () => $job->step('outer', fn () => $job->sleep('inner', 1)));
 print_exception(fn () => $job->step('closure', fn () => ['f' => fn () => 1]));
 print_exception(fn () => $job->step('large', fn () => str_repeat('x', 9 << 20)));
 print_exception(fn () => $job->step('', fn () => 1));
-print_exception(fn () => $job->sleep('negative', -1));
+print_exception(fn () => $job->sleep('not a number', NAN));
 $job->step('escapes', function ($step) use (&$escaped) {
     $escaped = $step;
 });

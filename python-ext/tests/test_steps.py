@@ -238,7 +238,7 @@ def mistyped() -> int:
         (lambda job: job.step("a", lambda: object()), PayloadError, "result"),
         (lambda job: job.step("a", lambda: "x" * 2**21), PayloadError, '"a"'),
         (lambda job: job.step("a", asyncio.sleep, 0), TypeError, "await astep"),
-        (lambda job: job.sleep("a", -1), ValueError, "seconds"),
+        (lambda job: job.sleep("a", float("nan")), ValueError, "seconds"),
         (lambda job: job.call("a", print), TypeError, "expected a jobqueue task or a job name"),
         (lambda job: job.call_all("a", "price"), TypeError, "expected a list or dict"),
     ],
@@ -248,6 +248,33 @@ def test_misuse_is_a_clear_error_and_keeps_earlier_steps(tester, handler, error,
     with pytest.raises(error, match=message):
         tester.run_pending()
     assert [step.name for step in tester.queue.steps(handle)] == ["first"]
+
+
+@pytest.mark.parametrize("duration", [float, lambda seconds: timedelta(seconds=seconds)])
+def test_later_run_may_compute_a_negative_duration(tester, duration):
+    def until_deadline(job):
+        answer = job.wait_for("answer", duration(30 - now))
+        job.sleep("until the deadline", duration(60 - now))
+        return answer
+
+    now = 0
+    handle = start(tester, until_deadline)
+    handle.signal("answer", "yes")
+    tester.run_pending()
+    tester.advance(now := 61)
+    tester.run_pending()
+    assert handle.wait(0) == "yes"
+
+
+def test_keyed_children_may_change_their_order(tester):
+    def compare(job):
+        order = [100, 300, 200] if job.deliveries == 1 else [300, 200, 100]
+        prices = job.call_all("prices", {cents: price.message(cents) for cents in order})
+        return [[cents, str(value)] for cents, value in prices.items()]
+
+    handle = start(tester, compare)
+    tester.run_pending()
+    assert handle.wait(0) == [[300, "3"], [200, "2"], [100, "1"]]
 
 
 @pytest.mark.parametrize("where", ["step", "sleep", "function", "checkpoint"])

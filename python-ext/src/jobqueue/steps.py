@@ -13,6 +13,7 @@ import typing
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from datetime import timedelta
 from typing import (
     Any,
     Concatenate,
@@ -330,8 +331,15 @@ async def _astep(job: Job, name: str, function: Any, args: Any, kwargs: Any) -> 
 _Parts = tuple[Callable[[], Any], Callable[[Any], Any]]
 
 
+def _not_negative(duration: Any) -> Any:
+    """Every run computes `deadline - now` again, so it is negative once the deadline has passed."""
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    return 0 if isinstance(seconds, (int, float)) and seconds < 0 else duration
+
+
 def _sleep(job: Job, name: str, seconds: Seconds) -> _Parts:
-    return _prepare(job, name, job._sleep, seconds), functools.partial(_unless_suspended, name)
+    begin = _prepare(job, name, job._sleep, _not_negative(seconds))
+    return begin, functools.partial(_unless_suspended, name)
 
 
 def _wait_for(job: Job, name: str, timeout: Seconds | None, annotation: Any) -> _Parts:
@@ -343,7 +351,7 @@ def _wait_for(job: Job, name: str, timeout: Seconds | None, annotation: Any) -> 
             raise SignalTimedOut(f'the signal "{name}" did not arrive in time')
         return conversion.decode(outcome.value)
 
-    return _prepare(job, name, job._wait_for, timeout), finish
+    return _prepare(job, name, job._wait_for, _not_negative(timeout)), finish
 
 
 def _child(target: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -368,6 +376,11 @@ def _call(job: Job, name: str, children: Any) -> _Parts:
         for key, child in (children.items() if is_mapping else enumerate(children))
     }
 
+    # The library matches children by position, and a query may return its rows in any order.
+    keys = list(messages)
+    with suppress(TypeError):  # keys that cannot be compared keep their order
+        messages = {key: messages[key] for key in sorted(keys)}
+
     def finish(reply: Any) -> Any:
         outcome = _unless_suspended(name, reply[0])
         results, errors = {}, {}
@@ -387,7 +400,7 @@ def _call(job: Job, name: str, children: Any) -> _Parts:
             error.id, error.reason = outcome.child_id, outcome.error_class
             error.results, error.errors = results, errors
             raise error
-        return results if is_mapping else list(results.values())
+        return {key: results[key] for key in keys} if is_mapping else list(results.values())
 
     prepared = tuple(map(_Run.of(job).prepare_child, messages.values()))
     return _prepare(job, name, job._call, prepared), finish
