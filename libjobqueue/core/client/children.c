@@ -10,6 +10,7 @@
 #include "core/client/flow.h"
 #include "core/coordinator/round.h"
 #include "core/flows/parent.h"
+#include "core/limits/rules.h"
 #include "core/txn/index.h"
 #include "core/txn/outbox.h"
 #include "util/str.h"
@@ -28,6 +29,12 @@ typedef struct chunk_queue {
     jobq_slice name;
     int64_t count;
 } chunk_queue;
+
+typedef struct {
+    jobq__event_list events;
+    chunk_queue *queues;
+    jobq_slice held_group; /* the parent's ordered group; empty if none, absent until it is read */
+} chunk;
 
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push)
@@ -68,9 +75,44 @@ static void count_child(jobq__txn *txn, chunk_queue **list, jobq_slice name)
         (*list)->count++;
 }
 
+static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
+{
+    jobq_slice held = jobq__slice_text("");
+    jobq_batch found = {0};
+    const int rc =
+        jobq__store_find(txn->store, parent->queue, jobq__slice_text(parent->id), &found);
+    jobq__shared_rules shared;
+    jobq__rule rule;
+
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        jobq__txn_fail(txn, rc);
+    if (rc >= 0 && found.first && found.first->group.n > 0) {
+        const jobq_slice group = jobq__txn_copy(txn, found.first->group);
+
+        if (jobq__shared_rules_load(txn, &shared) &&
+            jobq__rule_for_group(txn, &shared, group, &rule) && rule.ordered == JOBQ__ORDERED_YES)
+            held = group;
+    }
+    jobq__batch_free(&found);
+    return held;
+}
+
+/* A suspended job keeps the slot of an ordered group, so a child in that group would never run. */
+static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group, chunk *current)
+{
+    if (!current->held_group.p)
+        current->held_group = read_held_group(txn, parent);
+    if (!txn->error && jobq__slice_equal(group, current->held_group))
+        jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
+                                            "job \"%s\" cannot call a child in its own ordered "
+                                            "group \"%.*s\", because each would wait for the "
+                                            "other; give the child another group or none",
+                                            parent->id, (int)group.n, (const char *)group.p));
+}
+
 /* Pushes the next child, or adds the event that takes it to its queue. Returns its size. */
 static size_t add_child(jobq__txn *txn, const jobq__children *children, size_t index,
-                        jobq__event_list *events, chunk_queue **queues)
+                        chunk *current)
 {
     jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_PUSH};
     jobq_push push = {0};
@@ -83,35 +125,36 @@ static size_t add_child(jobq__txn *txn, const jobq__children *children, size_t i
         return 0;
     in = jobq__decoder_of(event.data); /* a copy, because the message may be used again */
     jobq__decode_push(&in, &push);
-    count_child(txn, queues, push.queue);
+    count_child(txn, &current->queues, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
+        if (push.group.n > 0)
+            check_group(txn, children->parent, push.group, current);
         push.ignore_capacity = true; /* the chunk as a whole is checked */
         jobq__txn_push(txn, &push);
     } else {
         event.to = push.queue;
-        jobq__flow_event_encode(&events->events, &event);
-        events->count++;
+        jobq__flow_event_encode(&current->events.events, &event);
+        current->events.count++;
     }
     return event.data.n;
 }
 
 static void add_chunk(jobq__txn *txn, creator *self, jobq__flow_summary *summary)
 {
-    jobq__event_list events = {0};
-    chunk_queue *queues = NULL;
+    chunk current = {0};
     size_t bytes = 0;
 
     for (size_t n = 0; n < JOBQ_PUSH_CHUNK && bytes < JOBQ_PUSH_CHUNK_BYTES && !txn->error &&
                        summary->started < summary->created;
          n++)
-        bytes += add_child(txn, self->children, (size_t)summary->started++, &events, &queues);
-    for (; queues && !txn->error; queues = queues->next) {
+        bytes += add_child(txn, self->children, (size_t)summary->started++, &current);
+    for (const chunk_queue *queues = current.queues; queues && !txn->error; queues = queues->next) {
         jobq__txn_fail(txn, jobq__capacity_check(txn->store, queues->name, queues->count));
         jobq__flow_note_queue(txn, summary, queues->name);
     }
-    self->has_events = events.count > 0;
-    jobq__event_list_append(&events, txn);
-    jobq__buf_free(&events.events);
+    self->has_events = current.events.count > 0;
+    jobq__event_list_append(&current.events, txn);
+    jobq__buf_free(&current.events.events);
 }
 
 static void store_chunk(jobq__txn *txn, void *user_data)

@@ -16,6 +16,7 @@
 #include "core/flows/parent.h"
 #include "core/queue.h"
 #include "driver/store.h"
+#include "limit_options.h"
 #include "util/error.h"
 
 enum { MAX_CHILDREN = 1200, MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
@@ -545,6 +546,32 @@ static void test_limits_neither_drop_a_child_nor_block_it_behind_its_parent(void
     done(resume(JOBQ_STEP_DONE));
 }
 
+static void test_child_cannot_join_the_ordered_group_of_its_parent(void **state)
+{
+    jobq_message *parent = message("parent");
+    jobq_job *job;
+
+    (void)state;
+    assert_ok(try_limit(queue, "default", "*", "ordered=true"));
+    set(parent, "id", "p");
+    set(parent, "group", "g");
+    assert_ok(jobq_queue_push(queue, parent));
+    jobq_message_free(parent);
+    add("x", 2);
+    set(messages[0], "group", "other");
+    set(messages[1], "group", "g");
+    job = reserve("default");
+    assert_error(call(job), JOBQ_EINVAL, "its own ordered group \"g\"");
+    die(job);
+
+    assert_ok(try_limit(queue, "default", "g", "ordered=false"));
+    retry("p", /* flags */ 0);
+    suspend(reserve("default"));
+    run_child(reserve("default"));
+    run_child(reserve("default"));
+    done(resume(JOBQ_STEP_DONE));
+}
+
 /* Rule S14. */
 static void test_results_that_are_too_large_fail_the_call_but_do_not_run_again(void **state)
 {
@@ -697,6 +724,7 @@ int main(void)
         TEST(test_failure_is_kept_once_the_parent_has_continued),
         TEST(test_every_end_of_a_child_wakes_the_parent),
         TEST(test_limits_neither_drop_a_child_nor_block_it_behind_its_parent),
+        TEST(test_child_cannot_join_the_ordered_group_of_its_parent),
         TEST(test_results_that_are_too_large_fail_the_call_but_do_not_run_again),
         TEST(test_invalid_call_pushes_nothing),
         TEST(test_child_can_call_children),
