@@ -217,9 +217,10 @@ def test_restart_without_the_option_stops_the_worker(site, language):
 
 def test_selected_restart_happens_once(site):
     site.start("--name=shop")
-    for _ in range(2):
+    for count in (1, 2):
         site.deploy()
         site.queue.restart_workers(name="shop")
+        site.wait_for_log("Restarting", count)  # a worker may take a moment to read the request
         site.run("short")
     site.finish()
     assert site.log().count("Restarting") == 2
