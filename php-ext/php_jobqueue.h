@@ -67,7 +67,7 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
     *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted,
     *php_jobq_ce_suspended, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
-    *php_jobq_ce_child_failed;
+    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);

@@ -135,6 +135,11 @@ final class Suspended extends \Error
 {
 }
 
+/** A step's result or cursor cannot be stored. A retry would only repeat the step's effects. The cause is the previous exception. */
+final class InvalidStepValue extends QueueException implements NotRetryable
+{
+}
+
 /** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
 final class SignalTimedOut extends QueueException implements NotRetryable
 {

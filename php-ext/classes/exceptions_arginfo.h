@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: b8fa7d28e11750b1353055b3523346cd8342b4a6 */
+ * Stub hash: 9111282e2c8b37d5f39815fe7cc2de75e54fbad3 */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
@@ -114,6 +114,11 @@ static const zend_function_entry class_JobQueue_RetryAfter_methods[] = {
 
 
 static const zend_function_entry class_JobQueue_Suspended_methods[] = {
+	ZEND_FE_END
+};
+
+
+static const zend_function_entry class_JobQueue_InvalidStepValue_methods[] = {
 	ZEND_FE_END
 };
 
@@ -434,6 +439,18 @@ static zend_class_entry *register_class_JobQueue_Suspended(zend_class_entry *cla
 	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "Suspended", class_JobQueue_Suspended_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_Error);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
+
+	return class_entry;
+}
+
+static zend_class_entry *register_class_JobQueue_InvalidStepValue(zend_class_entry *class_entry_JobQueue_QueueException, zend_class_entry *class_entry_JobQueue_NotRetryable)
+{
+	zend_class_entry ce, *class_entry;
+
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "InvalidStepValue", class_JobQueue_InvalidStepValue_methods);
+	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
+	class_entry->ce_flags |= ZEND_ACC_FINAL;
+	zend_class_implements(class_entry, 1, class_entry_JobQueue_NotRetryable);
 
 	return class_entry;
 }

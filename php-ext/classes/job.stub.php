@@ -162,7 +162,8 @@ final class Job
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
      * @throws Suspended the worker is stopping
-     * @throws PayloadException the result cannot be stored, or the job has too many steps
+     * @throws InvalidStepValue the result cannot be stored
+     * @throws PayloadException the job has too many steps
      */
     public function step(string $name, callable $function): mixed {}
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 6c1d40a5247273e9b839ef2d62e292f49d2d6e99 */
+ * Stub hash: ca81f7e7b7e5d3f019f54c103425219344b90026 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

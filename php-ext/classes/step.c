@@ -183,14 +183,17 @@ ZEND_METHOD(JobQueue_Job, guardSteps)
 
 /* ---- step() and checkpoint() ----------------------------------------------------------------- */
 
-static void add_step_to_message(zend_object *exception, const char *name)
+/* Wraps a PayloadException, so that the job is not retried. Other exceptions pass. */
+static void reject_value(const char *name)
 {
     zval rv;
-    const zval *cause = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
-    zend_string *message = zend_strpprintf(0, "step \"%s\": %s", name, Z_STRVAL_P(cause));
-    zend_update_property_str(zend_get_exception_base(exception), exception, ZEND_STRL("message"),
-                             message);
-    zend_string_release(message);
+    if (EG(exception)->ce == php_jobq_ce_payload_error) {
+        const zval *cause = php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv);
+        zend_throw_exception_ex(php_jobq_ce_invalid_step_value, 0,
+                                "step \"%s\" ran, but its value cannot be stored: %s", name,
+                                Z_STRVAL_P(cause));
+        php_jobq_set_error_code(EG(exception), "invalid_step_value");
+    }
 }
 
 /* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. */
@@ -204,12 +207,14 @@ static zend_result store(step_object *self, zval *value,
     }
     jobq_writer *w = encode(value, &encoded);
     if (!w) {
-        add_step_to_message(EG(exception), job->running_step);
+        reject_value(job->running_step);
         return FAILURE;
     }
     const int rc = write(job->job, &self->step, encoded);
     if (check(job, job->running_step, rc, &self->step) == SUCCESS) {
         decode(job, encoded, out);
+    } else {
+        reject_value(job->running_step);
     }
     jobq_writer_free(w);
     return EG(exception) ? FAILURE : SUCCESS;

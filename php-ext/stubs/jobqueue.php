@@ -297,6 +297,11 @@ final class Suspended extends \Error
 {
 }
 
+/** A step's result or cursor cannot be stored. A retry would only repeat the step's effects. The cause is the previous exception. */
+final class InvalidStepValue extends QueueException implements NotRetryable
+{
+}
+
 /** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
 final class SignalTimedOut extends QueueException implements NotRetryable
 {
@@ -522,7 +527,8 @@ final class Job
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
      * @throws Suspended the worker is stopping
-     * @throws PayloadException the result cannot be stored, or the job has too many steps
+     * @throws InvalidStepValue the result cannot be stored
+     * @throws PayloadException the job has too many steps
      */
     public function step(string $name, callable $function): mixed {}
 

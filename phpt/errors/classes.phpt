@@ -6,7 +6,7 @@ jobqueue
 <?php
 require __DIR__ . '/../_util/util.inc';
 
-foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter', 'UncommittedTransaction', 'SignalTimedOut', 'StepFailed', 'ChildFailed'] as $name) {
+foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter', 'UncommittedTransaction', 'SignalTimedOut', 'StepFailed', 'ChildFailed', 'InvalidStepValue'] as $name) {
     $class = "JobQueue\\$name";
     echo $name, ' ', is_subclass_of($class, JobQueue\QueueException::class) && is_subclass_of($class, RuntimeException::class)
         && is_subclass_of($class, JobQueue\ExceptionInterface::class) ? 'ok' : 'no', "\n";
@@ -56,6 +56,7 @@ UncommittedTransaction ok
 SignalTimedOut ok
 StepFailed ok
 ChildFailed ok
+InvalidStepValue ok
 seconds: 2.5
 message: "later"
 previous message: "why"

@@ -58,8 +58,8 @@ Declined: declined 1
 class of an anonymous exception: "StepFailed for Exception@anonymous"
 -- misuse
 LogicException: step "inner" cannot begin inside step "outer"; steps cannot be nested
-JobQueue\PayloadException: step "closure": payload.f: cannot serialize a Closure
-JobQueue\PayloadException: the value of step "large" has 9437189 bytes, max_payload allows 1048576
+JobQueue\InvalidStepValue: step "closure" ran, but its value cannot be stored: payload.f: cannot serialize a Closure
+JobQueue\InvalidStepValue: step "large" ran, but its value cannot be stored: the value of step "large" has 9437189 bytes, max_payload allows 1048576
 ValueError: a step name must be 1 to 128 bytes of UTF-8 without control characters, got ""
 ValueError: seconds must be a number of seconds, 0 or more
 LogicException: checkpoint() cannot be called after the step has ended

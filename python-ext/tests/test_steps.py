@@ -250,6 +250,14 @@ def test_misuse_is_a_clear_error_and_keeps_earlier_steps(tester, handler, error,
     assert [step.name for step in tester.queue.steps(handle)] == ["first"]
 
 
+@pytest.mark.parametrize("value", [object(), "x" * 2**21], ids=["type", "size"])
+def test_step_whose_result_cannot_be_stored_is_not_retried(tester, value):
+    handle = start(tester, lambda job: job.step("mail", lambda: value))
+    with pytest.raises(PayloadError, match='the step "mail" ran'):
+        tester.run_pending()
+    assert tester.queue.find(handle).reason == "not_retryable"
+
+
 @pytest.mark.parametrize("duration", [float, lambda seconds: timedelta(seconds=seconds)])
 def test_later_run_may_compute_a_negative_duration(tester, duration):
     def until_deadline(job):

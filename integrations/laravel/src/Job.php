@@ -12,6 +12,7 @@ use Illuminate\Queue\Jobs\Job as Base;
 use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Support\Carbon;
+use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 use JobQueue\OpenTelemetry\WorkerTracing;
@@ -307,8 +308,8 @@ final class Job extends Base implements JobContract
             if ($this->deleted) {
                 $this->delete();
             }
-        } catch (SignalTimedOut $e) {
-            $this->fail($e); // The timeout is stored, so another attempt would end in the same way.
+        } catch (SignalTimedOut|InvalidStepValue $e) {
+            $this->fail($e); // Another attempt would end in the same way.
 
             throw $e;
         } finally {

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\InvalidStepValue;
 use JobQueue\Job;
 use JobQueue\NotFound;
 use JobQueue\Step;
@@ -13,6 +14,7 @@ use JobQueue\Symfony\Steps\StepMiddleware;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\LogicException;
+use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Stamp\BusNameStamp;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
@@ -52,6 +54,8 @@ final class Steps
         [$outer, $this->current->step] = [$this->current->step, $name];
         try {
             return $this->job()->step($name, $function);
+        } catch (InvalidStepValue $e) {
+            throw new UnrecoverableMessageHandlingException($e->getMessage(), previous: $e);
         } finally {
             $this->current->step = $outer;
         }

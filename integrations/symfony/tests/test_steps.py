@@ -123,6 +123,7 @@ def test_misuse_fails_with_a_clear_error(make_app):
         f"{message(CHARGE)}, new Stamp\\BusNameStamp('transactional')": "without the middleware doctrine_transaction",
         message("$this->steps->sleep('a', 0)", CHARGE): "only one handler of a message",
         message(deferred): 'Step "mail" cannot dispatch App\\Run with DispatchAfterCurrentBusStamp',
+        message("$this->steps->step('file', fn () => STDIN)"): 'step "file" ran, but its value',
         child("sync"): 'is routed to "sync"',
         child("plain"): "with the same store as its parent",
     }

@@ -150,6 +150,12 @@ class SignalTimedOut(QueueError, TimeoutError, NotRetryable):
     error_code = "signal_timed_out"
 
 
+class InvalidStepValue(PayloadError, NotRetryable):
+    """A step's result or cursor cannot be stored. A retry would only repeat the step's effects."""
+
+    error_code = "invalid_step_value"
+
+
 class StepFailed(QueueError):
     """Stands for the stored exception of a step if its class cannot be instantiated."""
 

@@ -33,7 +33,15 @@ from ._callbacks import await_result, check_result, is_awaitable
 from ._core import Job
 from ._reporting import class_name, message_of
 from ._transactions import current_scope
-from .errors import ChildFailed, SignalTimedOut, StepFailed, Suspended, UncommittedTransaction
+from .errors import (
+    ChildFailed,
+    InvalidStepValue,
+    PayloadError,
+    SignalTimedOut,
+    StepFailed,
+    Suspended,
+    UncommittedTransaction,
+)
 from .queue import Member, Seconds
 from .tasks import Task, TaskMessage
 
@@ -263,10 +271,10 @@ class Step(Generic[C]):
 
     def _prepare_checkpoint(self, cursor: C) -> Callable[[], None]:
         _check_no_transaction(self.name, "cannot store a checkpoint")
-        stored = self._cursor.encode(cursor)
+        store = self._prepare_store(self._job._step_checkpoint, self._cursor, cursor)
 
         def call() -> None:
-            _unless_suspended(self.name, self._job._step_checkpoint(self._handle, stored))
+            store()
             self.cursor = cursor
 
         return call
@@ -296,8 +304,25 @@ class Step(Generic[C]):
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
         _check_no_transaction(self.name, "cannot store its result")
-        stored = self._result.encode(result)
-        return lambda: _unless_suspended(self.name, self._job._step_done(self._handle, stored))
+        return self._prepare_store(self._job._step_done, self._result, result)
+
+    def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
+        with self._rejecting_value():
+            stored = conversion.encode(value)
+
+        def store() -> _Outcome:
+            with self._rejecting_value():
+                return _unless_suspended(self.name, write(self._handle, stored))
+
+        return store
+
+    @contextmanager
+    def _rejecting_value(self) -> Iterator[None]:
+        try:
+            yield
+        except PayloadError as error:
+            message = f'the step "{self.name}" ran, but its value cannot be stored: {error}'
+            raise InvalidStepValue(message) from error
 
 
 def _step(job: Job, name: str, function: Any, args: Any, kwargs: Any) -> Any:
