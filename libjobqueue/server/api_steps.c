@@ -24,7 +24,7 @@ typedef struct {
 
 static void write_step(const step_list *list, const jobq_step_info *info)
 {
-    const jobq_step_value value = list->hides_values ? (jobq_step_value){0} : info->step.value;
+    const jobq_step_value none = {0}, value = list->hides_values ? none : info->step.value;
     const bool has_ended = info->started_at_ms && info->ended_at_ms;
     jobq__json *json = list->json;
 

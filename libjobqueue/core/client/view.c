@@ -152,7 +152,9 @@ static jobq_slice value_at(const operation *op, size_t i)
 
 static int64_t integer_at(const operation *op, size_t i)
 {
-    return value_at(op, i).p ? strtoll(value_at(op, i).p, NULL, 10) : 0;
+    const char *text = value_at(op, i).p;
+
+    return text ? strtoll(text, NULL, 10) : 0;
 }
 
 /* Decodes the first value of the result, which is hexadecimal. */

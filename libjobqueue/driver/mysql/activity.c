@@ -70,9 +70,10 @@ static int delete_entries(mysql_store *store, void *context)
     int rc = jobq__mysql_run(store, SQL_OLD_ACTIVITY_DELETE,
                              ARGS(kind, int_arg(range->from_ms), int_arg(JOBQ__EXPIRED_PER_TRIM)));
 
-    if (rc == 0 && range->queue.p)
-        rc = jobq__mysql_select_row(store, SQL_EXCESS_ACTIVITY_GET,
-                                    ARGS(kind, queue, int_arg(range->weight)), &row);
+    if (rc != 0 || !range->queue.p)
+        return rc;
+    rc = jobq__mysql_select_row(store, SQL_EXCESS_ACTIVITY_GET,
+                                ARGS(kind, queue, int_arg(range->weight)), &row);
     if (rc <= 0)
         return rc;
     if (!row->copy(row, 1, &store->scratch, &label))
