@@ -559,3 +559,21 @@ def test_invalid_start_raises(program: Program) -> None:
     assert os.system(f"{sys.executable} {path} >/dev/null 2>&1") == 0
     rows = program.records()
     assert rows[0][1] is True and "queue" in rows[0][0]
+
+
+# rule N7
+@pytest.mark.parametrize("processes", [0, 1])
+def test_retry_sees_the_last_progress(program: Program, processes: int) -> None:
+    program.queue.push("fails")
+    program.run(
+        """
+        @on("fails", tries=3, backoff=0)
+        def fails(job, payload):
+            record((worker.queue.find(job.id).progress or {}).get("note"))
+            job.progress(0, "begun")
+            job.progress(50, f"attempt {job.attempt}")
+            raise RuntimeError
+        """,
+        processes=processes,
+    )
+    assert program.records() == [None, "attempt 1", "attempt 2"]

@@ -183,6 +183,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
 
     if (!fetch)
         return jobq__outage_record_failure(scheduler, jobq__error_nomem());
+    jobq__progress_store_before_retries(scheduler);
     prepare(scheduler, &exchange, want, want_rescued);
     jobq__weights_prepare(scheduler, &exchange);
     jobq__coordination_prepare(scheduler, &exchange);

@@ -134,6 +134,32 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
     }
 }
 
+void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
+{
+    jobq_exchange exchange = {.worker = scheduler->id,
+                              .lease_ms = scheduler->settings->lease_ms,
+                              .settle = scheduler->settlements->items,
+                              .out = &scheduler->scratch};
+
+    for (jobq__inflight *inflight = scheduler->jobs->ended.first;
+         inflight && exchange.settle_count < scheduler->settlements->max;
+         inflight = inflight->next) {
+        if (!inflight->progress_unsaved)
+            continue;
+        jobq__jobs_decide(scheduler, inflight);
+        if (inflight->disposition.op == JOBQ_OP_RETRY)
+            add_settlement(scheduler, exchange.settle_count++, inflight, JOBQ_OP_PROGRESS);
+    }
+    if (exchange.settle_count == 0)
+        return;
+    jobq__batch_reset(exchange.out);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if (jobq__store_exchange(scheduler->store, &exchange) < 0)
+        return;
+    for (size_t i = 0; i < exchange.settle_count; i++)
+        scheduler->settlements->jobs[i]->progress_unsaved = false;
+}
+
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq_exchange exchange = {.worker = scheduler->id,

@@ -30,5 +30,8 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
                              const jobq_settlement *settlement);
 /* Tells the scheduling policy (scheduler->input) when progress must next be written. */
 void jobq__progress_update_input(jobq__scheduler *scheduler);
+/* Stores the last progress of the ended jobs that will run again, because the next run may depend
+ * on it. An error is ignored, so that a full store still accepts the retries. */
+void jobq__progress_store_before_retries(jobq__scheduler *scheduler);
 
 #endif
