@@ -23,7 +23,7 @@ $make = function (int $n, string $phase) {
     }
     yield ['memory', $phase, 'queue' => $phase];
 };
-$worker = new Worker($queue, processes: 1, recycleJobs: 0, memory: 0);
+$worker = new Worker($queue, processes: 1, recycleJobs: 0, memory: 0, longWait: 0);
 $worker->middleware(fn (Job $job, $payload, $next) => $next());
 $worker->on('job.processed', fn () => null);
 $worker->handle('mixed', function (Job $job, array $payload) {
