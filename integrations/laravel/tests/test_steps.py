@@ -196,11 +196,11 @@ def test_misuse_and_timeouts_fail_clearly(app):
     work_until(app, "timeout failed: SignalTimedOut")
 
     assert "ran" not in app.notes() and "timeout 2" not in app.notes()
-    assert "value 2" not in app.notes()
+    assert "value failed: InvalidStepValue" in app.notes() and "value 2" not in app.notes()
     assert app.failed_jobs() == [
         "LogicException",
         "InvalidArgumentException",
-        "InvalidStepValue",
+        "PayloadException",  # the cause, which PHP prints first
         "SignalTimedOut",
     ]
     assert "transaction" in app.query("SELECT exception FROM failed_jobs")[0].splitlines()[0]
