@@ -120,7 +120,7 @@ const TARGETS = [
     'step_rate' => ['steps of eight jobs at a time', '/s', null, null, null],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'dbos_step_rate', '>= ratio', 2],
     'signal_latency' => ['signal to resumed handler, against push to start', 'ms', 'start_latency', '<= ratio', 3],
-    'waiting_drain' => ['drain beside 1,000,000 suspended jobs', '/s', 'none_waiting_drain', '>= ratio', 0.85],
+    'waiting_drain' => ['drain beside many suspended jobs', '/s', 'none_waiting_drain', '>= ratio', 0.85],
     'calls_for_300' => ['store calls for 300 children, against 30', '', 'calls_for_30', '<= ratio', 12],
     'large_page_overview' => ['large store against small: overview', 'ms', 'small_page_overview', '<= ratio', 3],
     'large_page_queues' => ['large store against small: list of queues', 'ms', 'small_page_queues', '<= ratio', 3],
