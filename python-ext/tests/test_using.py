@@ -199,7 +199,7 @@ def test_unsuitable_connection_is_rejected() -> None:
         ("postgresql://localhost/jobs", False),
         ("postgresql://db.example/shop", False),
         ("mysql://localhost:5432/shop", False),
-        ("nonsense", False),
+        ("invalid", False),
     ],
 )
 def test_uses_database(dsn: str, is_same: bool) -> None:

@@ -408,7 +408,7 @@ static void test_attachments_are_deleted_by_done(void **state)
     assert_int_equal(put(fenced(reserve_one("w", "q", "a")), "k", "v"), 0);
     finish(got.first, JOBQ_OP_DONE, 0);
     expect_nothing_left();
-    /* The worker does not know of an attachment that somebody else has written. */
+    /* The worker does not know of an attachment that another client has written. */
     push_job("plain", "q");
     push_job("a", "q");
     push_job("also plain", "q");

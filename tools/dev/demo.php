@@ -44,7 +44,7 @@ function ship(string $ledger, Job $job, int $order): string
     $label = $job->call('label', 'label.print', ['order' => $order], queue: 'python');
     echo "    has $label from Python\n";
     $customer = $job->waitFor('collected', timeout: 86400);
-    echo "    hands the parcel to $customer\n";
+    echo "    gives the package to $customer\n";
     return "$customer collected $label";
 }
 
