@@ -599,6 +599,17 @@ static void test_attachments_write_of_the_awaited_key_ends_the_delay(void **stat
     assert_int_equal(find_job("a")->counters.suspensions, 0);
 }
 
+static void test_attachments_write_readies_a_job_that_maintenance_has_not_seen(void **state)
+{
+    (void)state;
+    suspend(start("a"), "signal");
+    pass_time(2 * HOUR_MS, 2 * HOUR_MS);
+    assert_int_equal(put(unfenced("a"), "signal", "late"), 0);
+    assert_true(find_job("a")->available_at_ms < store_now() - HOUR_MS / 2); /* keeps its place */
+    reserve_one("w", "q", "a");
+    expect_consistent();
+}
+
 static void test_attachments_wait_ends_after_the_delay(void **state)
 {
     (void)state;
@@ -949,6 +960,7 @@ const struct CMUnitTest attachment_tests[] = {
     cmocka_unit_test(test_attachments_of_a_running_key_owner_are_kept),
     cmocka_unit_test(test_attachments_are_deleted_by_a_fresh_retry),
     cmocka_unit_test(test_attachments_write_of_the_awaited_key_ends_the_delay),
+    cmocka_unit_test(test_attachments_write_readies_a_job_that_maintenance_has_not_seen),
     cmocka_unit_test(test_attachments_wait_ends_after_the_delay),
     cmocka_unit_test(test_attachments_existing_key_is_not_awaited),
     cmocka_unit_test(test_attachments_write_before_the_suspension_is_not_missed),

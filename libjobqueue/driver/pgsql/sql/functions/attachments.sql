@@ -9,18 +9,23 @@
 --
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
--- Makes a job due now if it is delayed. The caller has locked the job's row.
+-- Makes a job available if it is delayed. The caller has locked the job's row.
 CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     entry record;
 BEGIN
-    DELETE FROM @.delayed d WHERE d.due = due_at AND d.seq = job_seq AND due_at > now_ms
+    DELETE FROM @.delayed d WHERE d.due = due_at AND d.seq = job_seq
     RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
     IF FOUND THEN
-        UPDATE @.job j SET available_at = now_ms WHERE j.seq = job_seq;
+        due_at := least(due_at, now_ms);
+        UPDATE @.job j SET available_at = due_at WHERE j.seq = job_seq;
         PERFORM @.add_entry(
-            job_seq, entry.queue, entry.rank, now_ms, entry.size, now_ms, entry.has_group);
+            job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
+        -- An overdue job may sort before the position at which the workers' scans start.
+        IF due_at < now_ms - {LATE_MS} THEN
+            PERFORM @.advance_scan_epoch(ARRAY[entry.queue]);
+        END IF;
         PERFORM @.notify_queue(entry.queue, now_ms, now_ms);
     END IF;
 END $$;
