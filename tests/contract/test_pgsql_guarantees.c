@@ -896,6 +896,11 @@ static void test_sql_push_accepts_options(void **state)
         "'{\"idempotent\": true}'",
         "'{\"id\": \"x\", \"idempotent_for\": 5}'",
         "'{\"track\": 1}'",
+        "'{\"tags\": \"a\"}'",
+        "'{\"tags\": [1]}'",
+        "'{\"tags\": [\"\"]}'",
+        "'{\"tags\": [\"a,b\"]}'",
+        "jsonb_build_object('tags', array_fill('a'::text, '{17}'))",
         "'{\"id\": \"x\", \"idempotent\": true, \"unique\": \"k\", \"on_duplicate\": \"replace\"}'",
     };
     jobq__arena arena = {0};
@@ -918,14 +923,14 @@ static void test_sql_push_accepts_options(void **state)
                     "\"idempotent_for\": 90}"),
         "a stored");
     assert_string_equal(PUSH_RESULT("{\"id\": \"a\", \"idempotent\": true}"), "a conflict");
-    assert_string_equal(PUSH_RESULT("{\"id\": \"a\"}"), "a duplicate");
+    assert_string_equal(PUSH_RESULT("{\"id\": \"a\", \"tags\": []}"), "a duplicate");
     assert_string_equal(PUSH_RESULT("{\"unique\": \"k\"}"), "a conflict");
     assert_string_equal(PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"error\"}"),
                         "a duplicate");
     assert_string_equal(
         PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"replace\", \"delay\": 90, "
                     "\"max_wait\": 5, \"track\": true, \"unique_scope\": "
-                    "\"until_started\", \"id\": \"b\"}"),
+                    "\"until_started\", \"id\": \"b\", \"tags\": [\"user:7\", \"mail\"]}"),
         "a replaced");
 #undef PUSH_RESULT
     run_sql(client, "COMMIT");
@@ -933,6 +938,7 @@ static void test_sql_push_accepts_options(void **state)
     assert_true(find_job("a")->available_at_ms <= store_now() + 5000);
     assert_int_equal(jobq__header_read(find_job("a")->header, &arena, &h), 0);
     assert_true(h.track && h.until_started);
+    assert_true(jobq__slice_equal(h.tags, jobq__slice_text("user:7,mail")));
     assert_int_equal(h.idempotent_for_ms, 90000); /* the value from "a", not "b" */
     jobq__arena_free(&arena);
 }

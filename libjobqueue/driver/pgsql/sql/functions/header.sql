@@ -45,6 +45,25 @@ BEGIN
         USING ERRCODE = 'invalid_parameter_value';
 END $$;
 
+CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_bytes int)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
+        OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
+        PERFORM @.reject(name, '1 to ' || max_bytes || ' bytes without control characters');
+    END IF;
+END $$;
+
+-- Validates a queue name or a tag. Both are written in comma-separated lists.
+CREATE OR REPLACE FUNCTION @.check_list_item(name text, value text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM @.check_label(name, value, 128);
+    IF value ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$' OR strpos(value, ',') > 0 THEN
+        PERFORM @.reject(name, 'free of commas and of leading or trailing spaces');
+    END IF;
+END $$;
+
 -- Converts seconds, given as a number or a string, to milliseconds.
 CREATE OR REPLACE FUNCTION @.parse_duration(name text, value jsonb, max_value numeric)
 RETURNS bigint LANGUAGE plpgsql AS $$
@@ -214,6 +233,26 @@ BEGIN
         ELSE @.pack_text('c') || @.pack_map_start(entry_count) || packed END;
 END $$;
 
+-- Returns NULL for an empty list.
+CREATE OR REPLACE FUNCTION @.pack_tags(value jsonb)
+RETURNS bytea LANGUAGE plpgsql AS $$
+DECLARE
+    tags text[];
+    tag jsonb;
+BEGIN
+    IF jsonb_typeof(value) <> 'array' OR jsonb_array_length(value) > 16 THEN
+        PERFORM @.reject('tags', 'an array of at most 16 strings');
+    END IF;
+    FOR tag IN SELECT * FROM jsonb_array_elements(value) LOOP
+        IF jsonb_typeof(tag) <> 'string' THEN
+            PERFORM @.reject('tags', 'an array of at most 16 strings');
+        END IF;
+        PERFORM @.check_list_item('each tag', tag #>> '{}');
+        tags := tags || (tag #>> '{}');
+    END LOOP;
+    RETURN @.pack_text('g') || @.pack_text(array_to_string(tags, ','));
+END $$;
+
 -- Encodes the protocol version, the body format and the options. Returns NULL for a MessagePack
 -- body without options, which needs no header. With a unique key, the retention flags (the
 -- deduplication window and `track`) come first and have a fixed size (see
@@ -268,6 +307,9 @@ BEGIN
                 || fields;
     ELSIF deduplicate_ms > 0 THEN
         fields := fields || (@.pack_text('i') || @.pack_int(deduplicate_ms));
+    END IF;
+    IF options ? 'tags' THEN
+        fields := fields || @.pack_tags(options->'tags');
     END IF;
     IF options ? 'context' THEN
         fields := fields || @.pack_context(options->'context');

@@ -66,15 +66,6 @@ RETURNS text LANGUAGE sql VOLATILE AS $$
             pg_postmaster_start_time()::text) AS random_hex) parts
 $$;
 
-CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_bytes int)
-RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
-        OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
-        PERFORM @.reject(name, '1 to ' || max_bytes || ' bytes without control characters');
-    END IF;
-END $$;
-
 -- Validates the arguments of push() and stores the job.
 CREATE OR REPLACE FUNCTION @.push_body(
     queue text, name text, is_json boolean, body bytea, raw_options jsonb,
@@ -94,18 +85,17 @@ BEGIN
     SELECT option_name INTO unknown FROM jsonb_object_keys(raw_options) option_name
     WHERE option_name NOT IN ('delay', 'at', 'priority', 'id', 'version', 'unique', 'tries',
         'timeout', 'backoff', 'context', 'retry_until', 'expires', 'on_expire', 'track',
-        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for', 'group')
+        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for', 'group',
+        'tags')
     LIMIT 1;
     IF FOUND THEN
         RAISE EXCEPTION 'jobqueue: unknown option "%" (allowed: delay, at, priority, id, '
             'version, unique, tries, timeout, backoff, context, retry_until, expires, on_expire, '
-            'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for, group)',
+            'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for, group, '
+            'tags)',
             unknown USING ERRCODE = 'invalid_parameter_value';
     END IF;
-    PERFORM @.check_label('queue', queue, 128);
-    IF queue ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$' OR strpos(queue, ',') > 0 THEN
-        PERFORM @.reject('queue', 'free of commas and of leading or trailing spaces');
-    END IF;
+    PERFORM @.check_list_item('queue', queue);
     PERFORM @.check_label('name', name, 255);
     IF length(body) > 67108864 THEN
         PERFORM @.reject('payload', 'at most 67108864 bytes');
