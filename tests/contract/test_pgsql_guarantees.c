@@ -843,8 +843,8 @@ static void test_write_during_suspension_makes_the_job_ready(void **state)
 
     (void)state;
     snprintf(suspend, sizeof(suspend),
-             "SELECT settle_one(worker, now_ms(), seq, nonce, %d, 0, false, NULL, NULL, "
-             "delay_ms => 3600000, awaits => true) FROM reserved",
+             "SELECT settle_series(worker, now_ms(), ARRAY[seq], nonce, %d, "
+             "delays_ms => '{3600000}', awaits => true) FROM reserved",
              JOBQ_OP_RETRY);
     reserve_and_await_signal();
     overlap(write_signal, suspend);

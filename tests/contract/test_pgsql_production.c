@@ -330,6 +330,7 @@ static const char *const operations[] = {
     "poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
     ("exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, "
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
+    "done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     "generate_series(0, 6) phase, audit(phase, 'q', 100, -1, -1, -1, NULL)",
     LIST("0", "'q'"),
     LIST("1", "'q'"),
@@ -400,6 +401,59 @@ static void test_aged_store_with_stale_statistics(void **state)
     check_aged_store(/* analyze_while_small */ true);
 }
 
+/* ---- statement counts ------------------------------------------------------------------------ */
+
+/* A row's cmin is the number of the statement that wrote it, within its transaction. */
+static void test_like_settlements_share_their_statements(void **state)
+{
+    static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_DEAD, JOBQ_OP_REQUEUE};
+    enum { SERIES = 4, LENGTH = 5, JOBS = SERIES * LENGTH, LOST = 1, REPEATED = 8 };
+    jobq_settlement items[JOBS];
+    jobq_exchange exchange = {.worker = TEXT("w"), .lease_ms = 30000, .settle = items};
+
+    (void)state;
+    begin_worker("w", 30000);
+    execute("SELECT push('q', 'n', '1', jsonb_build_object('id', i)) "
+            "FROM generate_series(1, 20) i");
+    assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
+    for (const jobq_record *job = got.first; job; job = job->next) {
+        jobq_settlement *item = &items[exchange.settle_count];
+
+        *item = settlement(job, ops[exchange.settle_count++ / LENGTH]);
+        item->keep_ms = 60000;
+        item->delay_ms = 60000 * (int64_t)exchange.settle_count;
+        item->error = job->id;
+    }
+    /* A rejected settlement must not shift the details and delays of the others. */
+    execute("DELETE FROM reserved WHERE seq = 2; DELETE FROM job WHERE seq = 2");
+    items[REPEATED].token = items[REPEATED - 2].token;
+    assert_ok(jobq__store_exchange(store, &exchange));
+
+    for (int i = 0; i < JOBS; i++)
+        assert_int_equal(items[i].result, i == LOST || i == REPEATED ? JOBQ_ELEASE : 0);
+    assert_int_equal(query_int("SELECT count(*) FROM job JOIN job_detail USING (seq) "
+                               "WHERE error = id::bytea"),
+                     JOBS - 2);
+    assert_int_equal(query_int("SELECT count(DISTINCT due - 60000 * seq) FROM delayed"), 1);
+    assert_int_equal(query_int("SELECT count(DISTINCT cmin::text) FROM job WHERE fence > 0"),
+                     SERIES);
+    assert_int_equal(query_int("SELECT count(DISTINCT cmin::text) FROM job_detail"), SERIES);
+}
+
+static void test_empty_queue_costs_one_scan_of_ready_jobs(void **state)
+{
+    PGconn *client = connect_client();
+
+    (void)state;
+    run_sql(client, "BEGIN");
+    run_sql(client, "SELECT * FROM exchange('w', 3600000, NULL, NULL, NULL, NULL, NULL, NULL, "
+                    "NULL, NULL, NULL, NULL, '{a,b,c}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, "
+                    "NULL, false, '{}', '{}', '{}')");
+    assert_string_equal(
+        query_string(client, "SELECT pg_stat_get_xact_numscans('ready_pkey'::regclass)"), "3");
+    PQfinish(client);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -419,6 +473,8 @@ int main(void)
         TEST(test_wakeup_of_a_dead_worker_is_taken_over),
         TEST(test_aged_store_without_statistics),
         TEST(test_aged_store_with_stale_statistics),
+        TEST(test_like_settlements_share_their_statements),
+        TEST(test_empty_queue_costs_one_scan_of_ready_jobs),
     };
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));

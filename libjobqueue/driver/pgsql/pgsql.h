@@ -89,11 +89,19 @@ typedef struct {
     bool used, prepared; /* on the current connection */
 } pgsql_statement;
 
+/* How an exchange looks for the jobs of a queue (scan_start.c). */
+enum {
+    PG_SCAN_FROM_MARKS,
+    PG_SCAN_MAY_RESCAN, /* scan again from the start if the marks yield too few jobs */
+    PG_SCAN_CHECK_EMPTY /* like PG_SCAN_MAY_RESCAN, but first check whether the queue is empty */
+};
+
 /* The low-water marks of a queue: where the next scan of each rank starts (scan_start.c). */
 typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
     bool valid;
+    bool may_have_jobs;        /* the last fetch reserved jobs here, or did not get this far */
     int64_t epoch;             /* the queue's row in scan_epoch when the marks were set */
     int64_t full_scan_us;      /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */

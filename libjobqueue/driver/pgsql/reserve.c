@@ -113,11 +113,13 @@ int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *su
         pgsql_marks *marks = NULL;
         int last_mark = -1;
 
-        if (epoch >= 0 && queue_count <= PG_CACHED_QUEUES)
+        if (exchange->want > 0 && queue_count <= PG_CACHED_QUEUES)
             marks = jobq__pgsql_get_marks(store, exchange->queues[i]);
-        if (marks)
+        if (marks && epoch >= 0)
             jobq__pgsql_record_scan(marks, epoch, full_scan_cost_us);
         rc = read_queue(&rows, exchange, i, nonce, marks, &last_mark);
+        if (marks)
+            marks->may_have_jobs = last_mark >= 0 || epoch < 0;
         if (marks && full_scan_cost_us >= 0 && may_have_stopped && last_mark >= 0)
             jobq__pgsql_reset_marks_after(marks, last_mark);
     }

@@ -13,6 +13,9 @@
  * the epoch unchanged. To find its jobs, the marks stay LAG_MS behind the clock, and a full scan
  * runs every RESCAN_US and whenever a partial scan finds too few jobs. Full scans use at most
  * 1/RESCAN_COST_FACTOR of the time.
+ *
+ * A scan from the marks takes one index lookup per mark. If a queue had no jobs last time, a single
+ * lookup first checks whether it is still empty. That lookup counts as a full scan.
  */
 #include <string.h>
 
@@ -60,6 +63,13 @@ static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
            (now_us - marks->full_scan_us >= RESCAN_US && may_rescan(marks, now_us));
 }
 
+static int scan_mode(const pgsql_marks *marks, int64_t now_us)
+{
+    if (!may_rescan(marks, now_us))
+        return PG_SCAN_FROM_MARKS;
+    return marks->may_have_jobs ? PG_SCAN_MAY_RESCAN : PG_SCAN_CHECK_EMPTY;
+}
+
 static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count,
                           bool send_seqs)
 {
@@ -89,7 +99,7 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
     }
     jobq__pgsql_add_array(args, PG_INT2, count);
     for (size_t i = 0; i < count; i++)
-        jobq__pgsql_append_int(args, may_rescan(&queue_marks[i], now_us));
+        jobq__pgsql_append_int(args, scan_mode(&queue_marks[i], now_us));
     add_positions(args, queue_marks, count, /* send_seqs */ false);
     add_positions(args, queue_marks, count, /* send_seqs */ true);
 }

@@ -8,6 +8,9 @@
  * need. All other settlements are sent in the full format, with their counters, details (error,
  * history, result and group) and failure-hook jobs. A failure-hook job runs the application's
  * `failed` callback for a dead job.
+ *
+ * A series is a run of consecutive settlements in the full format that differ only in their job,
+ * delay and details. The server applies a series with the same statements as a single settlement.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -16,7 +19,7 @@
 #include "util/alloc.h"
 
 /* The array elements per settlement in settle_many(), and per job in push_failure_hook(). */
-enum { SETTLEMENT_NUMBERS = 15, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
+enum { SETTLEMENT_NUMBERS = 16, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
@@ -69,8 +72,9 @@ static size_t count_short(const jobq_settlement *items, size_t count)
 {
     size_t short_count = 0;
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
         short_count += only_deletes(&items[i]);
+    for (size_t i = 0; i < count && short_count > 0; i++) {
         for (size_t k = 0; k < count && !only_deletes(&items[i]); k++)
             if (only_deletes(&items[k]) &&
                 jobq__sql_token_seq(items[i].token) == jobq__sql_token_seq(items[k].token))
@@ -113,7 +117,50 @@ static void add_short_results(pgsql_params *args, const settlement_list *list)
             jobq__pgsql_append_slice(args, list->items[i].stored_result);
 }
 
-static void append_numbers(pgsql_params *args, const jobq_settlement *settlement)
+static bool has_details(const jobq_settlement *settlement)
+{
+    return settlement->error.p || settlement->history.p || settlement->stored_result.p;
+}
+
+static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
+{
+    return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
+           a->stalls == b->stalls && a->snoozes == b->snoozes &&
+           a->snoozed_since_ms == b->snoozed_since_ms && a->suspensions == b->suspensions;
+}
+
+/* A settlement with a failure-hook job is a series of its own, because that job is pushed only if
+ * this settlement is accepted. */
+static bool may_share_series(const jobq_settlement *settlement)
+{
+    const int op = settlement->op;
+
+    return !settlement->failure_hook && (op == JOBQ_OP_DONE || op == JOBQ_OP_RETRY ||
+                                         op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE);
+}
+
+static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
+{
+    const bool has_counters = a->op == JOBQ_OP_RETRY || a->op == JOBQ_OP_DEAD;
+
+    return a->op == b->op && may_share_series(a) && may_share_series(b) &&
+           jobq__sql_token_nonce(a->token) == jobq__sql_token_nonce(b->token) &&
+           jobq__slice_equal(a->queue, b->queue) && a->reason == b->reason &&
+           a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
+           a->awaits == b->awaits && has_details(a) == has_details(b) &&
+           (!has_counters || have_same_counters(&a->counters, &b->counters));
+}
+
+static bool ends_series(const settlement_list *list, size_t index)
+{
+    size_t next = index + 1;
+
+    while (next < list->count && is_short(list, next))
+        next++;
+    return next == list->count || !are_same_series(&list->items[index], &list->items[next]);
+}
+
+static void append_numbers(pgsql_params *args, const jobq_settlement *settlement, bool is_last)
 {
     const jobq_counters *counters = &settlement->counters;
     const int64_t numbers[SETTLEMENT_NUMBERS] = {jobq__sql_token_seq(settlement->token),
@@ -130,7 +177,8 @@ static void append_numbers(pgsql_params *args, const jobq_settlement *settlement
                                                  counters->snoozed_since_ms,
                                                  settlement->keep_tombstone,
                                                  counters->suspensions,
-                                                 settlement->awaits};
+                                                 settlement->awaits,
+                                                 is_last};
 
     for (size_t i = 0; i < SETTLEMENT_NUMBERS; i++)
         jobq__pgsql_append_int(args, numbers[i]);
@@ -176,7 +224,7 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     add_array_or_null(args, PG_INT8, (list.count - list.short_count) * SETTLEMENT_NUMBERS);
     for (size_t i = 0; i < list.count; i++)
         if (!is_short(&list, i))
-            append_numbers(args, &list.items[i]);
+            append_numbers(args, &list.items[i], ends_series(&list, i));
     add_details(args, &list, offsetof(jobq_settlement, error));
     add_details(args, &list, offsetof(jobq_settlement, history));
     add_details(args, &list, offsetof(jobq_settlement, stored_result));

@@ -138,22 +138,23 @@ BEGIN
     ON CONFLICT (queue) DO UPDATE SET epoch = s.epoch + 1;
 END $$;
 
--- Appends a history entry and stores the job's error and result. A NULL argument changes nothing.
--- Only the last HISTORY_MAX history entries are kept.
+-- Appends a history entry to each job and stores its error and result. A NULL changes nothing.
+-- Only the last HISTORY_MAX history entries are kept. No job may occur twice.
 -- The caller sets job.has_detail.
 CREATE OR REPLACE FUNCTION @.append_history(
-    job_seq bigint, entry bytea, job_error bytea DEFAULT NULL, job_result bytea DEFAULT NULL
+    seqs bigint[], entries bytea[], errors bytea[] DEFAULT NULL, results bytea[] DEFAULT NULL
 ) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    IF num_nonnulls(entry, job_error, job_result) > 0 THEN
-        INSERT INTO @.job_detail AS d (seq, error, history, result)
-        VALUES (job_seq, job_error, array_remove(ARRAY[entry], NULL), job_result)
-        ON CONFLICT (seq) DO UPDATE SET
-            error = coalesce(excluded.error, d.error),
-            result = coalesce(excluded.result, d.result),
-            history = (d.history || excluded.history)[greatest(
-                1, cardinality(d.history) + cardinality(excluded.history) - {HISTORY_MAX} + 1):];
-    END IF;
+    INSERT INTO @.job_detail AS d (seq, error, history, result)
+    SELECT u.seq, u.error, array_remove(ARRAY[u.entry], NULL), u.result
+    FROM (SELECT unnest(seqs) AS seq, unnest(entries) AS entry, unnest(errors) AS error,
+        unnest(results) AS result) u
+    WHERE num_nonnulls(u.entry, u.error, u.result) > 0
+    ON CONFLICT (seq) DO UPDATE SET
+        error = coalesce(excluded.error, d.error),
+        result = coalesce(excluded.result, d.result),
+        history = (d.history || excluded.history)[greatest(
+            1, cardinality(d.history) + cardinality(excluded.history) - {HISTORY_MAX} + 1):];
 END $$;
 
 -- Call this after the statement that locked or deleted the job, so that it sees attachments that

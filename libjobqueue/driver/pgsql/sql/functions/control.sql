@@ -85,8 +85,8 @@ BEGIN
                 has_detail = j.has_detail OR history_entry IS NOT NULL
             WHERE j.seq = job.seq;
             PERFORM @.promote_successors(ARRAY[job.seq], ARRAY[job.successor], now_ms);
-            PERFORM @.append_history(job.seq, history_entry);
-            PERFORM @.notify_job_ended(job_id, now_ms);
+            PERFORM @.append_history(ARRAY[job.seq], ARRAY[history_entry]);
+            PERFORM @.notify_jobs_ended(ARRAY[job_id], now_ms);
             PERFORM @.push_failure_hook(1, hook_numbers, hook_strings);
             RETURN 0;
         ELSIF EXISTS (SELECT FROM @.reserved r WHERE r.seq = job.seq) THEN

@@ -23,9 +23,8 @@ CREATE OR REPLACE FUNCTION @.exchange(
     -- Arguments of settle_many().
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
     group_names bytea[], hook_numbers bigint[], hook_strings bytea[],
-    -- For each queue: the scan epoch of the marks, whether the queue may be scanned again from the
-    -- start if the marks yield too few jobs, and one low-water mark per rank.
-    queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
+    -- For each queue: the scan epoch of the marks, a PG_SCAN_* value, and its low-water marks.
+    queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit.
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
     -- listener_key is NULL unless the connection has registered for notifications. `wakeups` are
@@ -55,7 +54,7 @@ DECLARE
     reserved_queues int[] := '{}';
     bytes_left bigint := nullif(max_bytes, 0);
     is_full boolean := false;
-    current_epoch bigint;
+    i int;
     from_start boolean;
     scan_started timestamptz;
     -- For each queue: its epoch and the duration of a scan from the start, each -1 if unknown.
@@ -90,21 +89,36 @@ BEGIN
         PERFORM @.await_standbys();
     END IF;
 
-    FOR i IN 1 .. coalesce(cardinality(queues), 0) LOOP
+    -- One statement examines all queues, so that a queue without jobs costs only a few lookups.
+    FOR status IN
+        SELECT s.*, q.index,
+            coalesce((SELECT e.epoch FROM @.scan_epoch e WHERE e.queue = q.name), 0) AS epoch,
+            clock_timestamp() AS check_started,
+            CASE WHEN max_jobs > 0
+                AND coalesce(scan_modes[q.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
+            THEN coalesce(
+                (SELECT false FROM @.ready e WHERE e.queue = q.name LIMIT 1),
+                (SELECT false FROM @.rescued e WHERE e.queue = q.name LIMIT 1), true)
+            END AS is_empty,
+            clock_timestamp() AS check_ended
+        FROM unnest(queues) WITH ORDINALITY q(name, index), @.queue_status(q.name, now_ms) s
+    LOOP
+        i := status.index;
         IF is_full THEN
             statuses := statuses || ARRAY[-1, 0, 0]::bigint[];
         ELSE
-            status := @.queue_status(queues[i], now_ms);
             statuses := statuses || ARRAY[status.flags, status.due_at, status.claimed_until];
             round_at := least(round_at, status.round_at);
         END IF;
-        IF is_full OR max_jobs = 0 THEN
+        IF status.is_empty THEN
+            scans := scans || ARRAY[status.epoch, greatest(
+                date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
+            CONTINUE;
+        ELSIF is_full OR max_jobs = 0 THEN
             scans := scans || ARRAY[-1, -1]::bigint[];
             CONTINUE;
         END IF;
-        current_epoch :=
-            coalesce((SELECT s.epoch FROM @.scan_epoch s WHERE s.queue = queues[i]), 0);
-        from_start := epochs[i] IS DISTINCT FROM current_epoch;
+        from_start := epochs[i] IS DISTINCT FROM status.epoch;
         LOOP
             scan_started := clock_timestamp();
             fetched := @.reserve(queues[i], worker_key, new_nonce,
@@ -119,10 +133,10 @@ BEGIN
                 max_rescued := max_rescued - fetched.rescued_count;
                 is_full := cardinality(reserved_seqs) >= max_jobs OR (bytes_left <= 0) IS TRUE;
             END IF;
-            EXIT WHEN is_full OR from_start OR may_rescan[i] = 0;
+            EXIT WHEN is_full OR from_start OR scan_modes[i] = {SCAN_FROM_MARKS};
             from_start := true;
         END LOOP;
-        scans := scans || current_epoch
+        scans := scans || status.epoch
             || CASE WHEN from_start THEN @.microseconds_since(scan_started) ELSE -1 END;
     END LOOP;
     IF reserved_seqs <> '{}' AND worker.key IS NULL THEN
@@ -144,9 +158,9 @@ BEGIN
         PERFORM @.acknowledge_wakeups(wakeups, listener_key);
         -- Wake another worker for the jobs that did not fit into this batch, and for the journal
         -- entries of the queues that were not reported.
-        PERFORM @.notify_queue(queues[i], now_ms, now_ms) FROM generate_subscripts(queues, 1) i
-        WHERE is_full AND (@.has_ready(queues[i], NULL, NULL, NULL) OR (statuses[i * 3 - 2] < 0
-            AND (@.queue_status(queues[i], now_ms)).round_at <= now_ms));
+        PERFORM @.notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
+        WHERE is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (statuses[n * 3 - 2] < 0
+            AND (SELECT s.round_at FROM @.queue_status(queues[n], now_ms) s) <= now_ms));
     END IF;
 
     summary := ARRAY[

@@ -194,20 +194,22 @@ BEGIN
 END $$;
 
 -- Returns the fields of a jobq_queue_status, and the time from which the queue needs a round, or
--- NULL if it does not.
-CREATE OR REPLACE FUNCTION @.queue_status(
-    queue_name text, now_ms bigint,
-    OUT flags int, OUT due_at bigint, OUT claimed_until bigint, OUT round_at bigint
-) LANGUAGE plpgsql AS $$
-BEGIN
-    SELECT c.flags, CASE WHEN c.claimed_until > now_ms THEN c.claimed_until END,
-        least(nullif(c.wake_at, 0), c.recount_at, (
-            SELECT now_ms FROM (VALUES (false), (true)) v(arrivals),
-                @.scan_journal(queue_name, v.arrivals, c.floor_txid, c.pending_txids, 1) e
-            LIMIT 1))
-    INTO flags, claimed_until, due_at FROM @.get_coordinator(queue_name) c;
-    round_at := least(due_at, CASE WHEN flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END);
-    IF round_at < claimed_until THEN
-        round_at := claimed_until;
-    END IF;
-END $$;
+-- NULL if it does not. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.queue_status(queue_name text, now_ms bigint)
+RETURNS TABLE (flags int, due_at bigint, claimed_until bigint, round_at bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT s.flags, s.due_at, s.claimed_until,
+        CASE WHEN r.wanted_at < s.claimed_until THEN s.claimed_until ELSE r.wanted_at END
+    FROM (
+        SELECT c.flags,
+            CASE WHEN c.claimed_until > now_ms THEN c.claimed_until END AS claimed_until,
+            least(nullif(c.wake_at, 0), c.recount_at, (
+                SELECT now_ms FROM (VALUES (false), (true)) v(arrivals),
+                    @.scan_journal(queue_name, v.arrivals, c.floor_txid, c.pending_txids, 1) e
+                LIMIT 1)) AS due_at
+        -- `OFFSET 0` keeps the planner from repeating the subquery for each use of due_at.
+        FROM @.get_coordinator(queue_name) c OFFSET 0
+    ) s, LATERAL (
+        SELECT least(s.due_at, CASE WHEN s.flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END)
+    ) r(wanted_at)
+$$;

@@ -337,7 +337,7 @@ BEGIN
     END IF;
 
     now_ms := @.now_ms();
-    status := @.queue_status(queue_name, now_ms);
+    SELECT * INTO status FROM @.queue_status(queue_name, now_ms);
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
         OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
     THEN

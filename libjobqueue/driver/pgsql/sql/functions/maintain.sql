@@ -116,7 +116,7 @@ BEGIN
         VALUES (job.queue, job.rank, job.available_at, reservation.seq, job.size)
         ON CONFLICT DO NOTHING;
         IF crashed THEN
-            PERFORM @.append_history(reservation.seq, crash_entry);
+            PERFORM @.append_history(ARRAY[reservation.seq], ARRAY[crash_entry]);
         END IF;
         -- Not every worker accepts rescued jobs at all times, so wake all of them.
         PERFORM @.notify_queue(job.queue, now_ms, now_ms, job_count => NULL);

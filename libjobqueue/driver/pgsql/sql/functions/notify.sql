@@ -50,14 +50,12 @@ BEGIN
     END IF;
 END $$;
 
--- Wakes the clients that wait for this job. They register under chr(2) and the job's id.
-CREATE OR REPLACE FUNCTION @.notify_job_ended(job_id text, now_ms bigint) RETURNS void
+-- Wakes the clients that wait for these jobs. They register under chr(2) and the job's id.
+CREATE OR REPLACE FUNCTION @.notify_jobs_ended(ids text[], now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF EXISTS (SELECT FROM @.listener l WHERE l.queue = chr(2) || job_id AND l.expires_at > now_ms)
-    THEN
-        PERFORM @.notify({NOTIFY_READY} || chr(2) || job_id);
-    END IF;
+    PERFORM @.notify({NOTIFY_READY} || l.queue) FROM @.listener l
+    WHERE l.queue = ANY (ARRAY(SELECT chr(2) || unnest(ids))) AND l.expires_at > now_ms;
 END $$;
 
 -- Tells the other listeners that they need not act on these wakeups.
@@ -108,7 +106,7 @@ END $$;
 -- exchange() describes the scan parameters. round_at is the earliest time at which one of the
 -- queues needs a run of the coordinator.
 CREATE OR REPLACE FUNCTION @.poll(
-    queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
+    queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     listener_key bigint, listener_ttl bigint, due_mark bigint,
     OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint,
     OUT control_version bigint, OUT round_at bigint
@@ -129,7 +127,7 @@ BEGIN
         ready := @.has_ready(
             queues[i], epochs[i], @.queue_marks(marks_at, i), @.queue_marks(marks_seq, i));
         EXIT WHEN ready;
-        round_at := least(round_at, (@.queue_status(queues[i], now_ms)).round_at);
+        round_at := least(round_at, (SELECT s.round_at FROM @.queue_status(queues[i], now_ms) s));
     END LOOP;
     SELECT d.due INTO next_delayed FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1;
     SELECT c.version INTO control_version FROM @.control c;

@@ -24,47 +24,31 @@ BEGIN
     RETURN FOUND;
 END $$;
 
--- Applies one jobq_settlement. Returns false if the worker has lost the reservation.
-CREATE OR REPLACE FUNCTION @.settle_one(
-    worker_key int, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint,
-    keep_ms bigint, drop_body boolean, history_entry bytea, job_result bytea,
-    job_error bytea DEFAULT NULL, dead_reason bigint DEFAULT NULL, delay_ms bigint DEFAULT NULL,
-    new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
-    new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
-    new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
-    new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL,
-    awaits boolean DEFAULT false
+-- Applies a settlement that leaves the job reserved. Returns false if the worker has lost the
+-- reservation.
+CREATE OR REPLACE FUNCTION @.update_reserved_job(
+    worker_key int, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
-    adds_detail boolean := num_nonnulls(history_entry, job_error, job_result) > 0;
-    queue_name text;
-    job record;
+    successor_seq bigint;
 BEGIN
-    IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
-        PERFORM FROM @.reserved r
-        WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key FOR UPDATE;
-    ELSE
-        DELETE FROM @.reserved r
-        WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key
-        RETURNING r.queue INTO queue_name;
-    END IF;
+    PERFORM FROM @.reserved r
+    WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key FOR UPDATE;
     IF NOT FOUND THEN
         RETURN false;
     END IF;
 
     CASE op
     WHEN {OP_PROGRESS} THEN
-        INSERT INTO @.job_detail (seq, history, result) VALUES (job_seq, '{}', job_result)
+        INSERT INTO @.job_detail (seq, history, result) VALUES (job_seq, '{}', progress)
         ON CONFLICT (seq) DO UPDATE SET result = excluded.result;
         UPDATE @.job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
-        RETURN true;
 
     WHEN {OP_FREE_KEY} THEN
         UPDATE @.job j SET predecessor = {KEY_RELEASED}
-        WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO job;
-        PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[job.successor], now_ms)
-        WHERE job.successor IS NOT NULL;
-        RETURN true;
+        WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
+        PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms)
+        WHERE successor_seq IS NOT NULL;
 
     WHEN {OP_STARTED} THEN
         IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
@@ -72,137 +56,248 @@ BEGIN
         THEN
             UPDATE @.job j SET admission = j.admission | {ADMISSION_STARTED} WHERE j.seq = job_seq;
         END IF;
-        RETURN true;
-
-    WHEN {OP_BLOCK} THEN
-        UPDATE @.job j SET
-            group_name = coalesce(j.group_name, new_group), rescued = false,
-            available_at = @.available_time(j.available_at),
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = job_seq;
-
-    WHEN {OP_DONE} THEN
-        PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_DONE}, results => ARRAY[job_result]);
-        PERFORM @.free_capacity(queue_name, 1);
-        IF keep_ms <= 0 THEN
-            PERFORM @.delete_jobs(ARRAY[job_seq], now_ms);
-            RETURN true;
-        END IF;
-        UPDATE @.job j SET
-            state = {DONE}, keep_until = now_ms + keep_ms, cancel = NULL, rescued = false,
-            admission = 0, body = CASE WHEN drop_body THEN '' ELSE j.body END,
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = job_seq RETURNING j.id, j.successor, j.has_attachments INTO job;
-        IF drop_body AND job.has_attachments THEN
-            PERFORM @.delete_attachments(queue_name, job_seq);
-        END IF;
-
-    WHEN {OP_DEAD} THEN
-        PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_DEAD}, dead_reason);
-        UPDATE @.job j SET
-            state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
-            admission = 0, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-            failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-            snoozed_since = new_snoozed_since,
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
-
-    WHEN {OP_RETRY} THEN
-        PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
-            kept_flags => {ADMISSION_ORDERED});
-        UPDATE @.job j SET
-            -- A job with a cancel request is delivered at once, so that a worker cancels it.
-            -- So is a job whose awaited attachment has been written.
-            available_at = now_ms + CASE
-                WHEN j.cancel IS NOT NULL OR (awaits AND j.awaited IS NULL) THEN 0
-                ELSE greatest(delay_ms, 0) END,
-            awaited = CASE WHEN awaits THEN j.awaited END,
-            failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-            snoozed_since = new_snoozed_since, rescued = false,
-            admission = j.admission & {ADMISSION_ORDERED},
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = job_seq
-        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size,
-            j.group_name IS NOT NULL AS needs_admission INTO job;
-
-    WHEN {OP_REQUEUE} THEN
-        UPDATE @.job j SET
-            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
-            has_detail = j.has_detail OR adds_detail
-        WHERE j.seq = job_seq
-        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size INTO job;
     END CASE;
-    IF NOT FOUND THEN
-        -- The job's row was deleted manually.
-        RETURN false;
-    END IF;
-
-    PERFORM @.append_history(job_seq, history_entry, job_error, job_result);
-    IF op IN ({OP_DONE}, {OP_DEAD}) THEN
-        PERFORM @.notify_job_ended(job.id, now_ms);
-        IF job.successor IS NOT NULL THEN
-            PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[job.successor], now_ms);
-        END IF;
-    ELSIF op = {OP_BLOCK} THEN
-        PERFORM @.block_jobs(ARRAY[job_seq]);
-    ELSIF job.rescued THEN
-        INSERT INTO @.rescued (queue, rank, available_at, seq, size)
-        VALUES (queue_name, job.rank, job.available_at, job_seq, coalesce(job.size, 0))
-        ON CONFLICT DO NOTHING;
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms, job_count => NULL);
-    ELSIF op = {OP_REQUEUE} THEN
-        -- add_entry() would delay the job if the clock has stepped back.
-        INSERT INTO @.ready (queue, rank, available_at, seq, size)
-        VALUES (queue_name, job.rank, job.available_at, job_seq, coalesce(job.size, 0))
-        ON CONFLICT DO NOTHING;
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
-    ELSE
-        PERFORM @.add_entry(
-            job_seq, queue_name, job.rank, job.available_at, job.size, now_ms, job.needs_admission);
-        PERFORM @.notify_queue(queue_name, job.available_at, now_ms);
-    END IF;
     RETURN true;
 END $$;
 
+-- Returns the elements of `items` that belong to the wanted jobs. `items` has one element per
+-- element of `seqs`. If a job occurs twice, its first element counts.
+CREATE OR REPLACE FUNCTION @.items_of_jobs(items anyarray, seqs bigint[], wanted bigint[])
+RETURNS anyarray LANGUAGE sql IMMUTABLE AS $$
+    SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
+$$;
+
+-- Ends the reservations of a series: jobs of one queue and one fetch, whose settlements differ only
+-- in their delays and details (settle.c). The number of statements does not depend on the number of
+-- jobs. The arrays have one element per job. Returns the accepted jobs.
+CREATE OR REPLACE FUNCTION @.settle_series(
+    worker_key int, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint,
+    keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false,
+    history_entries bytea[] DEFAULT NULL, results bytea[] DEFAULT NULL, errors bytea[] DEFAULT NULL,
+    dead_reason bigint DEFAULT NULL, delays_ms bigint[] DEFAULT NULL,
+    new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
+    new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
+    new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
+    new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL,
+    awaits boolean DEFAULT false
+) RETURNS bigint[] LANGUAGE plpgsql AS $$
+DECLARE
+    -- Either all jobs of a series have details, or none.
+    adds_detail boolean := num_nonnulls(history_entries[1], errors[1], results[1]) > 0;
+    queue_name text;
+    accepted bigint[];
+    -- A job is accepted but not changed if its row was deleted manually.
+    changed record;
+BEGIN
+    WITH deleted AS (
+        DELETE FROM @.reserved r
+        WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
+        RETURNING r.seq, r.queue)
+    SELECT array_agg(d.seq), min(d.queue) INTO accepted, queue_name FROM deleted d;
+    IF accepted IS NULL THEN
+        RETURN NULL;
+    ELSIF cardinality(accepted) < cardinality(seqs) THEN
+        accepted := ARRAY(SELECT a FROM unnest(accepted) a ORDER BY array_position(seqs, a));
+        history_entries := @.items_of_jobs(history_entries, seqs, accepted);
+        results := @.items_of_jobs(results, seqs, accepted);
+        errors := @.items_of_jobs(errors, seqs, accepted);
+        delays_ms := @.items_of_jobs(delays_ms, seqs, accepted);
+        seqs := accepted;
+    END IF;
+
+    CASE op
+    WHEN {OP_DONE} THEN
+        PERFORM @.journal_changes(seqs, {JOB_EVENT_DONE}, results => results);
+        PERFORM @.free_capacity(queue_name, cardinality(seqs));
+        IF keep_ms <= 0 THEN
+            PERFORM @.delete_jobs(seqs, now_ms);
+            RETURN seqs;
+        END IF;
+        WITH updated AS (
+            UPDATE @.job j SET
+                state = {DONE}, keep_until = now_ms + keep_ms, cancel = NULL, rescued = false,
+                admission = 0, body = CASE WHEN drop_body THEN '' ELSE j.body END,
+                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+                has_detail = j.has_detail OR adds_detail
+            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor, j.has_attachments)
+        SELECT array_agg(u.seq) AS seqs, array_agg(u.id) AS ids,
+            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors,
+            array_agg(u.seq) FILTER (WHERE u.has_attachments) AS with_attachments
+        INTO changed FROM updated u;
+        IF drop_body AND changed.with_attachments IS NOT NULL THEN
+            PERFORM @.delete_attachments(queue_name, s) FROM unnest(changed.with_attachments) s;
+        END IF;
+
+    WHEN {OP_DEAD} THEN
+        PERFORM @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason);
+        WITH updated AS (
+            UPDATE @.job j SET
+                state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL,
+                rescued = false, admission = 0,
+                keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+                failures = new_failures, crashes = new_crashes, releases = new_releases,
+                stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
+                snoozed_since = new_snoozed_since,
+                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+                has_detail = j.has_detail OR adds_detail
+            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor)
+        SELECT array_agg(u.seq) AS seqs, array_agg(u.id) AS ids,
+            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors
+        INTO changed FROM updated u;
+
+    WHEN {OP_RETRY} THEN
+        PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
+        WITH updated AS (
+            UPDATE @.job j SET
+                -- A job with a cancel request is delivered at once, so that a worker cancels it.
+                -- So is a job whose awaited attachment has been written.
+                available_at = now_ms + CASE
+                    WHEN j.cancel IS NOT NULL OR (awaits AND j.awaited IS NULL) THEN 0
+                    ELSE greatest(delays_ms[array_position(seqs, j.seq)], 0) END,
+                awaited = CASE WHEN awaits THEN j.awaited END,
+                failures = new_failures, crashes = new_crashes, releases = new_releases,
+                stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
+                snoozed_since = new_snoozed_since, rescued = false,
+                admission = j.admission & {ADMISSION_ORDERED},
+                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+                has_detail = j.has_detail OR adds_detail
+            WHERE j.seq = ANY (seqs)
+            RETURNING j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size,
+                j.group_name IS NOT NULL AS has_group, j.available_at > now_ms AS is_delayed
+        ), ready_entries AS (
+            INSERT INTO @.ready (queue, rank, available_at, seq, size)
+            SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
+            WHERE NOT u.is_delayed AND NOT u.has_group ON CONFLICT DO NOTHING
+        ), delayed_entries AS (
+            INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
+            SELECT queue_name, u.rank, u.available_at, u.seq, u.size, u.has_group FROM updated u
+            WHERE u.is_delayed ON CONFLICT DO NOTHING
+        )
+        SELECT array_agg(u.seq) AS seqs, count(*) FILTER (WHERE NOT u.is_delayed) AS due_count,
+            min(u.available_at) FILTER (WHERE u.is_delayed) AS next_due,
+            array_agg(u.seq) FILTER (WHERE u.has_group AND NOT u.is_delayed) AS to_block
+        INTO changed FROM updated u;
+        IF changed.to_block IS NOT NULL THEN
+            PERFORM @.block_jobs(changed.to_block);
+        END IF;
+        IF changed.due_count > 0 THEN
+            PERFORM @.notify_queue(queue_name, now_ms, now_ms, changed.due_count);
+        END IF;
+        IF changed.next_due IS NOT NULL THEN
+            PERFORM @.notify_queue(queue_name, changed.next_due, now_ms);
+        END IF;
+
+    WHEN {OP_REQUEUE} THEN
+        WITH updated AS (
+            UPDATE @.job j SET
+                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+                has_detail = j.has_detail OR adds_detail
+            WHERE j.seq = ANY (seqs)
+            RETURNING j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size, j.rescued
+        ), ready_entries AS (
+            INSERT INTO @.ready (queue, rank, available_at, seq, size)
+            SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
+            WHERE NOT u.rescued ON CONFLICT DO NOTHING
+        ), rescued_entries AS (
+            INSERT INTO @.rescued (queue, rank, available_at, seq, size)
+            SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
+            WHERE u.rescued ON CONFLICT DO NOTHING
+        )
+        SELECT array_agg(u.seq) AS seqs, bool_or(u.rescued) AS any_rescued
+        INTO changed FROM updated u;
+        -- Not every worker accepts rescued jobs at all times, so they wake all workers.
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms,
+            job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
+
+    WHEN {OP_BLOCK} THEN
+        WITH updated AS (
+            UPDATE @.job j SET
+                group_name = coalesce(j.group_name, new_group), rescued = false,
+                available_at = @.available_time(j.available_at),
+                fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+                has_detail = j.has_detail OR adds_detail
+            WHERE j.seq = ANY (seqs) RETURNING j.seq)
+        SELECT array_agg(u.seq) AS seqs INTO changed FROM updated u;
+        PERFORM @.block_jobs(seqs);
+    END CASE;
+
+    IF adds_detail THEN
+        PERFORM @.append_history(seqs, history_entries, errors, results);
+        IF cardinality(changed.seqs) IS DISTINCT FROM cardinality(seqs) THEN
+            DELETE FROM @.job_detail d
+            WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
+        END IF;
+    END IF;
+    IF op IN ({OP_DONE}, {OP_DEAD}) THEN
+        PERFORM @.notify_jobs_ended(changed.ids, now_ms);
+        IF changed.successors IS NOT NULL THEN
+            PERFORM @.promote_successors(seqs, changed.successors, now_ms);
+        END IF;
+    END IF;
+    RETURN changed.seqs;
+END $$;
+
 -- Applies settlements in order and returns the accepted ones. settle.c flattens the numeric fields
--- of all settlements into `numbers`.
+-- of all settlements into `numbers`, and marks the last settlement of each series.
 CREATE OR REPLACE FUNCTION @.settle_many(
     worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
     results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[],
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    field_count CONSTANT int := 15;
-    fields bigint[];
-    job_seq bigint;
+    field_count CONSTANT int := 16;
+    -- The fields of settlement i follow this position in `numbers`.
+    base int;
+    series_seqs bigint[];
+    series_delays bigint[];
+    series_errors bytea[];
+    series_entries bytea[];
+    series_results bytea[];
     job_nonce bigint;
     op bigint;
+    accepted bigint[];
     requeued bigint[];
 BEGIN
     FOR i IN 1 .. cardinality(errors) LOOP
-        fields := numbers[(i - 1) * field_count + 1 : i * field_count];
-        job_seq := fields[1];
-        job_nonce := fields[2];
-        op := fields[3];
-        CONTINUE WHEN NOT @.settle_one(worker_key, now_ms, job_seq, job_nonce, op,
-            dead_reason => fields[4], delay_ms => fields[5], keep_ms => fields[6],
-            new_failures => fields[7], new_crashes => fields[8], new_releases => fields[9],
-            new_stalls => fields[10], new_snoozes => fields[11],
-            new_snoozed_since => fields[12], drop_body => fields[13] <> 0,
-            new_suspensions => fields[14], awaits => fields[15] <> 0, new_group => group_names[i],
-            job_error => errors[i], history_entry => history_entries[i], job_result => results[i]);
-        PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
-        seqs := seqs || job_seq;
-        nonces := nonces || job_nonce;
-        IF op = {OP_REQUEUE} THEN
-            requeued := requeued || job_seq;
+        base := (i - 1) * field_count;
+        series_seqs := series_seqs || numbers[base + 1];
+        series_delays := series_delays || numbers[base + 5];
+        series_errors := series_errors || errors[i];
+        series_entries := series_entries || history_entries[i];
+        series_results := series_results || results[i];
+        CONTINUE WHEN numbers[base + 16] = 0;
+
+        job_nonce := numbers[base + 2];
+        op := numbers[base + 3];
+        IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
+            accepted := CASE WHEN @.update_reserved_job(
+                worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
+        ELSE
+            accepted := @.settle_series(worker_key, now_ms, series_seqs, job_nonce, op,
+                dead_reason => numbers[base + 4], keep_ms => numbers[base + 6],
+                new_failures => numbers[base + 7], new_crashes => numbers[base + 8],
+                new_releases => numbers[base + 9], new_stalls => numbers[base + 10],
+                new_snoozes => numbers[base + 11], new_snoozed_since => numbers[base + 12],
+                drop_body => numbers[base + 13] <> 0, new_suspensions => numbers[base + 14],
+                awaits => numbers[base + 15] <> 0, new_group => group_names[i],
+                delays_ms => series_delays, errors => series_errors,
+                history_entries => series_entries, results => series_results);
         END IF;
+        IF accepted IS NOT NULL THEN
+            IF hook_numbers IS NOT NULL THEN
+                PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
+            END IF;
+            seqs := seqs || accepted;
+            nonces := nonces || array_fill(job_nonce, ARRAY[cardinality(accepted)]);
+            IF op = {OP_REQUEUE} THEN
+                requeued := requeued || accepted;
+            END IF;
+        END IF;
+        series_seqs := NULL;
+        series_delays := NULL;
+        series_errors := NULL;
+        series_entries := NULL;
+        series_results := NULL;
     END LOOP;
     -- Requeued jobs return to their old positions, so workers must scan these queues from the
     -- start.
@@ -276,8 +371,8 @@ BEGIN
     -- The same holds for a worker that could process the job's journal entry.
     PERFORM @.notify_queue(j.queue, now_ms, now_ms, always => true)
     FROM @.job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
-    IF NOT @.settle_one(worker.key, now_ms, job_seq, job_nonce, {OP_DONE}, keep_ms, drop_body <> 0,
-        history_entry, job_result)
+    IF @.settle_series(worker.key, now_ms, ARRAY[job_seq], job_nonce, {OP_DONE}, keep_ms,
+        drop_body <> 0, ARRAY[history_entry], ARRAY[job_result]) IS NULL
     THEN
         RAISE object_not_in_prerequisite_state
             USING MESSAGE = format('jobqueue: the lease of job %s is lost', job_id);

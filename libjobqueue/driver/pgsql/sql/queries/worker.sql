@@ -6,13 +6,13 @@
 -- name: exchange
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results
 -- params: settlement_numbers, errors, history_entries, results, groups, hook_numbers, hook_strings
--- params: queues, epochs, may_rescan, marks_at, marks_seq
+-- params: queues, epochs, scan_modes, marks_at, marks_seq
 -- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
 -- params: running_seqs, running_nonces
 SELECT * FROM @.exchange(
     :worker_id, :lease_ms, :done_seqs, :done_nonces, :done_results,
     :settlement_numbers, :errors, :history_entries, :results, :groups, :hook_numbers, :hook_strings,
-    :queues, :epochs, :may_rescan, :marks_at, :marks_seq,
+    :queues, :epochs, :scan_modes, :marks_at, :marks_seq,
     :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
     :running_seqs, :running_nonces);
 
@@ -43,9 +43,9 @@ SELECT * FROM @.worker_reservations(:worker_id);
 SELECT * FROM @.list_workers();
 
 -- name: poll
--- params: queues, epochs, may_rescan, marks_at, marks_seq, listener_key, listener_ttl, due_mark
+-- params: queues, epochs, scan_modes, marks_at, marks_seq, listener_key, listener_ttl, due_mark
 SELECT * FROM @.poll(
-    :queues, :epochs, :may_rescan, :marks_at, :marks_seq, :listener_key, :listener_ttl, :due_mark);
+    :queues, :epochs, :scan_modes, :marks_at, :marks_seq, :listener_key, :listener_ttl, :due_mark);
 
 -- name: has_ended
 -- params: id
