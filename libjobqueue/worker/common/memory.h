@@ -17,7 +17,9 @@ typedef struct {
  * still shared with the parent process do not count.
  *
  * Cheap enough to call after every job: a measurement is reused for up to 250 ms while the process
- * cannot have grown past `limit_kb`. Calls within 0.1 ms of the last check make no system call. */
+ * cannot have grown past `limit_kb`. While its peak resident size is below half of the limit, it is
+ * measured only every 5 seconds, and the result is 0 until then. Calls within 0.1 ms of the last
+ * check make no system call. */
 int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb);
 
 #endif

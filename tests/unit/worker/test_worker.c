@@ -8,9 +8,12 @@
 #include <jobqueue/jobqueue.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "util/fd.h"
+#include "util/platform.h"
 #include "worker/common/handlers.h"
+#include "worker/common/memory.h"
 #include "worker/common/signals.h"
 #include "worker/worker.h"
 
@@ -256,6 +259,17 @@ static void test_wakeups_do_not_fill_signal_pipe(void **state)
     jobq__signals_restore();
 }
 
+/* A measurement walks all of the process's pages, which takes as long as dozens of short jobs. */
+static void test_memory_is_not_measured_far_below_the_limit(void **state)
+{
+    jobq__memory_gauge gauge = {0};
+
+    (void)state;
+    assert_int_equal(jobq__memory_check(&gauge, /* limit_kb */ INT64_C(1) << 40), 0);
+    usleep(200);
+    assert_int_equal(jobq__memory_check(&gauge, /* limit_kb */ 1) > 0, jobq__os_private_kb() > 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -271,6 +285,7 @@ int main(void)
         cmocka_unit_test(test_stop_messages),
         cmocka_unit_test(test_creation_with_unreachable_store),
         cmocka_unit_test(test_wakeups_do_not_fill_signal_pipe),
+        cmocka_unit_test(test_memory_is_not_measured_far_below_the_limit),
     };
 
     return cmocka_run_group_tests_name("worker/worker", tests, NULL, NULL);
