@@ -74,10 +74,10 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
     inflight->has_done_statement = message->has_done_statement;
     locate_result(scheduler, inflight, message, n);
-    if (ran && !inflight->delivery->is_hook_job) {
+    if (ran && !inflight->delivery->is_hook_job)
         jobq__jobs_count_run(scheduler, inflight);
+    if (ran)
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
-    }
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
     inflight->outcome =

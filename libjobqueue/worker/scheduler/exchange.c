@@ -106,7 +106,9 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
                                 .lease_ms = scheduler->settings->lease_ms,
                                 .settle = scheduler->settlements->items};
     exchange->settle_count = build_settlements(scheduler);
-    if (exchange->settle_count == scheduler->jobs->ended.count)
+    /* Fetched hooks run first, so a start that is recorded now would have to be withdrawn. */
+    if (exchange->settle_count == scheduler->jobs->ended.count &&
+        !(want > 0 && scheduler->input.hooks.fetched))
         jobq__write_ahead_attach(scheduler, exchange);
     exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
     if (want <= 0 || (!scheduler->input.hooks.fetched && scheduler->control->served_count == 0))
@@ -207,7 +209,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     } else if (exchange.want > 0) {
         /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
         scheduler->input.hooks.poll |=
-            fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled);
+            fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
         jobq__scheduler_record_fetch(scheduler, fetched == 0 || exchange.exhausted,
                                      exchange.skipped_locked);
         if (more_queues)

@@ -10,6 +10,7 @@
 
 #include "core/admin/list.h"
 #include "core/job/failure_hook.h"
+#include "driver/common.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/job_table.h"
@@ -20,7 +21,8 @@ enum {
     SECOND_RETRY_MS = 2000,
     PROMOTION_MS = 500,      /* time allowed for promoting a retry */
     PROMOTION_MAX_MS = 5000, /* stop waiting for the promotion after this long */
-    POLL_AGAIN_MS = 200
+    POLL_AGAIN_MS = 200,
+    BUSY_POLL_MS = 50 /* the minimum time between the polls that deaths cause in a busy worker */
 };
 
 /* ---- the queues ------------------------------------------------------------------------------ */
@@ -85,10 +87,19 @@ static bool may_be_stored(const jobq__inflight *inflight)
     return inflight->status == 0 || inflight->status == JOBQ_EUNKNOWN;
 }
 
+/* When many jobs die in a row, one poll fetches the hooks of all that died since the last one. */
 void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    if (may_be_stored(inflight) && jobq__hooks_is_needed(scheduler, inflight))
-        scheduler->input.hooks.poll = scheduler->input.hooks.pending = true;
+    const int64_t poll_at_ms = scheduler->hooks->polled_ms + BUSY_POLL_MS;
+    const bool is_busy = scheduler->jobs->prefetched.count + scheduler->jobs->assigned > 0;
+
+    if (!may_be_stored(inflight) || !jobq__hooks_is_needed(scheduler, inflight))
+        return;
+    scheduler->input.hooks.pending = true;
+    if (is_busy && scheduler->now_ms < poll_at_ms)
+        jobq__keep_earliest(&scheduler->hooks->poll_again_ms, poll_at_ms);
+    else
+        scheduler->input.hooks.poll = true;
 }
 
 /* ---- running hooks --------------------------------------------------------------------------- */
@@ -174,10 +185,10 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
 {
     const bool promotion_due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
 
-    scheduler->hooks->polled = true;
+    scheduler->hooks->polled_ms = scheduler->now_ms;
     scheduler->input.hooks.poll = fetched >= exchange->want; /* there may be more */
     if (exchange->skipped_locked)
-        scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
+        jobq__keep_earliest(&scheduler->hooks->poll_again_ms, scheduler->now_ms + POLL_AGAIN_MS);
     else if (scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0)
         handle_empty_poll(scheduler, promotion_due);
 }

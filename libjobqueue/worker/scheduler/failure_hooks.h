@@ -17,7 +17,7 @@
 typedef struct jobq__hooks {
     jobq_slice *queues;  /* the internal failure-hook queue of each queue */
     jobq_slice *watched; /* see jobq__hooks_watch */
-    bool polled;         /* the hook queues have been polled at least once */
+    int64_t polled_ms;   /* when the hook queues were last polled; 0 = never */
     bool retry_pending;  /* a hook awaits a retry */
     /* When the last retry is due, when to poll again, and when to stop waiting for maintenance to
      * make the retry ready. 0 = unset. */

@@ -21,6 +21,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "worker/common/handlers.h"
+#include "worker/dispatcher/results.h"
 #include "worker/scheduler/assign.h"
 #include "worker/scheduler/demand.h"
 #include "worker/scheduler/exchange.h"
@@ -558,6 +559,82 @@ static void test_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_int_equal(f->scheduler->input.limits.confirm_empty_at_ms, 0);
 }
 
+/* ---- failure hooks --------------------------------------------------------------------------- */
+
+/* Lets the child's job die, and returns whether the hook queues are then polled at once. */
+static bool death_causes_poll(fixture *f, int child)
+{
+    jobq__inflight *inflight = start_job(f, child);
+
+    jobq__jobs_end(f->scheduler, inflight, JOBQ_OUTCOME_FAILED);
+    settle(f);
+    jobq__scheduler_update_input(f->scheduler);
+    return f->scheduler->input.hooks.poll;
+}
+
+static void poll_hooks(fixture *f)
+{
+    f->scheduler->input.hooks.fetched = true;
+    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 10, /* want_rescued */ 0));
+    f->scheduler->input.hooks.fetched = false;
+}
+
+/* Rule F6. */
+static void test_deaths_in_a_busy_worker_share_a_poll(void **state)
+{
+    fixture *f = *state;
+
+    jobq_worker_set_failure_hooks(f->worker, /* runs_hooks */ true);
+    start_final_attempts(f, 20);
+    assert_true(death_causes_poll(f, 0));
+    poll_hooks(f);
+    assert_false(death_causes_poll(f, 1));
+    assert_true(f->scheduler->input.hooks.pending);
+    advance_clock(50);
+    assign(f);
+    jobq__scheduler_update_input(f->scheduler);
+    assert_true(f->scheduler->input.hooks.poll);
+}
+
+/* The hook takes the free child, and withdrawing the start would need a renewal. */
+static void test_fetch_of_hooks_records_no_start(void **state)
+{
+    fixture *f = *state;
+    int renewals;
+
+    jobq_worker_set_failure_hooks(f->worker, /* runs_hooks */ true);
+    start_final_attempts(f, 20);
+    assert_true(death_causes_poll(f, 0));
+    assign(f);
+    renewals = scripted_count(SCRIPTED_RENEW);
+    poll_hooks(f);
+    assign(f);
+    assert_true(f->scheduler->children[0].assigned.first->delivery->is_hook_job);
+    assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
+}
+
+/* Otherwise a backlog of hooks would be fetched one at a time. Rule C13. */
+static void test_short_hooks_raise_the_allowance(void **state)
+{
+    fixture *f = *state;
+    jobq__slot *slot = f->scheduler->children[0].slot;
+    jobq__result_message *result;
+
+    jobq_worker_set_failure_hooks(f->worker, /* runs_hooks */ true);
+    start_final_attempts(f, 1);
+    assert_true(death_causes_poll(f, 0));
+    poll_hooks(f);
+    assign(f);
+    jobq__prefetch_reset(&f->scheduler->prefetch);
+    result = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(*result));
+    *result = (jobq__result_message){.delivery = start_job(f, 0)->delivery->number,
+                                     .outcome = JOBQ_OUTCOME_DONE};
+    jobq__ring_publish(&slot->results, sizeof(*result));
+    jobq__results_read(f->scheduler);
+    assert_int_equal(jobq__prefetch_count(&f->scheduler->prefetch, f->scheduler->now_ms, CHILDREN),
+                     1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -580,6 +657,9 @@ int main(void)
         TEST(test_large_payloads_stop_prefetching),
         TEST(test_long_job_releases_its_fetch_batch),
         TEST(test_waits_once_for_jobs_prefetched_by_a_peer),
+        TEST(test_deaths_in_a_busy_worker_share_a_poll),
+        TEST(test_fetch_of_hooks_records_no_start),
+        TEST(test_short_hooks_raise_the_allowance),
     };
 
     return cmocka_run_group_tests_name("worker/scheduling", tests, NULL, NULL);
