@@ -7,10 +7,13 @@ registers a handler and record() passes values to the test.
 from __future__ import annotations
 
 import json
+import traceback
+from unittest import mock
 
 import pytest
 
 from conftest import Program
+from jobqueue._reporting import describe_error
 
 FAILING = """
 @on("a", failed=lambda info, error: worker.stop() or 1 / 0)
@@ -34,6 +37,21 @@ def test_json_failure_stays_one_object_however_large(program: Program) -> None:
     (failure,) = (o for o in map(json.loads, run.out.splitlines()) if o["event"] == "failed")
     assert failure["class"] == "KeyError" and "program.py:" in failure["location"]
     assert failure["trace"].startswith("Traceback")
+
+
+def test_repeated_stack_is_formatted_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(number: int) -> None:
+        if number < 3:
+            raise ValueError(f"order {number}")
+        raise ValueError("at another line")
+
+    format_tb = mock.Mock(wraps=traceback.format_tb)
+    monkeypatch.setattr(traceback, "format_tb", format_tb)
+    for number in range(4):
+        with pytest.raises(ValueError) as raised:
+            fail(number)
+        assert describe_error(raised.value)[3] == "".join(traceback.format_exception(raised.value))
+    assert format_tb.call_count == 2
 
 
 def test_missing_handler_line_names_the_queue(program: Program) -> None:

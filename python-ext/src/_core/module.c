@@ -164,6 +164,7 @@ static PyMethodDef functions[] = {
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
     {"interrupt_handler", core_interrupt_handler, METH_NOARGS, NULL},
+    {"has_signal_handlers", core_has_signal_handlers, METH_VARARGS, NULL},
     {"check_pool", core_check_pool, METH_VARARGS, NULL},
     {"start_pools", core_start_pools, METH_O, NULL},
     {"console", core_console, METH_VARARGS, NULL},

@@ -45,6 +45,7 @@ _OUTCOME_EVENTS = {
     _core.OUTCOME_SUSPENDED: "job.suspended",
     _core.OUTCOME_DONE: "job.processed",
 }
+_OUTCOME_EVENT_NAMES = frozenset([*_OUTCOME_EVENTS.values(), "job.exception"])
 
 
 async def _as_awaitable(value: Any) -> Any:
@@ -89,7 +90,7 @@ class Attempt:
                 self._run_handler()
                 self._freeze_outcome()
                 self._end_transactions()
-                if worker._listeners:
+                if not _OUTCOME_EVENT_NAMES.isdisjoint(worker._listeners):
                     self._fire_outcome_event()
                     worker._end_listener_transactions(self.scope)
                 self._run_cleanups()
@@ -258,9 +259,9 @@ class Attempt:
         """Selects the handler. If there is none, sets the outcome and returns False."""
         worker = self.worker
         if self.handler_index >= 0:
-            self.handler = worker._handlers[self.handler_index].function
-            self.failure_hook = worker._handlers[self.handler_index].failed
-            self.declared_task = worker._handlers[self.handler_index].task
+            entry = worker._handlers[self.handler_index]
+            self.handler, self.failure_hook = entry.function, entry.failed
+            self.declared_task = entry.task
             return True
         if worker._resolver is not None:
             ok, handler = self.runner.call(worker._resolver, self.job.name)

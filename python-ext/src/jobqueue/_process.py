@@ -33,6 +33,7 @@ _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
     # An open pool needs its threads, even if it has no connection yet.
     ("psycopg_pool.base", "BasePool", lambda pool: not pool.closed and pool.max_size),
 ]
+_NO_SCOPE = nullcontext()
 _FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
 # A child ignores these signals because they are meant for the master.
 MASTER_SIGNALS: set[int] = {
@@ -312,7 +313,7 @@ def close_old_django_connections() -> None:
 
 def sentry_scope() -> AbstractContextManager[Any]:
     """Keeps the Sentry user, tags and breadcrumbs that a job sets from reaching other jobs."""
-    scope: AbstractContextManager[Any] = nullcontext()
+    scope: AbstractContextManager[Any] = _NO_SCOPE
     if "sentry_sdk" in sys.modules:
         if isolation_scope := _loaded("sentry_sdk", "isolation_scope"):
             scope = isolation_scope()
@@ -325,6 +326,12 @@ def sentry_scope() -> AbstractContextManager[Any]:
 def reopen_standard_streams() -> None:
     """Reopens a closed stdout or stderr in place, because log handlers refer to these objects."""
     stream: Any
+    try:
+        out, err = sys.stdout, sys.stderr
+        if out is sys.__stdout__ and err is sys.__stderr__ and not (out.closed or err.closed):
+            return
+    except (AttributeError, ValueError):  # a stream is None, or detached
+        pass
     for name, stream, fd in (("stdout", sys.__stdout__, 1), ("stderr", sys.__stderr__, 2)):
         try:
             if stream is not None and stream.closed:

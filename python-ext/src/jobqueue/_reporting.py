@@ -22,7 +22,10 @@ def _replace_control_characters(record: logging.LogRecord) -> bool:
     """Keeps stored names, ids and error messages from controlling a terminal or forging lines."""
     if isinstance(record.args, tuple):
         record.args = tuple(
-            arg.translate(_CONTROL_TO_SPACE) if isinstance(arg, str) else arg for arg in record.args
+            [
+                a.translate(_CONTROL_TO_SPACE) if isinstance(a, str) and not a.isprintable() else a
+                for a in record.args
+            ]
         )
     return True
 
@@ -39,6 +42,11 @@ _TRACE_MAX = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
 _CHAIN_MAX = 16
+_FRAMES_MAX = 100
+_STACKS_MAX = 64
+# Formatting a stack parses the source of every frame, which takes longer than ten short jobs. When
+# a service is down, thousands of jobs fail at the same few places.
+_stacks: dict[tuple[object, ...], str] = {}
 
 
 def class_name(cls: type) -> str:
@@ -71,12 +79,35 @@ def _location(error: BaseException) -> str:
     return f"{trace.tb_frame.f_code.co_filename}:{trace.tb_lineno}" if trace else ""
 
 
+def _format_stack(trace: TracebackType) -> str:
+    positions: list[object] = []
+    entry: TracebackType | None = trace
+    while entry:
+        code = entry.tb_frame.f_code
+        positions += code, code.co_filename, entry.tb_lasti, entry.tb_lineno
+        entry = entry.tb_next
+    key = tuple(positions)
+    if (text := _stacks.get(key)) is None:
+        if len(_stacks) >= _STACKS_MAX:
+            _stacks.clear()
+        text = _stacks[key] = "".join(traceback.format_tb(trace, limit=-_FRAMES_MAX))[:_TRACE_MAX]
+    return text
+
+
+def _format_exception(error: BaseException) -> str:
+    trace = _skip_internal_frames(error.__traceback__)
+    # The hint "Did you mean" of these two errors depends on the frames.
+    is_special = isinstance(error, (BaseExceptionGroup, NameError, AttributeError))
+    if trace and not is_special and error.__cause__ is None and error.__context__ is None:
+        summary = "".join(traceback.format_exception_only(error))
+        return f"Traceback (most recent call last):\n{_format_stack(trace)}{summary}"
+    return "".join(traceback.format_exception(type(error), error, trace, limit=-_FRAMES_MAX))
+
+
 def _format_traceback(error: BaseException) -> str:
     try:
-        formatted = traceback.TracebackException(
-            type(error), error, _skip_internal_frames(error.__traceback__), limit=-100, compact=True
-        )
-        return _PASSWORD.sub(r"\1:***@", "".join(formatted.format())[:_TRACE_MAX])
+        text = _format_exception(error)[:_TRACE_MAX]
+        return _PASSWORD.sub(r"\1:***@", text) if "://" in text else text
     except BaseException:  # a failing __repr__, or a stack overflow
         return ""
 

@@ -25,8 +25,9 @@ def handlers() -> list[Any]:
 
 def restore(core: _core.Worker, saved: list[Any]) -> None:
     """Reinstalls the handlers that handlers() returned. No other job may be running."""
-    if (current := handlers()) == saved:
+    if _core.has_signal_handlers(_SIGNALS, saved):
         return
+    current = handlers()
     core.reset_signals()  # first, so that a pending alarm cannot kill the process
     for index, number in enumerate(_SIGNALS):
         if current[index] is not saved[index]:

@@ -55,6 +55,33 @@ PyObject *core_interrupt_handler(PyObject *module, PyObject *Py_UNUSED(args))
     return PyObject_CallFunction(core_imported(core_state_of(module), CORE_GETSIGNAL), "i", SIGURG);
 }
 
+/* has_signal_handlers(signals, handlers): whether each signal still has that Python handler. This
+ * checks about 60 signals twice per job, so it calls getsignal() without the interpreter's help. */
+PyObject *core_has_signal_handlers(PyObject *module, PyObject *args)
+{
+    PyObject *getsignal = core_imported(core_state_of(module), CORE_GETSIGNAL), *signals, *handlers;
+    if (!PyArg_ParseTuple(args, "O!O!", &PyList_Type, &signals, &PyList_Type, &handlers)) {
+        return NULL;
+    }
+    const bool is_direct =
+        PyCFunction_CheckExact(getsignal) && PyCFunction_GetFlags(getsignal) == METH_O;
+    const PyCFunction function = is_direct ? PyCFunction_GetFunction(getsignal) : NULL;
+    PyObject *self = is_direct ? PyCFunction_GetSelf(getsignal) : NULL;
+    const Py_ssize_t count = PyList_Size(signals);
+    bool same = count == PyList_Size(handlers);
+    for (Py_ssize_t i = 0; same && i < count; i++) {
+        PyObject *number = PyList_GetItem(signals, i);
+        PyObject *current = function ? function(self, number)
+                                     : PyObject_CallFunctionObjArgs(getsignal, number, NULL);
+        if (!current) {
+            return NULL;
+        }
+        same = current == PyList_GetItem(handlers, i);
+        Py_DECREF(current);
+    }
+    return PyBool_FromLong(same);
+}
+
 /* Exits a process that the application forked, so that it cannot continue as a worker. */
 static PyObject *exit_forked_process(core_state *state, PyObject *exception)
 {
