@@ -1000,6 +1000,101 @@ static void push_many(int jobs, bool generated_ids, int64_t at_ms)
     }
 }
 
+/* The number of commands that the server has run since `config resetstat`. */
+static long all_calls(void)
+{
+    return atol(redis_cli("info stats | sed -n 's/^total_commands_processed://p'"));
+}
+
+static void test_custom_ids_of_a_batch_are_checked_together(void **state)
+{
+    (void)state;
+    push_job("creates the stream", "q");
+    redis_cli("config resetstat");
+    push_many(500, /* generated_ids */ false, 0);
+    assert_in_range(all_calls() - calls_of("xadd"), 1, 30);
+}
+
+/* Rule B5: wherever the job with the id is, only its duplicate is rejected. */
+static void test_batch_of_custom_ids_rejects_each_kind_of_duplicate(void **state)
+{
+    char generated[] = "00000000-0000-7000-8000-000000000001", id[2] = "";
+    const char *const used[] = {"ready", "delayed", "elsewhere", generated, id};
+    jobq_push item = job_item("delayed", "q");
+
+    (void)state;
+    push_job("ready", "q");
+    push_job("elsewhere", "another");
+    item.delay_ms = 60000;
+    assert_int_equal(push_item(&item), 0);
+    jobq__queue_tag(TEXT("another"), generated + JOBQ__TAG_OFFSET);
+    item = job_item(generated, "another");
+    item.fresh_id = true;
+    assert_int_equal(push_item(&item), 0);
+    for (size_t i = 0; i < sizeof(used) / sizeof(used[0]); i++) {
+        jobq_push items[2];
+
+        id[0] = (char)('a' + i);
+        items[0] = job_item(id, "q");
+        items[1] = job_item(used[i], "q");
+        assert_ok(jobq__store_push(store, items, 2));
+        assert_int_equal(items[0].result, JOBQ_PUSH_STORED);
+        assert_int_equal(items[1].result, JOBQ_EEXISTS);
+    }
+    assert_int_equal(count_all_jobs("q"), 7);
+}
+
+static void test_kept_retried_and_dead_jobs_are_settled_together(void **state)
+{
+    enum { JOBS = 300 };
+    static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_DEAD};
+    static jobq_settlement settlements[JOBS];
+    jobq_exchange x = {
+        .worker = TEXT("w"), .lease_ms = 10000, .settle = settlements, .settle_count = JOBS};
+    size_t n = 0;
+
+    (void)state;
+    push_many(500, /* generated_ids */ false, 0);
+    assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
+    for (const jobq_record *record = got.first; record; record = record->next, n++) {
+        settlements[n] = settlement(record, ops[n % 3]);
+        settlements[n].keep_ms = settlements[n].delay_ms = 60000;
+        settlements[n].error = settlements[n].history = settlements[n].stored_result = TEXT("x");
+    }
+    redis_cli("config resetstat");
+    assert_ok(jobq__store_exchange(store, &x));
+    assert_in_range(all_calls(), 1, JOBS / 3 + 40); /* a dead job's route is stored again */
+    assert_int_equal(count_jobs("q").delayed, JOBS / 3);
+    assert_int_equal(count_jobs("q").dead, JOBS / 3);
+}
+
+static void test_idle_queue_costs_a_reservation_three_commands(void **state)
+{
+    enum { QUEUES = 60 };
+    static char names[QUEUES][8];
+    jobq_slice queues[QUEUES];
+    jobq_queue_status status[QUEUES];
+    jobq_exchange x = {.worker = TEXT("w"),
+                       .lease_ms = 10000,
+                       .queues = queues,
+                       .queue_count = QUEUES,
+                       .want = 1,
+                       .status = status,
+                       .out = &got};
+
+    (void)state;
+    for (int i = 0; i < QUEUES; i++) {
+        snprintf(names[i], sizeof(names[i]), "q%d", i);
+        queues[i] = TEXT(names[i]);
+        push_job(names[i], names[i]);
+        assert_int_equal(cancel_now(names[i]), 0);
+    }
+    assert_ok(jobq__store_exchange(store, &x));
+    redis_cli("config resetstat");
+    assert_ok(jobq__store_exchange(store, &x));
+    assert_in_range(all_calls(), 1, 3 * QUEUES + 20);
+}
+
 /* Pages through jobs with the same timestamp. Each must appear once, and the cost of a page must
  * not depend on its offset. */
 static void check_pages(jobq_list_params l, int jobs)
@@ -1861,6 +1956,10 @@ int main(void)
         cmocka_unit_test(test_index_rebuild_resumes),
         cmocka_unit_test(test_rescue_skips_deleted_entries),
         cmocka_unit_test(test_reserving_and_renewing_do_not_list_all_workers),
+        cmocka_unit_test(test_custom_ids_of_a_batch_are_checked_together),
+        cmocka_unit_test(test_batch_of_custom_ids_rejects_each_kind_of_duplicate),
+        cmocka_unit_test(test_kept_retried_and_dead_jobs_are_settled_together),
+        cmocka_unit_test(test_idle_queue_costs_a_reservation_three_commands),
         cmocka_unit_test(test_pagination_with_equal_timestamps),
         cmocka_unit_test(test_generated_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),

@@ -52,39 +52,41 @@ enum {
     RDS_JOINED_QUEUE = 16      /* the worker's existing lease was copied to a further queue */
 };
 
-/* The operations of settle.lua. Each comment has the form "data after the letter: the job's new
- * state". The first part is missing if the operation has no data. */
+/* The operations of settle.lua. Each comment has the form "data: the job's new state". The first
+ * part is missing if the operation has no data. */
 enum {
     /* id: done, and the job has only a stream entry and an index entry */
-    RDS_OP_DELETE_PLAIN = 'D',
+    RDS_OP_DELETE_PLAIN,
     /* id: done, and it may also have a route and details */
-    RDS_OP_DELETE_WITH_DETAIL = 'F',
+    RDS_OP_DELETE_WITH_DETAIL,
     /* done, and it may also have a unique key or rescue counters */
-    RDS_OP_DELETE_WITH_KEY = 'E',
+    RDS_OP_DELETE_WITH_KEY,
     /* optional '=' and result: done, and it is a coordinated job */
-    RDS_OP_DELETE_COORDINATED = 'J',
+    RDS_OP_DELETE_COORDINATED,
     /* changes: done, and retained for `operand` milliseconds */
-    RDS_OP_RETAIN = 'K',
+    RDS_OP_RETAIN,
     /* changes: the same, without the body (only to keep the id in use) */
-    RDS_OP_RETAIN_TOMBSTONE = 'L',
+    RDS_OP_RETAIN_TOMBSTONE,
     /* changes: ready again after `operand` milliseconds */
-    RDS_OP_RETRY = 'B',
+    RDS_OP_RETRY,
     /* changes: the same, but ready at once unless the job awaits an attachment */
-    RDS_OP_AWAIT = 'A',
+    RDS_OP_AWAIT,
     /* changes: dead; `operand` is the reason + 256 * the retention */
-    RDS_OP_MARK_DEAD = 'X',
+    RDS_OP_MARK_DEAD,
     /* optional changes: ready again, without using an attempt */
-    RDS_OP_REQUEUE = 'G',
+    RDS_OP_REQUEUE,
     /* optional changes: the same, for a job that had been rescued */
-    RDS_OP_REQUEUE_RESCUED = 'T',
+    RDS_OP_REQUEUE_RESCUED,
     /* still reserved, but no longer owns its unique key */
-    RDS_OP_RELEASE_KEY = 'U',
+    RDS_OP_RELEASE_KEY,
     /* progress: still reserved */
-    RDS_OP_PROGRESS = 'P',
+    RDS_OP_PROGRESS,
     /* still reserved, and marked as started if it was admitted */
-    RDS_OP_STARTED = 'S',
-    /* changes, then a group of `operand` bytes: blocked until it is admitted */
-    RDS_OP_BLOCK = 'W',
+    RDS_OP_STARTED,
+    /* changes: blocked until it is admitted */
+    RDS_OP_BLOCK,
+    /* The number of operations. */
+    RDS_OP_RANGE
 };
 
 /* The results of attachments.lua, cancel.lua, kv_commit.lua and update_dead.lua. */

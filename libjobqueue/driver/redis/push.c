@@ -3,7 +3,7 @@
  * Stores a batch of jobs with one script. At maxmemory Redis rejects the script's first write, so
  * it never stores part of a batch.
  *
- * Jobs that need no checks use push.lua, and all others push_checked.lua. A route is an entry that
+ * Batches of ordinary jobs use push.lua, and all others push_checked.lua. A route is an entry that
  * maps a job id to its queue. Generated ids need none, because they contain a hash of the queue
  * name.
  */
@@ -209,6 +209,16 @@ static bool need_no_routes(const jobq_push *items, size_t n)
     return true;
 }
 
+/* All items have custom ids and go to one queue. push.lua checks such ids together, and leaves the
+ * batch to push_checked.lua if one may be in use. A single job would gain nothing from that. */
+static bool can_check_ids_together(const rds_store *store, const jobq_push *items, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (items[i].fresh_id || !jobq__slice_equal(items[i].queue, items[0].queue))
+            return false;
+    return n > 1 && !store->cluster;
+}
+
 static bool need_no_checks(const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -224,13 +234,14 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     rds_reply *reply;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 2 + 2 * n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 3 + 2 * n);
     jobq__redis_add_int(&store->conn, items[0].priority);
     jobq__redis_add_int(&store->conn, items[0].group.p != NULL);
-    for (size_t i = 0; i < n; i++) {
+    jobq__redis_add_int(&store->conn, !items[0].fresh_id);
+    for (size_t i = 0; i < n; i++)
         jobq__redis_add_slice(&store->conn, items[i].id);
+    for (size_t i = 0; i < n; i++)
         add_job(store, &items[i]);
-    }
     rc = jobq__redis_call(store, &reply, RDS_NOT_IDEMPOTENT);
     if (rc < 0)
         return rc;
@@ -319,6 +330,8 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
     if (need_no_routes(items, n))
         rc = need_no_checks(items, n) ? push_plain(store, items, n)
                                       : push_checked(store, items, n, /* registered */ false);
+    else if (can_check_ids_together(store, items, n) && need_no_checks(items, n))
+        rc = push_plain(store, items, n);
     if (rc == RDS_NOT_STORED)
         rc = store->cluster ? push_on_cluster(store, items, n)
                             : push_checked(store, items, n, /* registered */ true);

@@ -20,7 +20,7 @@ typedef struct {
     uint8_t priority;
     rds_entry_id low, high;
     size_t count, failure_hook_count;
-    size_t coordinated_count; /* settlements that complete a coordinated job */
+    size_t read_count; /* settlements for which the script reads the job */
 } settle_group;
 
 struct rds_settle_batch {
@@ -40,6 +40,15 @@ static bool entry_precedes(rds_entry_id a, rds_entry_id b)
 static bool is_coordinated(uint8_t token_flags)
 {
     return token_flags & (RDS_GROUP | RDS_JOURNALED);
+}
+
+/* Whether settle.lua needs the stored job. This only decides how many entries it reads ahead. */
+static bool needs_stored_job(const jobq_settlement *settlement, uint8_t token_flags)
+{
+    if (settlement->op == JOBQ_OP_DONE)
+        return settlement->keep_ms > 0 || is_coordinated(token_flags) ||
+               token_flags & (RDS_UNIQUE | RDS_RESCUED);
+    return settlement->op != JOBQ_OP_REQUEUE && settlement->op != JOBQ_OP_PROGRESS;
 }
 
 static settle_group *find_group(rds_settle_batch *batch, jobq_slice queue, const rds_token *token)
@@ -76,55 +85,55 @@ static void assign_group(rds_settle_batch *batch, jobq_settlement *settlement, s
         group->high = token.entry;
     group->count++;
     group->failure_hook_count += settlement->failure_hook != NULL;
-    group->coordinated_count += settlement->op == JOBQ_OP_DONE && is_coordinated(token.flags);
+    group->read_count += needs_stored_job(settlement, token.flags);
     batch->group_of[i] = (int)(group - batch->groups);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Writes the length, or -1 for an absent value, and then the bytes. */
 static void write_optional(jobq__buf *out, jobq_slice value)
 {
-    jobq__redis_write_le(out, value.p ? value.n : UINT32_MAX, 4);
+    jobq__buf_addc(out, value.p != NULL);
+    jobq__redis_write_le(out, value.p ? value.n : 0, 4);
     jobq__buf_add(out, value.p, value.n);
 }
 
-/* Writes the job's new counters, error and history entry. The meaning of `operand` depends on the
- * operation: a delay, a retention period, a reason and a retention period combined, or the length
- * of a group's name. */
+/* Writes the job's new counters, error, history entry, result and group. The meaning of `operand`
+ * depends on the operation: a delay, a retention period, or a reason and a retention period
+ * combined. */
 static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t operand)
 {
     const jobq_counters *counters = &settlement->counters;
     const int64_t values[] = {
         operand,          counters->failures, counters->crashes,          counters->releases,
         counters->stalls, counters->snoozes,  counters->snoozed_since_ms, counters->suspensions};
+    const bool has_result = settlement->op == JOBQ_OP_DONE || settlement->op == JOBQ_OP_DEAD;
+    const jobq_slice absent = {0};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++)
         jobq__redis_write_le(out, (uint64_t)values[i], 8);
     write_optional(out, settlement->error);
     write_optional(out, settlement->history);
+    write_optional(out, has_result ? settlement->stored_result : absent);
+    write_optional(out, settlement->op == JOBQ_OP_BLOCK ? settlement->group : absent);
 }
 
 /* Selects the cheapest operation that removes everything stored for the job. */
-static void write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
+static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
-    const bool plain =
-        !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(settlement->id, settlement->queue);
-
     if (is_coordinated(flags)) {
-        jobq__buf_addc(out, RDS_OP_DELETE_COORDINATED);
         if (flags & RDS_JOURNALED && settlement->stored_result.p) {
             jobq__buf_addc(out, '='); /* distinguishes an empty result from none */
             jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         }
-        return;
+        return RDS_OP_DELETE_COORDINATED;
     }
-    if (flags & (RDS_UNIQUE | RDS_RESCUED)) {
-        jobq__buf_addc(out, RDS_OP_DELETE_WITH_KEY);
-        return;
-    }
-    jobq__buf_addc(out, plain ? RDS_OP_DELETE_PLAIN : RDS_OP_DELETE_WITH_DETAIL);
+    if (flags & (RDS_UNIQUE | RDS_RESCUED))
+        return RDS_OP_DELETE_WITH_KEY;
     jobq__buf_add(out, settlement->id.p, settlement->id.n);
+    return !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(settlement->id, settlement->queue)
+               ? RDS_OP_DELETE_PLAIN
+               : RDS_OP_DELETE_WITH_DETAIL;
 }
 
 /* The retention is capped so that it fits into one integer with the reason. 0 means forever. */
@@ -135,62 +144,46 @@ static int64_t retention_ms(const jobq_settlement *settlement)
                                                     : MAX_RETENTION_MS;
 }
 
-static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
+/* Writes the data of a settlement, and returns its operation (RDS_OP_*). */
+static int write_data(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
-    const bool has_details = settlement->error.p || settlement->history.p;
-
     switch (settlement->op) {
     case JOBQ_OP_DONE:
-        if (settlement->keep_ms > 0) {
-            jobq__buf_addc(out,
-                           settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN);
-            write_changes(out, settlement, settlement->keep_ms);
-            write_optional(out, settlement->stored_result);
-        } else {
-            write_delete(out, settlement, flags);
-        }
-        break;
+        if (settlement->keep_ms <= 0)
+            return write_delete(out, settlement, flags);
+        write_changes(out, settlement, settlement->keep_ms);
+        return settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN;
     case JOBQ_OP_RETRY:
-        jobq__buf_addc(out, settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY);
         write_changes(out, settlement, settlement->delay_ms);
-        break;
+        return settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY;
     case JOBQ_OP_REQUEUE:
-        jobq__buf_addc(out, flags & RDS_RESCUED ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE);
-        if (has_details)
+        if (settlement->error.p || settlement->history.p)
             write_changes(out, settlement, /* operand */ 0);
-        break;
+        return flags & RDS_RESCUED ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE;
     case JOBQ_OP_FREE_KEY:
-        jobq__buf_addc(out, RDS_OP_RELEASE_KEY);
-        break;
+        return RDS_OP_RELEASE_KEY;
     case JOBQ_OP_PROGRESS:
-        jobq__buf_addc(out, RDS_OP_PROGRESS);
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
-        break;
+        return RDS_OP_PROGRESS;
     case JOBQ_OP_STARTED:
-        jobq__buf_addc(out, RDS_OP_STARTED);
-        break;
+        return RDS_OP_STARTED;
     case JOBQ_OP_BLOCK:
-        jobq__buf_addc(out, RDS_OP_BLOCK);
-        write_changes(out, settlement, (int64_t)settlement->group.n);
-        write_optional(out, /* no result */ jobq__slice(NULL, 0));
-        jobq__buf_add(out, settlement->group.p, settlement->group.n);
-        break;
+        write_changes(out, settlement, /* operand */ 0);
+        return RDS_OP_BLOCK;
     default:
-        jobq__buf_addc(out, RDS_OP_MARK_DEAD);
         write_changes(out, settlement,
                       settlement->reason + REASON_COUNT * retention_ms(settlement));
-        if (settlement->stored_result.p)
-            write_optional(out, settlement->stored_result);
+        return RDS_OP_MARK_DEAD;
     }
 }
 
 static void add_settlement(rds_store *store, const jobq_settlement *settlement)
 {
-    rds_token token = jobq__redis_token_parts(settlement->token);
+    const rds_token token = jobq__redis_token_parts(settlement->token);
+    const int op = write_data(jobq__redis_scratch(store), settlement, token.flags);
 
     jobq__redis_add_entry_id(&store->conn, token.entry);
-    jobq__redis_add_int(&store->conn, token.deliveries);
-    write_op(jobq__redis_scratch(store), settlement, token.flags);
+    jobq__redis_add_int(&store->conn, (int64_t)token.deliveries * RDS_OP_RANGE + op);
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
@@ -203,7 +196,7 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch
     jobq__redis_add_entry_id(&store->conn, stream->low);
     jobq__redis_add_entry_id(&store->conn, stream->high);
     jobq__redis_add_int(&store->conn, (int64_t)stream->count);
-    jobq__redis_add_int(&store->conn, (int64_t)stream->coordinated_count);
+    jobq__redis_add_int(&store->conn, (int64_t)stream->read_count);
     for (size_t i = 0; i < x->settle_count; i++)
         if (batch->group_of[i] == (int)group) {
             add_settlement(store, &x->settle[i]);

@@ -53,6 +53,7 @@ local wants_status = ARGV[12] == '1'
 local consumer, now = consumer_of(worker), current_time()
 local bytes_left = max_bytes > 0 and max_bytes or math.huge
 local reply, lease_is_valid, has_large_jobs, empty_streams = {now, 0, 0}, {}, {}, {}
+local digits = {} -- the value of :priorities for each queue
 local skipped_rescued, lease_started, joined_queue, avoid_direct_read = false, false, false, false
 
 local function is_full()
@@ -114,7 +115,7 @@ end
 local function reserve_returned(index, priority)
     local stream = KEYS[index] .. ':p' .. priority
     local requeued = pending_of(stream, REQUEUED, jobs_left)
-    if requeued.err then -- the stream was deleted manually
+    if requeued.err then -- the consumer group was deleted manually
         allow_writes_at_maxmemory(KEYS[index])
         try_call('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
         return
@@ -146,7 +147,7 @@ end
 
 local function reserve_new(index, priority)
     local stream = KEYS[index] .. ':p' .. priority
-    while not is_full() and call('XLEN', stream) > 0 do
+    while not is_full() do
         local count = read_size(index)
         local result =
             call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', count, 'STREAMS', stream, '>')
@@ -176,15 +177,16 @@ end
 local function reserve_until_direct_stream()
     for index = 1, queue_count do
         local is_direct = index == direct_index
-        for _, priority in ipairs(priorities(KEYS[index])) do
+        for _, priority in ipairs(decode_priorities(digits[index])) do
             if is_full() or (is_direct and precedence(priority) < precedence(direct_priority)) then
                 return
             end
-            reserve_returned(index, priority)
             if is_direct and priority == direct_priority then
-                return
+                return reserve_returned(index, priority)
+            elseif call('XLEN', KEYS[index] .. ':p' .. priority) > 0 then
+                reserve_returned(index, priority)
+                reserve_new(index, priority)
             end
-            reserve_new(index, priority)
         end
         if is_direct then
             return
@@ -201,14 +203,33 @@ local function has_new_entries(stream)
     return pending and call('XLEN', stream) > pending
 end
 
+-- Most queues of a worker are usually idle, so the commands per queue are kept few.
+local setting_keys, settings = {}, {}
 for index = 1, queue_count do
-    local queue = KEYS[index]
-    local used_priorities, large =
-        unpack(call('MGET', queue .. ':priorities', queue .. ':has_large_jobs'))
-    reply[#reply + 1], has_large_jobs[index] = used_priorities or '', large
-    avoid_direct_read = avoid_direct_read or large
-    if wants_status then
+    append_pair(setting_keys, KEYS[index] .. ':priorities', KEYS[index] .. ':has_large_jobs')
+end
+for first = 1, #setting_keys, MAX_UNPACK do
+    local last = math.min(first + MAX_UNPACK - 1, #setting_keys)
+    append_all(settings, call('MGET', unpack(setting_keys, first, last)))
+end
+local next_due = NEVER
+for index = 1, queue_count do
+    local queue, length = KEYS[index], #reply
+    local may_have_due_work =
+        call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
+    digits[index], has_large_jobs[index] = settings[2 * index - 1] or '', settings[2 * index]
+    avoid_direct_read = avoid_direct_read or has_large_jobs[index]
+    reply[length + 1] = digits[index]
+    if wants_status and may_have_due_work then
         append_all(reply, {queue_status(queue, now)})
+    elseif wants_status then
+        reply[length + 2], reply[length + 3], reply[length + 4] = 0, 0, 0
+    end
+    if may_have_due_work then
+        next_due = math.min(next_due, next_job_time(queue))
+    end
+    if digits[index] ~= '' then -- without a stream there is nothing to rescue
+        next_due = math.min(next_due, next_rescue_time(queue, server_started_at, worker))
     end
 end
 
@@ -230,7 +251,7 @@ for _, empty in ipairs(empty_streams) do
     end
 end
 
-reply[2] = next_due_time(1, queue_count, server_started_at, worker)
+reply[2] = next_due < NEVER and next_due or 0
 reply[3] = (direct_queue and has_lease(direct_queue) and RDS_HAS_DIRECT_LEASE or 0) +
     ((is_full() or skipped_rescued) and 0 or RDS_EXHAUSTED) +
     (lease_started and RDS_LEASE_STARTED or 0) +

@@ -11,8 +11,8 @@
 --   ARGV[2]    1 to return when maintenance is next due
 --   ARGV[3]    number of streams
 --   ARGV[4..]  for each stream: priority, lowest and highest entry id, number of settlements,
---              number of those that complete a coordinated job; then for each settlement: entry
---              id, delivery count, operation
+--              number of those that need the stored job; then for each settlement: entry id,
+--              delivery count * RDS_OP_RANGE + operation, and the operation's data
 --   then       for each failure-hook job: index of its settlement (from 0), and its push item
 --              (includes/push_item.lua)
 --
@@ -21,10 +21,10 @@
 --   - when maintenance is next due (0: never, or not requested)
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
--- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte
--- `operand`, the job's seven counters (includes/metadata.lua), and up to three strings: error,
--- history entry and result. Each string is preceded by its 4-byte length, which is -1 if it is
--- absent. settle.c writes this format.
+-- The operations and their data are listed in ../constants.h (RDS_OP_*). "Changes" are an 8-byte
+-- `operand`, the job's seven counters (includes/metadata.lua), and four optional strings: error,
+-- history entry, result and group. Each string is preceded by a byte that is 1 if it is present,
+-- and by its 4-byte length. settle.c writes this format.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -41,15 +41,18 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
--- The operations are RDS_OP_* in ../constants.h.
-local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
+local CHANGES = '<i8c56BI4c0BI4c0BI4c0BI4c0'
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), 4
 
--- Few queues have cancel requests, progress or waiting clients, so one command checks for all.
-local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':has_waiters') > 0
-local must_notify = has_delivery_data and has_waiters(queue)
+-- Few queues have cancel requests, progress, waiting clients, attachments or rescued jobs, so one
+-- command checks for all.
+local has_extras = call('EXISTS', queue .. ':delivery', queue .. ':has_waiters',
+    queue .. ':attached', queue .. ':rescued') > 0
+local must_notify = has_extras and has_waiters(queue)
+local has_delivery_data = has_extras and call('EXISTS', queue .. ':delivery') == 1
+local has_attachments = has_extras and call('EXISTS', queue .. ':attached') == 1
 
 -- Maps the worker's pending entries in an id range to their delivery counts.
 local function read_delivery_counts(stream, from, to, page_size)
@@ -57,7 +60,8 @@ local function read_delivery_counts(stream, from, to, page_size)
     while true do
         local page = try_call('XPENDING', stream, GROUP, from, to, page_size, consumer)
         for i = 1, #page do
-            counts[page[i][1]] = page[i][4]
+            local row = page[i]
+            counts[row[1]] = row[4]
         end
         if #page < page_size then
             return counts
@@ -69,9 +73,9 @@ end
 -- Reads consecutive entries with one command, and maps their ids to their fields. The jobs that a
 -- worker completes together are usually adjacent in their stream.
 local function read_ahead(stream, from, to, count)
-    local fields_of = {}
-    for _, entry in ipairs(call('XRANGE', stream, from, to, 'COUNT', count)) do
-        fields_of[entry[1]] = entry[2]
+    local fields_of, entries = {}, call('XRANGE', stream, from, to, 'COUNT', count)
+    for i = 1, #entries do
+        fields_of[entries[i][1]] = entries[i][2]
     end
     return fields_of
 end
@@ -83,39 +87,40 @@ local deletions, deleted_ids, routed_ids, stale_details, stale_delivery_data = {
 local settlements, finished, attachment_keys = {}, {}, {}
 
 for _ = 1, stream_count do
-    local priority, count = ARGV[arg], tonumber(ARGV[arg + 3])
+    local args, priority, count = ARGV, ARGV[arg], tonumber(ARGV[arg + 3])
     local stream, entry_ids = queue .. ':p' .. priority, {}
-    local from, to, coordinated_count = ARGV[arg + 1], ARGV[arg + 2], tonumber(ARGV[arg + 4])
+    local from, to, read_count = ARGV[arg + 1], ARGV[arg + 2], tonumber(ARGV[arg + 4])
     local delivery_counts = read_delivery_counts(stream, from, to, count + 100)
-    local fields_of = coordinated_count > 1 and read_ahead(stream, from, to, coordinated_count)
+    local fields_of = read_count > 1 and read_ahead(stream, from, to, read_count)
+    local last_code, op, delivery_count
     arg = arg + 5
     for _ = 1, count do
-        local entry_id, delivery_count, data = ARGV[arg], tonumber(ARGV[arg + 1]), ARGV[arg + 2]
-        local op, id = data:sub(1, 1), nil
+        local entry_id, code, data, id = args[arg], args[arg + 1], args[arg + 2], nil
+        if code ~= last_code then -- consecutive settlements are usually alike
+            last_code, op = code, code % RDS_OP_RANGE
+            delivery_count = (code - op) / RDS_OP_RANGE
+        end
+        local is_requeue = op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED
         local is_valid = delivery_counts[entry_id] == delivery_count
         if is_valid and (op == RDS_OP_DELETE_PLAIN or op == RDS_OP_DELETE_WITH_DETAIL) then
-            id = data:sub(2)
+            id = data
             deleted_ids[#deleted_ids + 1] = id
             if op == RDS_OP_DELETE_WITH_DETAIL then
                 routed_ids[#routed_ids + 1] = id
-                append_all(stale_details, {detail_fields(id)})
+                append_detail_fields(stale_details, id)
             end
         elseif is_valid then
-            local job, encoded_meta, unique_key
+            local job, encoded_meta
             if fields_of and fields_of[entry_id] then
                 job, encoded_meta = decode_entry(fields_of[entry_id])
-            elseif data ~= RDS_OP_REQUEUE and data ~= RDS_OP_REQUEUE_RESCUED and
-                data ~= RDS_OP_PROGRESS then
+            elseif op ~= RDS_OP_PROGRESS and not (is_requeue and data == '') then
                 job, encoded_meta = read_entry(stream, entry_id)
                 is_valid = job ~= nil
             end
-            if job then
-                id, unique_key = id_and_key(job, priority, entry_id)
-            end
+            id = job and id_and_key(job, priority, entry_id)
             settlements[#settlements + 1] = is_valid and {
                 op = op, data = data, priority = priority, entry_id = entry_id,
-                location = priority .. ':' .. entry_id, delivery_count = delivery_count,
-                job = job, meta = encoded_meta, id = id, unique_key = unique_key,
+                delivery_count = delivery_count, job = job, meta = encoded_meta, id = id,
             } or nil
         end
 
@@ -125,15 +130,18 @@ for _ = 1, stream_count do
             has_delivery_data = true
         elseif op ~= RDS_OP_RELEASE_KEY then
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
-            if op ~= RDS_OP_REQUEUE and op ~= RDS_OP_REQUEUE_RESCUED then
+            if not is_requeue then
                 entry_ids[#entry_ids + 1] = entry_id
-                attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
+                -- An id that can be reused must not inherit attachments, even if :attached is lost.
+                if op ~= RDS_OP_RETAIN and (has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
+                    attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
+                end
                 if has_delivery_data then
-                    local location = priority .. ':' .. entry_id
-                    append_all(stale_delivery_data, {delivery_fields(location)})
-                    local has_finished = op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and
-                        op ~= RDS_OP_BLOCK
-                    finished[#finished + 1] = must_notify and has_finished and {location, id} or nil
+                    append_all(stale_delivery_data, {delivery_fields(priority .. ':' .. entry_id)})
+                end
+                if must_notify and op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and
+                    op ~= RDS_OP_BLOCK then
+                    finished[#finished + 1] = {priority .. ':' .. entry_id, id}
                 end
             end
         end
@@ -142,7 +150,7 @@ for _ = 1, stream_count do
     deletions[#deletions + 1] = entry_ids[1] and {stream = stream, entry_ids = entry_ids}
 end
 
--- Step 2: delete the stream entries, and the completed jobs that have no successor.
+-- Step 2: delete the stream entries, and the completed jobs that need nothing else.
 
 for _, deletion in ipairs(deletions) do
     call('XACK', deletion.stream, GROUP, unpack(deletion.entry_ids))
@@ -172,134 +180,131 @@ if #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0 then
     end
 end
 
-local remaining = {}
-for _, settlement in ipairs(settlements) do
-    local unique_key = settlement.unique_key
-    if settlement.op == RDS_OP_DELETE_WITH_KEY and
-        not (unique_key and call('HGET', queue .. ':successor', unique_key)) then
-        if unique_key and call('HGET', queue .. ':unique', unique_key) == settlement.id then
-            call('HDEL', queue .. ':unique', unique_key)
-        end
-        delete_route_and_details(queue, settlement.id)
-        call('HDEL', queue .. ':rescued', settlement.location)
-    else
-        remaining[#remaining + 1] = settlement
-    end
-end
-
--- Most calls end here. Redis creates a script's functions again on every call, so returning before
--- those of step 3 saves time.
-if #remaining == 0 and not has_delivery_data and not ARGV[arg] and not wants_next_due then
+local function final_reply()
+    local next_due = wants_next_due and next_job_time(queue) or NEVER
+    reply[2] = next_due < NEVER and next_due or 0
     return reply
 end
 
--- Step 3: apply all other settlements.
+-- Most calls end here. Redis creates a script's functions again on every call, and creating those
+-- of step 3 takes longer than completing one job.
+if #settlements == 0 and not (has_delivery_data or must_notify or ARGV[arg]) then
+    return final_reply()
+end
+
+-- Step 3: apply all other settlements. Their writes are collected too, where the order allows it.
 
 local now, has_requeued = reply[1], false
-local has_rescued_jobs = #remaining > 0 and call('EXISTS', queue .. ':rescued') == 1
-local retained = {ids = {}, records = {}, expiries = {}, first_expiry = NEVER}
-local completed, unreserved = {ids = {}, details = {}}, {}
+local has_rescued_jobs = has_extras and call('EXISTS', queue .. ':rescued') == 1
+local records, unreserved, completed_ids, completed_details = new_record_batch(), {}, {}, {}
+local details, history_fields, history_entries = {}, {}, {}
 
 skip_journal_wakeup(queue) -- the caller runs the coordinator's next round itself
 
+local function location_of(settlement)
+    return settlement.priority .. ':' .. settlement.entry_id
+end
+
 local function current_admission(settlement)
     local encoded_meta = has_delivery_data and
-        current_meta(queue, settlement.location, settlement.meta) or settlement.meta
-    return admission_of(encoded_meta)
+        current_meta(queue, location_of(settlement), settlement.meta) or settlement.meta
+    return encoded_meta == '' and 0 or admission_of(encoded_meta)
 end
 
--- Stores the error, history entry and result of an operation. Returns true if there were any, and
--- the result.
-local function store_details(id, data)
-    local position, has_stored, result = STRINGS_START, false, nil
-    for _, field in ipairs({ERROR_PREFIX, HISTORY_PREFIX, RESULT_PREFIX}) do
-        local length = position <= #data and struct.unpack('<i4', data, position) or -1
-        if length >= 0 then
-            local value = data:sub(position + 4, position + 3 + length)
-            if field == HISTORY_PREFIX then
-                append_history(queue, id, value)
-            else
-                call('HSET', queue .. ':detail', field .. id, value)
-            end
-            has_stored, result = true, field == RESULT_PREFIX and value or nil
-        end
-        position = position + 4 + math.max(length, 0)
+local function current_cancel_request(settlement)
+    return has_delivery_data and cancel_request(queue, location_of(settlement), settlement.meta) or
+        cancel_of(settlement.meta)
+end
+
+-- Reports that a job is done or dead, and releases its unique key.
+local function end_job(settlement, event, reason, result)
+    local job, admission = settlement.job, current_admission(settlement)
+    local flags = flags_of(job) or 0
+    if admission > 0 or has_flag(flags, RDS_JOURNALED) then
+        journal_change(queue, job, admission, 0, event, reason, result)
     end
-    return has_stored, result
+    if has_flag(flags, RDS_UNIQUE) then
+        release_unique_key(queue, unique_key_of(job), settlement.id)
+    end
 end
 
--- Stores the details of a job that leaves its stream, and returns its updated metadata and the
--- operation's result.
+-- Decodes an operation's changes, and collects the error, history entry and result. Returns whether
+-- there were any of these, and the operand, counters, result and group.
+local function read_changes(id, data)
+    local operand, counters, has_error, err, has_history, history_entry, has_result, result, _,
+        group = struct.unpack(CHANGES, data)
+    if has_error == 1 then
+        append_pair(details, ERROR_PREFIX .. id, err)
+    end
+    if has_history == 1 then
+        local count = #history_fields + 1
+        history_fields[count], history_entries[count] = HISTORY_PREFIX .. id, history_entry
+    end
+    if has_result == 1 then
+        append_pair(details, RESULT_PREFIX .. id, result)
+    end
+    return has_error + has_history + has_result > 0, operand, counters, has_result == 1 and result,
+        group
+end
+
+-- Returns the updated metadata of a job that leaves its stream, and keeps its progress.
 local function finish_delivery(settlement)
-    local location = settlement.location
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
-    local rescue_counters = has_rescued_jobs and call('HGET', queue .. ':rescued', location)
+    local rescue_counters =
+        has_rescued_jobs and call('HGET', queue .. ':rescued', location_of(settlement))
     if rescue_counters then
-        call('HDEL', queue .. ':rescued', location)
+        call('HDEL', queue .. ':rescued', location_of(settlement))
         merge_rescue_counters(meta, rescue_counters)
     end
     local progress = has_delivery_data and
-        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location_of(settlement))
     if progress then
-        call('HSET', queue .. ':detail', RESULT_PREFIX .. settlement.id, progress)
-    end
-    local has_details, result = store_details(settlement.id, settlement.data)
-    if has_details or progress then
+        append_pair(details, RESULT_PREFIX .. settlement.id, progress)
         meta.has_detail = true
     end
-    return meta, result
+    return meta
 end
 
-local function delete_coordinated(settlement)
-    local id, result = settlement.id, #settlement.data > 1 and settlement.data:sub(3) or nil
-    journal_change(queue, settlement.job, current_admission(settlement), 0, JOBQ_JOB_EVENT_DONE, 0,
-        result)
-    release_unique_key(queue, settlement.unique_key, id)
+local function delete_completed(settlement)
+    end_job(settlement, JOBQ_JOB_EVENT_DONE, 0, settlement.data ~= '' and settlement.data:sub(2))
     if has_rescued_jobs then
-        call('HDEL', queue .. ':rescued', settlement.location)
+        call('HDEL', queue .. ':rescued', location_of(settlement))
     end
-    completed.ids[#completed.ids + 1] = id
-    append_all(completed.details, {detail_fields(id)})
+    completed_ids[#completed_ids + 1] = settlement.id
+    append_detail_fields(completed_details, settlement.id)
 end
 
 local function mark_started(settlement)
     local admission = current_admission(settlement)
     if admission > 0 and not has_flag(admission, JOBQ_ADMISSION_STARTED) then
         allow_writes_at_maxmemory(queue)
-        call('HSET', queue .. ':delivery', STARTED_PREFIX .. settlement.location, 1)
+        call('HSET', queue .. ':delivery', STARTED_PREFIX .. location_of(settlement), 1)
         journal_change(queue, settlement.job, admission, admission + JOBQ_ADMISSION_STARTED)
     end
 end
 
 local function retain(settlement, meta, retention_ms, result)
-    local id, expires_at, count = settlement.id, now + retention_ms, #retained.ids + 1
     local job = settlement.op == RDS_OP_RETAIN and settlement.job or without_body(settlement.job)
-    local record =
-        encode_record(encode_meta(meta), settlement.priority, JOBQ_DONE, 0, expires_at, job)
-    journal_change(queue, job, current_admission(settlement), 0, JOBQ_JOB_EVENT_DONE, 0, result)
-    release_unique_key(queue, settlement.unique_key, id)
-    retained.ids[count] = id
-    retained.records[2 * count - 1], retained.records[2 * count] = id, record
-    retained.expiries[2 * count - 1] = string.format('%d', expires_at)
-    retained.expiries[2 * count] = id
-    retained.first_expiry = math.min(retained.first_expiry, expires_at)
+    end_job(settlement, JOBQ_JOB_EVENT_DONE, 0, result)
+    add_done(records, settlement.id, settlement.priority, encode_meta(meta), job,
+        now + retention_ms)
 end
 
 -- The job will become ready or blocked. If `admission` is not 0, it goes to the front of its group.
 local function unreserve(settlement, encoded_meta, admission)
-    settlement.meta = with_admission(encoded_meta, admission)
+    settlement.meta = admission > 0 and with_admission(encoded_meta, admission) or encoded_meta
     unreserved[#unreserved + 1] = settlement
 end
 
 local function retry(settlement, meta, delay_ms)
     -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
-    local cancel = cancel_request(queue, settlement.location, settlement.meta)
+    local cancel = current_cancel_request(settlement)
     meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
     local encoded_meta, admission = encode_meta(meta, cancel), current_admission(settlement)
     local kept = has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
     if meta.available_at > now then
         journal_change(queue, settlement.job, admission, kept)
-        store_delayed(queue, settlement.id, settlement.priority, with_admission(encoded_meta, kept),
+        add_delayed(records, settlement.id, settlement.priority, with_admission(encoded_meta, kept),
             settlement.job, meta.available_at)
     elseif kept > 0 then
         unreserve(settlement, encoded_meta, admission) -- blocking the job reports the change
@@ -309,48 +314,46 @@ local function retry(settlement, meta, delay_ms)
     end
 end
 
-local function block(settlement, meta, group_size)
-    local cancel = cancel_request(queue, settlement.location, settlement.meta)
-    if group_size > 0 and not group_of(settlement.job) then
-        settlement.job = with_group(settlement.job, settlement.id, settlement.data:sub(-group_size))
+local function block(settlement, meta, group)
+    local cancel = current_cancel_request(settlement)
+    if group ~= '' and not group_of(settlement.job) then
+        settlement.job = with_group(settlement.job, settlement.id, group)
     end
     unreserve(settlement, encode_meta(meta, cancel), current_admission(settlement))
 end
 
 local function mark_dead(settlement, meta, reason, retention_ms)
-    journal_change(queue, settlement.job, current_admission(settlement), 0, JOBQ_JOB_EVENT_DEAD,
-        reason)
-    release_unique_key(queue, settlement.unique_key, settlement.id)
-    store_dead(queue, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
+    end_job(settlement, JOBQ_JOB_EVENT_DEAD, reason)
+    add_dead(records, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
         now, retention_ms)
 end
 
-for _, settlement in ipairs(remaining) do
+for i = 1, #settlements do
+    local settlement = settlements[i]
     local op, data, id = settlement.op, settlement.data, settlement.id
     if op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then
         -- A pseudo-consumer holds the entry until a worker reserves it again.
         call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
             op == RDS_OP_REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
-        store_details(id, data)
+        if data ~= '' then
+            read_changes(id, data)
+        end
         has_requeued = true
     elseif op == RDS_OP_RELEASE_KEY then
-        release_unique_key(queue, settlement.unique_key, id)
+        release_unique_key(queue, unique_key_of(settlement.job), id)
     elseif op == RDS_OP_PROGRESS then
         allow_writes_at_maxmemory(queue)
-        call('HSET', queue .. ':delivery', PROGRESS_PREFIX .. settlement.location, data:sub(2))
+        call('HSET', queue .. ':delivery', PROGRESS_PREFIX .. location_of(settlement), data)
     elseif op == RDS_OP_STARTED then
         mark_started(settlement)
-    elseif op == RDS_OP_DELETE_COORDINATED then
-        delete_coordinated(settlement)
-    elseif op == RDS_OP_DELETE_WITH_KEY then
-        call('HDEL', queue .. ':rescued', settlement.location)
-        release_unique_key(queue, settlement.unique_key, id)
-        delete_route_and_details(queue, id)
+    elseif op == RDS_OP_DELETE_COORDINATED or op == RDS_OP_DELETE_WITH_KEY then
+        delete_completed(settlement)
     else
-        local meta, result = finish_delivery(settlement)
-        local operand = struct.unpack('<i8', data, OPERAND_START)
+        local meta = finish_delivery(settlement) -- first, because a result replaces the progress
+        local has_details, operand, counters, result, group = read_changes(id, data)
+        meta.has_detail = meta.has_detail or has_details
         if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
-            meta.counters = data:sub(COUNTERS_START, STRINGS_START - 1)
+            meta.counters = counters
         end
         if op == RDS_OP_RETRY then
             retry(settlement, meta, operand)
@@ -359,24 +362,29 @@ for _, settlement in ipairs(remaining) do
         elseif op == RDS_OP_MARK_DEAD then
             mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
         elseif op == RDS_OP_BLOCK then
-            block(settlement, meta, operand)
+            block(settlement, meta, group)
         else
             retain(settlement, meta, operand, result)
         end
     end
 end
 
-make_ready_or_block(queue, unreserved)
-if #completed.ids > 0 then
-    remove_routes(unpack(completed.ids))
-    call('HDEL', queue .. ':ids', unpack(completed.ids))
-    call('HDEL', queue .. ':detail', unpack(completed.details))
+if #history_fields > 0 then
+    local histories = call('HMGET', queue .. ':detail', unpack(history_fields))
+    for i = 1, #history_fields do
+        local history = with_history_entry(histories[i], history_entries[i])
+        append_pair(details, history_fields[i], history)
+    end
 end
-if #retained.ids > 0 then
-    call('HDEL', queue .. ':ids', unpack(retained.ids))
-    call('HSET', queue .. ':jobs', unpack(retained.records))
-    call('ZADD', queue .. ':expiry', unpack(retained.expiries))
-    schedule_maintenance(queue, retained.first_expiry)
+call_in_chunks('HSET', queue .. ':detail', details)
+store_records(queue, records)
+if #unreserved > 0 then
+    make_ready_or_block(queue, unreserved)
+end
+if #completed_ids > 0 then
+    remove_routes(unpack(completed_ids))
+    call('HDEL', queue .. ':ids', unpack(completed_ids))
+    call('HDEL', queue .. ':detail', unpack(completed_details))
 end
 if #stale_delivery_data > 0 then
     call('HDEL', queue .. ':delivery', unpack(stale_delivery_data))
@@ -392,7 +400,4 @@ for hook_job_arg = arg, #ARGV, 1 + RDS_ITEM_ARGS do
         store_failure_hook(hook_job_arg + 1)
     end
 end
-if wants_next_due then
-    reply[2] = next_due_time(1, 1) -- for KEYS[1] only
-end
-return reply
+return final_reply()

@@ -2,7 +2,7 @@
 --
 -- A job's attachments (doc/internals/driver-contract.md) are the fields of the hash
 -- :job:ID:attachments. Their keys are never empty, so the field '' holds the awaited key, or '' for
--- none. The hash :attached lists the jobs that have such a hash, for the audit.
+-- none. The hash :attached lists the jobs that have such a hash.
 
 --- @include "includes/base"
 

@@ -32,29 +32,35 @@ local function set_key_aside(...)
     end
 end
 
--- Like redis.pcall(). A key of the wrong type was overwritten by another program and has none of
--- our data. It is set aside, because it would otherwise stop every worker of its queue, in the
--- middle of a script. For the same reason, a counter that cannot be incremented restarts from 0.
-local function protected_call(...)
-    local reply = redis.pcall(...)
-    if not is_error(reply) then
-        return reply
-    elseif reply.err:find('WRONGTYPE', 1, true) then
+-- Removes the cause of a command's error, if possible. A key of the wrong type was overwritten by
+-- another program and has none of our data. It is set aside, because it would otherwise stop every
+-- worker of its queue, in the middle of a script. For the same reason, a counter that cannot be
+-- incremented restarts from 0.
+local function repair_key(err, ...)
+    if err:find('WRONGTYPE', 1, true) then
         set_key_aside(...)
-    elseif reply.err:find('hash value is not an integer', 1, true) or
-        (... == 'HINCRBY' and reply.err:find('would overflow', 1, true)) then
+    elseif err:find('hash value is not an integer', 1, true) or
+        (... == 'HINCRBY' and err:find('would overflow', 1, true)) then
         local _, key, field = ...
         redis.call('HDEL', key, field)
-    else
-        return reply
     end
-    return redis.pcall(...)
 end
 
--- Like redis.call(). A failed command has no effect, so it is repeated to raise its error.
-local function call(...)
-    local reply = protected_call(...)
+-- Like redis.pcall(), but repeats a failed command after repair_key().
+local function protected_call(...)
+    local reply = redis.pcall(...)
     if is_error(reply) then
+        repair_key(reply.err, ...)
+        return redis.pcall(...)
+    end
+    return reply
+end
+
+-- Like redis.call(), but repeats a failed command after repair_key(). The first try had no effect.
+local function call(...)
+    local reply = redis.pcall(...)
+    if type(reply) == 'table' and reply.err then -- is_error(), inlined because it runs so often
+        repair_key(reply.err, ...)
         return redis.call(...)
     end
     return reply
@@ -97,9 +103,16 @@ end
 -- unpack() fails for about 8000 values. This number is even, so that it never splits a pair.
 local MAX_UNPACK = 4000
 
--- Runs a command with list[first..last] as its arguments, in as many calls as necessary.
+-- Runs a command with list[first..last] (default: the whole list) as its arguments, in as many
+-- calls as necessary. An empty list needs none.
 local function call_in_chunks(command, key, list, first, last)
-    for start = first, last, MAX_UNPACK do
+    last = last or #list
+    for start = first or 1, last, MAX_UNPACK do
         call(command, key, unpack(list, start, math.min(start + MAX_UNPACK - 1, last)))
     end
+end
+
+local function append_pair(list, first, second)
+    local length = #list
+    list[length + 1], list[length + 2] = first, second
 end

@@ -22,13 +22,20 @@ local function detail_fields(id)
     return ERROR_PREFIX .. id, HISTORY_PREFIX .. id, RESULT_PREFIX .. id
 end
 
+local function append_detail_fields(list, id)
+    local length = #list
+    list[length + 1], list[length + 2], list[length + 3] = detail_fields(id)
+end
+
 local function delivery_fields(location)
     return location, PROGRESS_PREFIX .. location, STARTED_PREFIX .. location
 end
 
--- The history is a sequence of entries, each preceded by its 4-byte length.
-local function append_history(queue, id, entry)
-    local history = call('HGET', queue .. ':detail', HISTORY_PREFIX .. id) or ''
+-- The history is a sequence of entries, each preceded by its 4-byte length. `history` may be false.
+local function with_history_entry(history, entry)
+    if not history then
+        return struct.pack('<I4', #entry) .. entry
+    end
     local starts, offset = {}, 1
     while offset + 3 <= #history do
         starts[#starts + 1] = offset
@@ -37,16 +44,19 @@ local function append_history(queue, id, entry)
     if #starts >= JOBQ__HISTORY_MAX then -- keep the newest JOBQ__HISTORY_MAX - 1 entries
         history = history:sub(starts[#starts - JOBQ__HISTORY_MAX + 2])
     end
-    history = history .. struct.pack('<I4', #entry) .. entry
-    call('HSET', queue .. ':detail', HISTORY_PREFIX .. id, history)
+    return history .. struct.pack('<I4', #entry) .. entry
+end
+
+local function append_history(queue, id, entry)
+    local history = call('HGET', queue .. ':detail', HISTORY_PREFIX .. id)
+    call('HSET', queue .. ':detail', HISTORY_PREFIX .. id, with_history_entry(history, entry))
 end
 
 -- Returns the job's cancel request: 0 (none), 1 (soft) or 2 (hard: the handler is interrupted). It
 -- is in :delivery, or in the flags of the metadata if it was made during an earlier delivery.
 local function cancel_request(queue, location, encoded_meta)
     local while_reserved = tonumber(call('HGET', queue .. ':delivery', location) or 0)
-    local flags = encoded_meta:byte(1) or 0 -- bits 1 and 2 are the cancel request
-    return math.max(while_reserved, math.floor(flags / 2) % 4)
+    return math.max(while_reserved, cancel_of(encoded_meta))
 end
 
 -- Returns the metadata of a stream entry with its current admission flags. An entry cannot be

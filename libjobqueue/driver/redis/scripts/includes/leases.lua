@@ -27,20 +27,27 @@ local function store_lease(queue, worker, now, expires_at, lease_ms, ...)
     call('PERSIST', key)
 end
 
+-- Returns when the first job of a queue becomes due or expires, or NEVER.
+local function next_job_time(queue)
+    return math.min(lowest_score(queue .. ':delayed') or NEVER,
+        lowest_score(queue .. ':expiry') or NEVER)
+end
+
+-- Returns when the jobs of a worker other than `own_worker` may first be rescued, or NEVER.
+local function next_rescue_time(queue, server_started_at, own_worker)
+    -- Read the first two leases, because one may belong to `own_worker`.
+    local workers = call('ZRANGE', queue .. ':workers', '0', '1')
+    local other = workers[1] ~= own_worker and workers[1] or workers[2]
+    return other and rescue_time(queue, other, server_started_at) or NEVER
+end
+
 -- Returns the earliest time at which a job in KEYS[first..last] becomes due or expires, or 0. If
--- the server's start time is given, the leases of all workers except `own_worker` count too.
-local function next_due_time(first, last, server_started_at, own_worker)
+-- the server's start time is given, the leases count too.
+local function next_due_time(first, last, server_started_at)
     local earliest = NEVER
     for i = first, last do
-        local queue = KEYS[i]
-        earliest = math.min(earliest, lowest_score(queue .. ':delayed') or NEVER,
-            lowest_score(queue .. ':expiry') or NEVER)
-        -- Read the first two leases, because one may belong to `own_worker`.
-        local workers = server_started_at and call('ZRANGE', queue .. ':workers', 0, 1)
-        local other = workers and (workers[1] ~= own_worker and workers[1] or workers[2])
-        if other then
-            earliest = math.min(earliest, rescue_time(queue, other, server_started_at))
-        end
+        earliest = math.min(earliest, next_job_time(KEYS[i]),
+            server_started_at and next_rescue_time(KEYS[i], server_started_at) or NEVER)
     end
     return earliest < NEVER and earliest or 0
 end

@@ -31,8 +31,9 @@ end
 local function decode_meta(encoded, entry_id, delivery_count)
     local count = delivery_count or 0
     if encoded == '' then
-        local enqueued_at = tonumber(entry_id:match('^%d+'))
-        local meta = new_meta(enqueued_at, enqueued_at, tonumber(entry_id:match('%d+$')))
+        local time, sequence = entry_id:match('^(%d+)%-(%d+)$')
+        local enqueued_at = tonumber(time)
+        local meta = new_meta(enqueued_at, enqueued_at, tonumber(sequence))
         meta.deliveries, meta.fence = count, count
         return meta
     end
@@ -56,6 +57,10 @@ end
 -- These functions read and change encoded metadata without decoding all of it.
 local function admission_of(encoded)
     return math.floor((encoded:byte(1) or 0) / 8)
+end
+
+local function cancel_of(encoded)
+    return math.floor((encoded:byte(1) or 0) / 2) % 4
 end
 
 local function with_admission(encoded, admission)

@@ -11,11 +11,15 @@
 
 --- @include "includes/base"
 
+-- A queue that has none of these keys has only had plain jobs.
+local function coordinator_keys(queue)
+    return queue .. ':coordinator', queue .. ':journal', queue .. ':arrivals'
+end
+
 -- Returns the fields of jobq_queue_status: the flags, the due time and the end of the claim.
 local function queue_status(queue, now)
-    local key = queue .. ':coordinator'
-    local journal, arrivals = queue .. ':journal', queue .. ':arrivals'
-    if call('EXISTS', key, journal, arrivals) == 0 then -- the queue has only had plain jobs
+    local key, journal, arrivals = coordinator_keys(queue)
+    if call('EXISTS', key, journal, arrivals) == 0 then
         return 0, 0, 0
     end
     local stored = call('HMGET', key, 'flags', 'wake_at', 'claimed_until')

@@ -65,10 +65,16 @@ end
 
 -- The remaining functions update store-wide keys from a queue's script. On a Cluster those keys
 -- are in another hash slot, and the client updates them instead.
+local name_of_queue, tag_of_queue = {}, {} -- computed once per script, not per job
 local function add_route(queue, id)
-    local name = not IS_CLUSTER and queue_name(queue)
-    if name and id_tag(id) ~= queue_tag(name) then
-        call('HSET', PREFIX .. ':routes', id, name)
+    if IS_CLUSTER then
+        return
+    elseif not name_of_queue[queue] then
+        name_of_queue[queue] = queue_name(queue)
+        tag_of_queue[queue] = queue_tag(name_of_queue[queue])
+    end
+    if id_tag(id) ~= tag_of_queue[queue] then
+        call('HSET', PREFIX .. ':routes', id, name_of_queue[queue])
     end
 end
 

@@ -5,7 +5,7 @@
 --- @include "includes/base"
 
 local function lowest_score(key)
-    return tonumber(call('ZRANGE', key, 0, 0, 'WITHSCORES')[2])
+    return tonumber(call('ZRANGE', key, '0', '0', 'WITHSCORES')[2])
 end
 
 -- Whether member a sorts after member b. Lua's own string comparison depends on the locale.

@@ -57,16 +57,83 @@ local function make_ready_or_block(queue, records)
             grouped[#grouped + 1] = record
         else
             ensure_stream(queue, record.priority)
-            append_all(ids_and_locations,
-                {record.id, append_entry(queue, record.priority, record.job, 'm', record.meta)})
+            append_pair(ids_and_locations, record.id,
+                append_entry(queue, record.priority, record.job, 'm', record.meta))
         end
     end
-    call_in_chunks('HSET', queue .. ':ids', ids_and_locations, 1, #ids_and_locations)
-    block_jobs(queue, grouped)
+    call_in_chunks('HSET', queue .. ':ids', ids_and_locations)
+    if #grouped > 0 then
+        block_jobs(queue, grouped)
+    end
 end
 
 local function store_ready_or_blocked(queue, id, priority, encoded_meta, job)
     make_ready_or_block(queue, {{id = id, priority = priority, meta = encoded_meta, job = job}})
+end
+
+-- A record batch collects delayed, done and dead jobs of one queue, so that store_records() writes
+-- each key with one command. A job may be in a batch only once.
+local function new_record_batch()
+    return {ids = {}, fields = {}, delayed = {}, dead = {}, expiry = {}}
+end
+
+local function add_record(batch, id, ...)
+    batch.ids[#batch.ids + 1] = id
+    append_pair(batch.fields, id, encode_record(...))
+end
+
+-- Adds a job to the arguments of a ZADD, and keeps the lowest score in `members.lowest`. Formatting
+-- a number is slow, and consecutive jobs usually have the same time.
+local function add_member(members, time, id)
+    if time ~= members.last_time then
+        members.last_time, members.last_score = time, string.format('%.0f', time)
+        members.lowest = math.min(members.lowest or time, time)
+    end
+    append_pair(members, members.last_score, id)
+end
+
+local function add_delayed(batch, id, priority, encoded_meta, job, due_at)
+    add_record(batch, id, encoded_meta, priority, JOBQ_DELAYED, 0, 0, job)
+    add_member(batch.delayed, due_at, id)
+end
+
+local function add_done(batch, id, priority, encoded_meta, job, expires_at)
+    add_record(batch, id, encoded_meta, priority, JOBQ_DONE, 0, expires_at, job)
+    add_member(batch.expiry, expires_at, id)
+end
+
+-- A retention of 0 keeps the job until it is deleted.
+local function add_dead(batch, id, priority, encoded_meta, job, reason, now, retention_ms)
+    add_record(batch, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
+    add_member(batch.dead, now, id)
+    if retention_ms > 0 then
+        add_member(batch.expiry, now + retention_ms, id)
+    end
+end
+
+-- Call this before adding a job to :delayed.
+local function announce_due_time(queue, due_at)
+    if due_at < (lowest_score(queue .. ':delayed') or NEVER) then
+        schedule_maintenance(queue, due_at)
+        reset_timer(queue)
+    end
+end
+
+local function store_records(queue, batch)
+    call_in_chunks('HSET', queue .. ':jobs', batch.fields)
+    call_in_chunks('HDEL', queue .. ':ids', batch.ids)
+    if batch.delayed.lowest then
+        announce_due_time(queue, batch.delayed.lowest)
+        call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
+    end
+    call_in_chunks('ZADD', queue .. ':dead', batch.dead)
+    for i = 2, #batch.dead, 2 do
+        add_route(queue, batch.dead[i]) -- a job that another program wrote has no route yet
+    end
+    if batch.expiry.lowest then
+        call_in_chunks('ZADD', queue .. ':expiry', batch.expiry)
+        schedule_maintenance(queue, batch.expiry.lowest)
+    end
 end
 
 local function store_record(queue, id, ...)
@@ -75,13 +142,9 @@ local function store_record(queue, id, ...)
 end
 
 local function store_delayed(queue, id, priority, encoded_meta, job, due_at)
-    local previous_first = lowest_score(queue .. ':delayed') or NEVER
     store_record(queue, id, encoded_meta, priority, JOBQ_DELAYED, 0, 0, job)
+    announce_due_time(queue, due_at)
     call('ZADD', queue .. ':delayed', due_at, id)
-    if due_at < previous_first then
-        schedule_maintenance(queue, due_at)
-        reset_timer(queue)
-    end
 end
 
 -- A successor is a job that waits for a running job to release its unique key. It is stored as a
@@ -91,17 +154,9 @@ local function store_successor(queue, id, priority, encoded_meta, job)
     call('ZADD', queue .. ':delayed', NEVER, id)
 end
 
-local function schedule_expiry(queue, id, expires_at)
-    call('ZADD', queue .. ':expiry', expires_at, id)
-    schedule_maintenance(queue, expires_at)
-end
-
--- A retention of 0 keeps the job until it is deleted.
-local function store_dead(queue, id, priority, encoded_meta, job, reason, now, retention_ms)
-    store_record(queue, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
-    call('ZADD', queue .. ':dead', now, id)
-    add_route(queue, id) -- if another program wrote the job, its id is not mapped to the queue yet
-    if retention_ms > 0 then
-        schedule_expiry(queue, id, now + retention_ms)
-    end
+-- Takes the arguments of add_dead().
+local function store_dead(queue, ...)
+    local batch = new_record_batch()
+    add_dead(batch, ...)
+    store_records(queue, batch)
 end

@@ -126,9 +126,10 @@ local function digit_of(priority)
     return ('0123456789ABCDEFGHIJ'):sub(priority + 1, priority + 1)
 end
 
--- Returns the streams in use, in the order in which they are served.
-local function priorities(queue)
-    local digits, list = call('GET', queue .. ':priorities') or '', {}
+-- Returns the streams in use, in the order in which they are served. `digits` is the value of the
+-- key :priorities.
+local function decode_priorities(digits)
+    local list = {}
     for digit in digits:gmatch('[0-9A-J]') do
         list[#list + 1] = tonumber(digit, RDS_STREAMS)
     end
@@ -138,6 +139,10 @@ local function priorities(queue)
         end)
     end
     return list
+end
+
+local function priorities(queue)
+    return decode_priorities(call('GET', queue .. ':priorities') or '')
 end
 
 local function has_ready_jobs(queue)
