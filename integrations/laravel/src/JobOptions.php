@@ -109,16 +109,34 @@ final class JobOptions
     private function tags(): array
     {
         $events = array_filter($this->arguments, is_object(...));
-        $tags = collect($this->hasMethod($this->subject, 'tags', $this->arguments) ? $this->subject->tags(...$this->arguments) : [])
-            ->concat(collect($events)->flatMap(fn($event) => $this->hasMethod($event, 'tags', []) && ! $event instanceof Model ? $event->tags() : []));
-        if ($tags->isEmpty()) {
-            $tags = collect([$this->subject, ...$events])
-                ->flatMap(fn($holder) => $holder instanceof Model ? [$holder] : array_values(get_mangled_object_vars($holder)))
-                ->flatMap(fn($value) => $value instanceof Models ? $value->values()->all() : [$value])
-                ->whereInstanceOf(Model::class);
+        $tags = $this->declaredTags($this->subject, $this->arguments);
+        foreach ($events as $event) {
+            array_push($tags, ...($event instanceof Model ? [] : $this->declaredTags($event, [])));
         }
 
-        return self::storableTags($tags->all());
+        return self::storableTags($tags ?: self::modelsOf([$this->subject, ...$events]));
+    }
+
+    private function declaredTags(object $object, array $arguments): array
+    {
+        return $this->hasMethod($object, 'tags', $arguments) ? array_values(collect($object->tags(...$arguments))->all()) : [];
+    }
+
+    /** @return list<Model> */
+    private static function modelsOf(array $holders): array
+    {
+        $models = [];
+        foreach ($holders as $holder) {
+            foreach ($holder instanceof Model ? [$holder] : get_mangled_object_vars($holder) as $value) {
+                foreach ($value instanceof Models ? $value->all() : [$value] as $item) {
+                    if ($item instanceof Model) {
+                        $models[] = $item;
+                    }
+                }
+            }
+        }
+
+        return $models;
     }
 
     /**
