@@ -16,6 +16,7 @@
  *   k  true to keep the result
  *   s  true to release the unique key when the job first starts
  *   i  how long the id is deduplicated after the job finishes
+ *   w  the first run whose start is stored in advance
  *
  * If the job has a unique key, i and k (the "retention flags") come first and have a fixed width. A
  * store can then copy them to a replacing job without parsing the header (see
@@ -47,9 +48,11 @@ typedef enum {
     F_CONTEXT,
     F_FLOW,
     F_TAGS,
+    F_RECORD_STARTS_FROM,
     F_COUNT
 } field;
-_Static_assert(F_COUNT < 16,
+enum { EXCLUSIVE_PAIRS = 3 /* a header has at most one of b and e, r and R, x and X */ };
+_Static_assert(F_COUNT - EXCLUSIVE_PAIRS < 16,
                "the fixed position of the retention flags requires a one-byte map header");
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -73,6 +76,7 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
     present |= (unsigned)(h->tags.n > 0) << F_TAGS;
+    present |= (unsigned)h->has_record_starts_from << F_RECORD_STARTS_FROM;
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
 
@@ -114,7 +118,7 @@ static size_t backoff_entries(const jobq__header *h)
                                                        : JOBQ__HEADER_BACKOFF_MAX;
 }
 
-static const char letters[F_COUNT + 1] = "toberRxXdksicfg"; /* indexed by `field` */
+static const char letters[F_COUNT + 1] = "toberRxXdksicfgw"; /* indexed by `field` */
 
 static void put_key(msgpack_packer *packer, field f)
 {
@@ -158,6 +162,9 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_TAGS:
         put_string(packer, h->tags);
+        break;
+    case F_RECORD_STARTS_FROM:
+        msgpack_pack_int64(packer, h->record_starts_from);
         break;
     default:
         put_context(packer, h);
@@ -434,6 +441,10 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
         return read_flow(in, t);
     case F_TAGS:
         return read_tags(in, t);
+    case F_RECORD_STARTS_FROM:
+        in->h.has_record_starts_from = true;
+        return read_number(t, &in->h.record_starts_from,
+                           "\"w\" (record starts from) must be an integer >= 0");
     default:
         return skip_value(in, t);
     }

@@ -53,8 +53,8 @@ final class Queue
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      * @param mixed $options group, tags, retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
-     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, guard ([statement, [parameter, ...]], a condition
-     *     that the store checks atomically with the push); see doc/reference/configuration.md
+     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, recordStartsFrom, guard ([statement, [parameter, ...]],
+     *     a condition that the store checks atomically with the push); see doc/reference/configuration.md
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
      * @throws QueueFull the queue's capacity is reached

@@ -571,12 +571,13 @@ final class Job
      * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
+     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array $context string metadata stored with the child
      * @phpstan-param array<string, string> $context
      * @throws Suspended
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
 
     /**
      * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
@@ -906,6 +907,7 @@ final class Queue
      * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
+     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array|string|null $guard a statement, or [statement, [parameter, ...]]: the job is stored only if it is true
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
@@ -914,7 +916,7 @@ final class Queue
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string {}
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -967,6 +969,7 @@ final class Queue
      * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
+     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array|string|null $guard a statement, or [statement, [parameter, ...]]: the job is stored only if it is true
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
@@ -974,7 +977,7 @@ final class Queue
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
      */
-    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null, string $placeholders = "?"): array {}
+    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null, string $placeholders = "?"): array {}
 
     /**
      * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
@@ -984,7 +987,7 @@ final class Queue
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1577,14 +1580,14 @@ final class Worker
      * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
-     * @param ?bool $recordStarts store the start of every attempt before it runs, not only of final attempts (default false)
+     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1721,14 +1724,14 @@ final class Worker
      * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
-     * @param ?bool $recordStarts store the start of every attempt before it runs, not only of final attempts (default false)
+     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

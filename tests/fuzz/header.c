@@ -23,6 +23,8 @@ static void compare(const jobq__header *a, const jobq__header *b)
             a->retry_until_relative == b->retry_until_relative);
     require(a->has_expires == b->has_expires && a->expires_relative == b->expires_relative);
     require(a->drop_expired == b->drop_expired && a->backoff_count == b->backoff_count);
+    require(a->has_record_starts_from == b->has_record_starts_from &&
+            a->record_starts_from == b->record_starts_from);
     require(a->tries == b->tries && a->timeout_ms == b->timeout_ms);
     require(a->retry_until_ms == b->retry_until_ms && a->expires_ms == b->expires_ms);
     for (int i = 0; i < (a->backoff_exponential ? 2 : a->backoff_count); i++)

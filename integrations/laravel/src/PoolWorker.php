@@ -174,10 +174,8 @@ final class PoolWorker extends Worker
             'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
             'lease' => min($this->driver->retryAfter, 30),
             'backoff' => array_map(fn(int $seconds) => min($seconds, $this->driver->retryAfter), self::CRASH_BACKOFF),
-            // By default, the pool stores a start in advance only for a job's final attempt. Here
-            // Laravel counts the tries, so any attempt may be the final one. With every start
-            // stored, exactly the running jobs lose an attempt when the whole worker is killed.
-            'recordStarts' => true,
+            // For the jobs that have no tries of their own.
+            'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
             'forwardSignals' => true,
             // Laravel limits tries and memory, and prints the output.
             'tries' => 0,

@@ -31,6 +31,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
+    /** The highest value of the option record_starts_from. */
+    private const MAX_RUNS = 1_000_000;
+
     /** Seconds from the start of a job until it is delivered again, unless it was deleted or released. */
     public readonly float $retryAfter;
 
@@ -79,6 +82,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public static function all(Application $app): array
     {
         return collect($app['config']['queue.connections'])->map(fn($config, $name) => self::of($app, (string) $name))->filter()->all();
+    }
+
+    /**
+     * The attempt after which Laravel fails a job with these tries, or 0 if there is none. The pool stores the start of that
+     * attempt in advance, so that it cannot run twice if the whole worker is killed.
+     *
+     * @internal
+     */
+    public static function finalAttempt(mixed $tries): int
+    {
+        return is_numeric($tries) && $tries >= 0 ? (int) min($tries, self::MAX_RUNS) : 1;
     }
 
     /** The extension's connection to the store. */
@@ -231,7 +245,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $message = $this->message($this->createPayload($job, $this->getQueue($queue)), $queue, delay: 0);
         $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
 
-        return [$message['job'], $message['payload']] + Arr::whereNotNull(Arr::only($message, ['queue', 'delay', 'tries', 'timeout', 'group', 'priority', 'tags']));
+        return [$message['job'], $message['payload']] + Arr::whereNotNull(Arr::only($message, ['queue', 'delay', 'tries', 'recordStartsFrom', 'timeout', 'group', 'priority', 'tags']));
     }
 
     public function clear($queue = null): int
@@ -396,6 +410,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             'queue' => $this->getQueue($queue),
             'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
+            'recordStartsFrom' => match (true) {
+                ! empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
+                isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
+                default => null,
+            },
             'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
         ] + $options + array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
     }

@@ -20,6 +20,12 @@ def dead_jobs(app):
     return int(app.php(f"echo Queue::native()->stats('{app.queue}')->dead;"))
 
 
+def kill_whole_pool(master):
+    os.kill(master, signal.SIGSTOP)
+    for pid in [*Path(f"/proc/{master}/task/{master}/children").read_text().split(), master]:
+        os.kill(int(pid), signal.SIGKILL)
+
+
 @pytest.mark.smoke
 def test_killing_the_whole_pool_fails_only_running_jobs(pool):
     pool.redeliver_soon()
@@ -32,9 +38,7 @@ def test_killing_the_whole_pool_fails_only_running_jobs(pool):
     )
     master = pool.start_worker("--processes=2").pid
     wait_until(lambda: pool.notes().count("running 1") == 2, "both children to block")
-    os.kill(master, signal.SIGSTOP)
-    for pid in [*Path(f"/proc/{master}/task/{master}/children").read_text().split(), master]:
-        os.kill(int(pid), signal.SIGKILL)
+    kill_whole_pool(master)
     pool.open_gate()
     pool.supervise()
     assert [pool.notes().count(f"{name} 1") for name in ("before", "running", "after")] == [
@@ -43,6 +47,37 @@ def test_killing_the_whole_pool_fails_only_running_jobs(pool):
         30,
     ]
     assert pool.failed_jobs() == ["MaxAttemptsExceededException"] * 2
+
+
+def test_final_attempt_does_not_start_again_after_the_whole_pool_is_killed(pool):
+    pool.redeliver_soon()
+    pool.php(
+        r"""
+        dispatch(job('own tries', fn () => wait_for_gate(), tries: 1));
+        dispatch(job('released', fn ($job) => $job->attempts() < 2 ? $job->release() : wait_for_gate()));
+        dispatch(job('threw', fn ($job) => throw_if($job->attempts() < 3) ?: wait_for_gate(), tries: 3));
+        """
+    )
+    final = {"own tries 1", "released 2", "threw 3"}
+    master = pool.start_worker("--processes=3", "--tries=2").pid
+    wait_until(lambda: final <= set(pool.notes()), "the final attempts to block")
+    kill_whole_pool(master)
+    pool.open_gate()
+    pool.supervise("--tries=2")
+    assert [pool.notes().count(note) for note in final] == [1, 1, 1]
+    assert pool.failed_jobs() == ["MaxAttemptsExceededException"] * 3
+
+
+def test_only_the_final_attempt_is_recorded_in_advance(pool):
+    pool.php(
+        r"""
+        foreach ([[], ['tries' => 3], ['tries' => 0], ['tries' => 1, 'retryUntil' => time() + 60]] as $properties) {
+            $id = Queue::push(job('a', ...$properties));
+            record((string) (Queue::native()->find($id)->options['recordStartsFrom'] ?? "the worker's"));
+        }
+        """
+    )
+    assert pool.notes() == ["the worker's", "3", "0", "0"]
 
 
 @pytest.mark.parametrize("persistent", ["false", "true"])

@@ -220,6 +220,9 @@ static void build_options(jobq_info *info)
     }
     if (h->track)
         snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
+    if (h->has_record_starts_from)
+        snprintf(add_option(info, "record_starts_from"), OPTION_VALUE_SIZE, "%lld",
+                 (long long)h->record_starts_from);
 }
 
 bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)

@@ -254,6 +254,8 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     h->flow = m->flow;
     h->has_tries = jobq__conf_is_set(o, tries);
     h->tries = o->s.tries;
+    h->has_record_starts_from = jobq__conf_is_set(o, record_starts_from);
+    h->record_starts_from = o->s.record_starts_from;
     h->has_timeout = jobq__conf_is_set(o, timeout_ms);
     h->timeout_ms = o->s.timeout_ms;
     h->has_backoff = jobq__conf_is_set(o, backoff);

@@ -62,6 +62,7 @@ typedef struct {
     bool migrate, persistent, verify, listen;
     /* worker, handler, push */
     int64_t tries, timeout_ms, max_crashes, max_releases, keep_done_ms, keep_dead_ms;
+    int64_t record_starts_from;
     bool fail_on_timeout;
     jobq__backoff backoff;
     double jitter;
@@ -75,7 +76,7 @@ typedef struct {
     int64_t prefetch; /* -1 = auto */
     int64_t max_processes, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
-    bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
+    bool stop_when_empty, once, verbose, force, forward_signals;
     bool preload, check_connections, rolling_restart;
     char *shared_sockets;
     int errors; /* JOBQ__ERRORS_* */

@@ -68,6 +68,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->fail_on_timeout = PICK(fail_on_timeout);
     policy->timeout_grace_ms = worker->s.timeout_grace_ms;
     policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
+    policy->record_starts_from = worker->s.record_starts_from;
     policy->jitter = PICK(jitter);
 }
 
@@ -88,6 +89,8 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
         policy->tries = header->tries;
         policy->tries_given = true;
     }
+    if (header->has_record_starts_from)
+        policy->record_starts_from = header->record_starts_from;
     if (header->has_timeout)
         policy->timeout_ms = header->timeout_ms;
     if (header->has_backoff) {
@@ -245,8 +248,10 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
 
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
-    return counters->stalls > 0 ||
-           reached(policy->tries, counters->failures + counters->crashes + 1) ||
+    const int64_t attempt = counters->failures + counters->crashes + 1;
+
+    return counters->stalls > 0 || reached(policy->tries, attempt) ||
+           reached(policy->record_starts_from, attempt + counters->releases) ||
            reached(policy->max_crashes, counters->crashes + 1);
 }
 

@@ -36,7 +36,7 @@ int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
  * The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
     int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_releases,
-        unknown_handler_timeout_ms;
+        unknown_handler_timeout_ms, record_starts_from;
     int64_t keep_done_ms; /* retention of a completed job; at least an hour if tracked */
     int64_t keep_dead_ms; /* 0 = forever */
     int64_t dedup_ms;     /* deduplication window after completion; 0 = none */
@@ -89,9 +89,9 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t keep_d
  * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
  * shutdown leaves no count, so the key may be released twice, which is harmless. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
-/* Whether the start must be stored before the handler runs: this is the final attempt, or a worker
- * has already died while holding the job. Only a stored start counts as a crash if the worker dies,
- * so without it the job could exceed its limits. */
+/* Whether the start must be stored before the handler runs: this is the final attempt, the option
+ * record_starts_from applies, or a worker has already died while holding the job. Only a stored
+ * start counts as a crash if the worker dies, so without it the job could exceed its limits. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 /* Returns false for outcomes that are determined before the handler starts. */

@@ -171,7 +171,7 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(&delivery->policy);
     delivery->write_ahead =
-        policy->unresolved ? 0 : jobq__write_ahead_flags(scheduler, delivery, record->was_rescued);
+        policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
     decide_start(scheduler, inflight, header_error);
 }
 

@@ -11,13 +11,11 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 
-uint8_t jobq__write_ahead_flags(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
-                                bool rescued)
+uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued)
 {
     uint8_t flags = 0;
 
-    if (rescued || scheduler->settings->record_starts ||
-        jobq__retry_must_record_start(&delivery->policy, &delivery->counters))
+    if (rescued || jobq__retry_must_record_start(&delivery->policy, &delivery->counters))
         flags |= JOBQ__WRITE_AHEAD_START;
     if (jobq__retry_frees_key(&delivery->policy, &delivery->counters))
         flags |= JOBQ__WRITE_AHEAD_KEY;

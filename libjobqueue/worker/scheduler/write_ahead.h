@@ -26,8 +26,7 @@ typedef struct jobq__write_ahead {
 } jobq__write_ahead;
 
 /* Returns the job's JOBQ__WRITE_AHEAD_* flags. `rescued`: its previous worker died. */
-uint8_t jobq__write_ahead_flags(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
-                                bool rescued);
+uint8_t jobq__write_ahead_flags(const jobq__delivery *delivery, bool rescued);
 /* Whether the job must be reserved again before it starts: the store has failed since the fetch, so
  * the reservation may have been lost and a final attempt could run twice. */
 bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight);

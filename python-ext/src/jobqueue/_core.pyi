@@ -75,6 +75,7 @@ class Queue:
         idempotent_for: Seconds | None = None,
         group: str | None = None,
         tags: list[str] | tuple[str, ...] | str | None = None,
+        record_starts_from: int | None = None,
     ) -> str: ...
     def push_statement(
         self,

@@ -52,7 +52,7 @@ class WorkerOptions(TypedDict, total=False):
     forward_signals: bool | None
     force: bool | None
     prefetch: int | Literal["auto"] | None
-    record_starts: bool | None
+    record_starts_from: int | None
     preload: bool | None
     check_connections: bool | None
     shared_sockets: str | None
@@ -137,6 +137,7 @@ class UsingOptions(TypedDict, total=False):
     retry_until: Deadline | None
     expires: Deadline | None
     on_expire: Literal["dead", "drop"] | None
+    record_starts_from: int | None
     context: dict[str, str] | None
     guard: Statement | None
     after: Sequence[str] | None

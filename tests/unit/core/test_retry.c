@@ -590,6 +590,19 @@ static void records_start_of_final_attempts(void **state)
     assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.crashes = 2}));
 }
 
+/* Rule C5. */
+static void records_starts_from_the_given_run(void **state)
+{
+    jobq__policy p = {.record_starts_from = 3};
+
+    (void)state;
+    assert_false(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 1}));
+    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 1, .releases = 1}));
+    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.crashes = 5}));
+    jobq__policy_apply_header(&p, &(jobq__header){.has_record_starts_from = true}, 0);
+    assert_false(jobq__retry_must_record_start(&p, &(jobq_counters){.crashes = 5}));
+}
+
 /* ---- option precedence ----------------------------------------------------------------------- */
 
 /* Covers rules B2 and E2: push options override handler options, which override worker options.
@@ -793,6 +806,7 @@ int main(void)
         cmocka_unit_test(doubles_up_to_the_cap),
         cmocka_unit_test(decides_whether_job_may_start),
         cmocka_unit_test(records_start_of_final_attempts),
+        cmocka_unit_test(records_starts_from_the_given_run),
         cmocka_unit_test(push_wins_over_handler_over_worker),
         cmocka_unit_test(marks_cancelled_jobs_dead),
         cmocka_unit_test(computes_retention),

@@ -24,6 +24,7 @@ static const struct {
     {"nothing", "", 0, {.format = JOBQ_FORMAT_MSGPACK}},
     {"json", "\1j", 2, {.format = JOBQ_FORMAT_JSON}},
     {"tries", "\1m\x81\xa1t\x05", 6, {.has_tries = true, .tries = 5}},
+    {"starts", "\1m\x81\xa1w\x03", 6, {.has_record_starts_from = true, .record_starts_from = 3}},
     {"no tries", "\1m\x81\xa1t\x00", 6, {.has_tries = true}},
     {"timeout",
      "\1j\x81\xa1o\xcd\xea\x60",
@@ -67,6 +68,8 @@ static void assert_same(const jobq__header *a, const jobq__header *b)
 {
     assert_int_equal(a->format, b->format);
     assert_int_equal(a->has_tries, b->has_tries);
+    assert_int_equal(a->has_record_starts_from, b->has_record_starts_from);
+    assert_int_equal(a->record_starts_from, b->record_starts_from);
     assert_int_equal(a->has_timeout, b->has_timeout);
     assert_int_equal(a->has_backoff, b->has_backoff);
     assert_int_equal(a->backoff_exponential, b->backoff_exponential);

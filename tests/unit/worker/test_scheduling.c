@@ -364,7 +364,7 @@ static void test_record_starts_covers_every_attempt(void **state)
 {
     fixture *f = *state;
 
-    f->worker->run_conf->s.record_starts = true;
+    f->worker->run_conf->s.record_starts_from = 1;
     push(f, "plain", 5, 0, NULL);
     fetch_jobs(f, 5);
     assign(f);
@@ -379,7 +379,7 @@ static void test_lists_one_job_per_async_slot(void **state)
 
     tear_down(state);
     open_scheduler(f, "4");
-    f->worker->run_conf->s.record_starts = true;
+    f->worker->run_conf->s.record_starts_from = 1;
     record_short_jobs(f, 100);
     push(f, "async", 20, 0, NULL);
     fetch_jobs(f, 20);

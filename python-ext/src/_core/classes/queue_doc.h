@@ -26,7 +26,7 @@
     "     id=None, version=None, unique=None, tries=None, timeout=None, backoff=None,\n"       \
     "     retry_until=None, expires=None, on_expire=None, context=None, track=None,\n"         \
     "     unique_scope=None, on_duplicate=None, max_wait=None, guard=None, idempotent=None,\n" \
-    "     idempotent_for=None, group=None, tags=None)\n--\n\n"                                 \
+    "     idempotent_for=None, group=None, tags=None, record_starts_from=None)\n--\n\n"        \
     "Pushes a job and returns its id once the store has confirmed it.\n\n"                     \
     "Durations are seconds or a timedelta. `at` is a timezone-aware datetime; retry_until\n"   \
     "and expires accept either form. priority is 0 to 9, and higher runs first. context is\n"  \
