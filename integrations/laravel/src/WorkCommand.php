@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Cache\Repository as Cache;
+use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Console\WorkCommand as Base;
 use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Worker;
@@ -30,6 +31,8 @@ final class WorkCommand extends Base
 
     protected $description = 'Process the jobs of a jobqueue connection in a pool of processes';
 
+    private ?StatusLineOutput $statusLines = null;
+
     public function __construct(Worker $worker, Cache $cache)
     {
         $this->signature = Str::replaceFirst('queue:work', 'jobqueue:work', $this->signature) . self::POOL_OPTIONS;
@@ -38,6 +41,7 @@ final class WorkCommand extends Base
 
     protected function runWorker($connection, $queue)
     {
+        $this->statusLines = null; // Artisan::call() runs this object again, with another output.
         try {
             $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel['queue']->connection($connection);
@@ -83,6 +87,17 @@ final class WorkCommand extends Base
             $this->components->error($e->getMessage());
 
             return self::INVALID;
+        }
+    }
+
+    protected function writeOutputForCli(JobContract $job, $status)
+    {
+        $output = $this->output;
+        $this->output = $this->statusLines ??= new StatusLineOutput($this->input, $output);
+        try {
+            parent::writeOutputForCli($job, $status);
+        } finally {
+            $this->output = $output;
         }
     }
 

@@ -80,6 +80,49 @@ def test_only_the_final_attempt_is_recorded_in_advance(pool):
     assert pool.notes() == ["the worker's", "3", "0", "0"]
 
 
+def test_status_lines_equal_those_of_queue_work_with_few_calls_of_the_formatter(pool):
+    pool.php(
+        r"""
+        use Symfony\Component\Console\{Formatter\OutputFormatter, Input\ArrayInput, Output\BufferedOutput};
+
+        Illuminate\Support\Carbon::setTestNow('2030-01-01');
+        $print = function (string $command, string $name, int $verbosity, bool $ansi): array {
+            $formatter = new class () extends OutputFormatter {
+                public int $tags = 0;
+
+                public function format(?string $message): ?string
+                {
+                    $this->tags += substr_count($message, '</>');
+
+                    return parent::format($message);
+                }
+            };
+            $command = clone Artisan::all()[$command];
+            $command->setInput($input = new ArrayInput([]));
+            $command->setOutput(new Illuminate\Console\OutputStyle($input, $output = new BufferedOutput($verbosity, $ansi, $formatter)));
+            $job = new Illuminate\Queue\Jobs\SyncJob(app(), json_encode(['job' => $name]), 'connection', 'queue');
+            foreach (['starting', 'success', 'released_after_exception', 'failed'] as $status) {
+                (function () use ($job, $status) {
+                    $this->latestStartedAt = microtime(true) - 7200;
+                    $this->writeOutputForCli($job, $status);
+                })->call($command);
+            }
+
+            return [preg_replace('/[\d.]+MB/', 'MB', $output->fetch()), $formatter->tags];
+        };
+        $names = ['App\Jobs\Größe', 'a <b> <info>c</info> \\<d', str_repeat('long', 50)];
+        foreach (Arr::crossJoin([20, 80, 200], $names, [16, 32, 64], [false, true]) as [$columns, $name, $verbosity, $ansi]) {
+            putenv("COLUMNS=$columns");
+            record([$print('queue:work', $name, $verbosity, $ansi)[0], ...$print('jobqueue:work', $name, $verbosity, $ansi)]);
+        }
+        """
+    )
+    assert "RUNNING" in pool.notes()[-1][0]
+    for expected, printed, formatted_tags in pool.notes():
+        assert printed == expected
+        assert formatted_tags < 30
+
+
 @pytest.mark.parametrize("persistent", ["false", "true"])
 @pytest.mark.parametrize(
     "server, function", [("POSTGRES", "pg_backend_pid"), ("MARIADB", "connection_id")]
