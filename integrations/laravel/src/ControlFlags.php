@@ -9,14 +9,14 @@ use Illuminate\Cache\Events\KeyWritten;
 use Illuminate\Contracts\Events\Dispatcher;
 
 /**
- * Remembers the flags of queue:restart and queue:pause for 10 ms, because reading Laravel's cache costs more than a trivial job.
+ * Remembers the flags of queue:restart and queue:pause for 30 ms, because reading Laravel's cache costs more than a short job.
  * A flag that this process sets takes effect at once.
  *
  * @internal
  */
 final class ControlFlags
 {
-    private const MAX_AGE_NS = 10_000_000;
+    private const MAX_AGE_NS = 30_000_000;
 
     private array $values = [];
     private int $expiresAtNs = 0;

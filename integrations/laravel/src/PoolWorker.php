@@ -37,8 +37,11 @@ final class PoolWorker extends Worker
     /** Seconds before the first, second, ... redelivery of a job whose process died, capped by retry_after. */
     private const CRASH_BACKOFF = [0, 1, 5, 15, 60];
 
-    /** How long a child may wait for its next job before it has to repeat the checks of prepareForJob(). */
-    private const PREPARED_FOR_NS = 50_000_000;
+    /**
+     * How long a child may wait for its next job before it has to repeat the checks of prepareForJob(). With the age of the
+     * ControlFlags, this gives the 60 ms that the README allows.
+     */
+    private const PREPARED_FOR_NS = 30_000_000;
 
     /** How long to remember that a timeout was reported. It has to outlast the job's remaining attempts. */
     private const TIMEOUT_MARKER_SECONDS = 30 * 86400;
