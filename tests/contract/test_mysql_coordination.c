@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests the MySQL driver's coordination operations with locks, frozen clients and a large backlog.
+ * Tests the MySQL driver's coordination operations with locks, frozen clients and a large backlog,
+ * and counts the statements of settlements and attachments.
  */
 #include "contract/coordination.h"
 #include "contract/mysql_fixture.h"
@@ -280,6 +281,155 @@ static void test_coordination_cost_is_independent_of_backlog(void **state)
     }
 }
 
+/* ---- round trips ----------------------------------------------------------------------------- */
+
+/* Returns the number of statements that the exchange has sent. */
+static int64_t count_exchange(jobq_exchange *x)
+{
+    MYSQL *client = connect_client(database);
+    const int64_t before = count_statements(client);
+    int64_t count;
+
+    x->worker = TEXT("w");
+    x->lease_ms = 30000;
+    x->out = &got;
+    assert_ok(jobq__store_exchange(store, x));
+    count = count_statements(client) - before - 1; /* minus SHOW STATUS */
+    mysql_close(client);
+    for (size_t i = 0; i < x->settle_count; i++)
+        assert_int_equal(x->settle[i].result, 0);
+    return count;
+}
+
+static void assert_text(jobq_slice actual, const char *expected)
+{
+    assert_true(jobq__slice_equal(actual, TEXT(expected)));
+}
+
+/* The texts are not valid UTF-8, and one job has too much data to share a statement. */
+static void test_jobs_with_their_own_data_share_statements(void **state)
+{
+    enum { JOBS = 70, LARGE = 3 };
+    static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_DEAD};
+    static char ids[JOBS][16], texts[JOBS][16], large[100000];
+    static jobq_push items[JOBS], hooks[JOBS];
+    static char hook_ids[JOBS][16];
+    jobq_settlement settlements[JOBS];
+
+    (void)state;
+    memset(large, 0xff, sizeof(large) - 1);
+    for (int k = 0; k < 3; k++) {
+        const jobq_record *job;
+
+        for (int i = 0; i < JOBS; i++) {
+            snprintf(ids[i], sizeof(ids[i]), "%d-%d", k, i);
+            snprintf(hook_ids[i], sizeof(hook_ids[i]), "hook-%d", i);
+            snprintf(texts[i], sizeof(texts[i]), "\xff%d", i);
+            items[i] = job_item(ids[i], "q");
+            hooks[i] = job_item(hook_ids[i], "hooks");
+        }
+        assert_ok(jobq__store_push(store, items, JOBS));
+        assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
+        job = got.first;
+        for (int i = 0; i < JOBS; i++, job = job->next) {
+            jobq_settlement *s = &settlements[i];
+
+            *s = settlement(job, ops[k]);
+            s->keep_ms = ops[k] == JOBQ_OP_RETRY ? 0 : 60000;
+            s->delay_ms = ops[k] == JOBQ_OP_RETRY ? 60000 + i : 0;
+            s->history = TEXT(texts[i]);
+            s->failure_hook = ops[k] == JOBQ_OP_DEAD ? &hooks[i] : NULL;
+            *(k == 0 ? &s->stored_result : &s->error) = TEXT(i == LARGE ? large : texts[i]);
+        }
+        assert_in_range(
+            count_exchange(&(jobq_exchange){.settle = settlements, .settle_count = JOBS}), 1, 20);
+        for (int i = 0; i < JOBS; i++) {
+            job = find_job(ids[i]);
+            assert_text(k == 0 ? job->stored_result : job->error, i == LARGE ? large : texts[i]);
+            assert_int_equal(job->history_count, 1);
+            assert_text(job->history[0], texts[i]);
+        }
+    }
+    assert_int_equal(query_int("SELECT COUNT(DISTINCT due) > 60 FROM jobqueue_job "
+                               "WHERE state_or_worker = 2"),
+                     1);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_expiry"), JOBS);
+    assert_int_equal(count_jobs("hooks").ready, JOBS);
+}
+
+static void test_empty_queues_cost_no_statement_each(void **state)
+{
+    enum { QUEUES = 60 };
+    static char names[QUEUES][8];
+    jobq_slice queues[QUEUES];
+
+    (void)state;
+    for (int i = 0; i < QUEUES; i++) {
+        snprintf(names[i], sizeof(names[i]), "q%d", i);
+        queues[i] = TEXT(names[i]);
+    }
+    begin_worker("w", 30000);
+    push_job("last", "q59");
+    push_job("first", "q9");
+    jobq__batch_reset(&got);
+    assert_in_range(
+        count_exchange(&(jobq_exchange){.queues = queues, .queue_count = QUEUES, .want = 5}), 1,
+        10);
+    expect_ids("first last");
+}
+
+static void test_coordination_start_and_completion_take_one_statement(void **state)
+{
+    jobq_settlement settlements[2];
+
+    (void)state;
+    if (!is_mariadb())
+        skip_because("MySQL has no compound statements");
+    push_grouped("a", "g");
+    push_grouped("b", "g");
+    admit("g", 2, ADMITTED);
+    discard_journal();
+    assert_int_equal(reserve_jobs("w", "q", 2), 2);
+    settlements[0] = settlement(got.first, JOBQ_OP_DONE);
+    settlements[1] = settlement(got.last, JOBQ_OP_STARTED);
+    assert_int_equal(count_exchange(&(jobq_exchange){.settle = settlements, .settle_count = 2}), 1);
+    expect_journal("", "g:1>0 g:1>9", "");
+}
+
+static void test_attachment_calls_take_one_statement(void **state)
+{
+    const jobq_kv step = {TEXT("step"), TEXT("1")}, signal = {TEXT("signal"), TEXT("2")};
+    jobq_attachments calls[] = {
+        {.worker = TEXT("w"), .read = true},
+        {.worker = TEXT("w"), .writes = &step, .write_count = 1},
+        {.worker = TEXT("w"), .awaited = signal.key},
+        {.writes = &signal, .write_count = 1, .only_new = true},
+    };
+    MYSQL *client;
+    jobq_settlement done;
+
+    (void)state;
+    if (!is_mariadb())
+        skip_because("MySQL has no compound statements");
+    push_job("a", "q");
+    done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
+    client = connect_client(database);
+    for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]); i++) {
+        const int64_t before = count_statements(client);
+
+        calls[i].queue = TEXT("q");
+        calls[i].id = TEXT("a");
+        calls[i].token = done.token;
+        calls[i].out = &got;
+        assert_ok(jobq__store_attachments(store, &calls[i]));
+        assert_int_equal(calls[i].result, 0);
+        assert_int_equal(count_statements(client) - before - 1, 1);
+    }
+    mysql_close(client);
+    assert_int_equal(count_exchange(&(jobq_exchange){.settle = &done, .settle_count = 1}), 1);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_attachment"), 0);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -290,6 +440,10 @@ int main(void)
         cmocka_unit_test(test_coordination_packet_limit),
         cmocka_unit_test(test_coordination_expired_id_is_reused),
         cmocka_unit_test(test_coordination_cost_is_independent_of_backlog),
+        cmocka_unit_test(test_jobs_with_their_own_data_share_statements),
+        cmocka_unit_test(test_empty_queues_cost_no_statement_each),
+        cmocka_unit_test(test_coordination_start_and_completion_take_one_statement),
+        cmocka_unit_test(test_attachment_calls_take_one_statement),
     };
 
     return contract_run("mysql: coordination", &mysql_driver, tests,

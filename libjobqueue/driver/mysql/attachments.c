@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reads and changes a job's attachments. Every transaction that changes them locks the job's row
- * first, and that lock orders it with all other changes of the job. The most common call, a worker
- * that writes one attachment, is a single statement.
+ * first, and that lock orders it with all other changes of the job. The common writes are one
+ * statement on MariaDB. On MySQL, that holds only if a worker writes one attachment.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
+
+enum { MAX_WRITES_AT_ONCE = 4 };
 
 typedef struct {
     int64_t seq, state;
@@ -26,6 +28,62 @@ static int check_sizes(const mysql_store *store, const jobq_attachments *a)
                                           "at most %lld (see max_allowed_packet)",
                                           a->writes[i].value.n, (long long)max_bytes);
     return 0;
+}
+
+static bool can_write_at_once(const mysql_store *store, const jobq_attachments *a)
+{
+    int64_t bytes = 0;
+
+    if (a->read || a->write_count > MAX_WRITES_AT_ONCE ||
+        (a->write_count == 0 && !(a->worker.p && a->awaited.p)))
+        return false;
+    for (size_t i = 0; i < a->write_count; i++) {
+        if (!a->writes[i].value.p)
+            return false;
+        bytes += (int64_t)a->writes[i].value.n;
+    }
+    return bytes <= jobq__mysql_max_statement_bytes(store);
+}
+
+/* Returns 1 if the statement did the whole call, 0 if nothing has changed, or an error. */
+static int try_compound_write(mysql_store *store, jobq_attachments *a)
+{
+    enum { ACCEPTED, NOW, AWAITED_VALUE };
+    jobq_slice names[MAX_WRITES_AT_ONCE] = {{0}}, values[MAX_WRITES_AT_ONCE] = {{0}};
+    const mysql_call call = {
+        .sql = SQL_ATTACHMENTS_WRITE_AT_ONCE,
+        .args =
+            ARGS(int_arg(jobq__sql_token_seq(a->token)), int_arg(jobq__sql_token_nonce(a->token)),
+                 bytes_arg(a->worker), bytes_arg(a->id), bytes_arg(a->queue),
+                 bytes_list_arg(names, a->write_count), bytes_list_arg(values, a->write_count),
+                 int_arg((int64_t)a->write_count), int_arg(a->only_new), bytes_arg(a->awaited)),
+        .repeat = a->write_count};
+    jobq__sql_rows *row = NULL;
+    bool accepted;
+    int rc;
+
+    if (!can_write_at_once(store, a))
+        return 0;
+    for (size_t i = 0; i < a->write_count; i++) {
+        names[i] = a->writes[i].key;
+        values[i] = a->writes[i].value;
+    }
+    store->in_transaction = store->in_doubt = true; /* assumed until the reply arrives */
+    rc = jobq__mysql_first_result(store, &call, &row);
+    if (rc <= 0 || !row->next(row))
+        return jobq__mysql_handle_compound_error(store,
+                                                 rc < 0 ? rc : jobq__mysql_missing_result_error());
+    accepted = row->integer(row, ACCEPTED);
+    a->now_ms = row->integer(row, NOW);
+    if (row->copy(row, AWAITED_VALUE, a->out, &a->awaited_value))
+        rc = jobq__mysql_next_result(store, row);
+    else
+        rc = jobq__mysql_handle_compound_error(store, jobq__error_nomem());
+    /* The last result is that of COMMIT. If it is lost, the commit may or may not have happened. */
+    if (rc < 0)
+        return store->should_retry ? rc : jobq__mysql_lost_reply_error(store);
+    store->in_transaction = store->in_doubt = false;
+    return accepted;
 }
 
 /* Returns 1 if one statement did the whole call, 0 if nothing has changed, or an error. */
@@ -187,14 +245,15 @@ static int update_job(mysql_store *store, jobq_attachments *a, attached_job *job
     return rc == 0 && ends_wait ? end_delay(store, job) : rc;
 }
 
-static int read_all(mysql_store *store, jobq_attachments *a, const attached_job *job)
+/* Starts at the current row. */
+static int read_items(jobq__sql_rows *rows, jobq_attachments *a)
 {
     enum { NAME, VALUE };
     jobq__buf items = {0};
-    jobq__sql_rows *rows;
-    int rc = jobq__mysql_select(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job->seq)), &rows);
+    int rc = 0;
 
-    while (rc == 0 && rows->next(rows)) {
+    for (bool has_row = !jobq__mysql_is_null(rows, NAME); rc == 0 && has_row;
+         has_row = rows->next(rows)) {
         jobq_kv item = {0};
 
         if (!rows->copy(rows, NAME, a->out, &item.key) ||
@@ -215,6 +274,41 @@ static int read_all(mysql_store *store, jobq_attachments *a, const attached_job 
     return rc;
 }
 
+static int read_all(mysql_store *store, jobq_attachments *a, const attached_job *job)
+{
+    jobq__sql_rows *rows;
+    const int rc =
+        jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job->seq)), &rows);
+
+    return rc > 0 ? read_items(rows, a) : rc;
+}
+
+/* Returns 1, 0 if the worker has lost the job, or an error. */
+static int try_fenced_read(mysql_store *store, jobq_attachments *a)
+{
+    enum { NOW = 2 };
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select_row(
+        store, SQL_ATTACHMENTS_GET_FENCED,
+        ARGS(int_arg(jobq__sql_token_seq(a->token)), int_arg(jobq__sql_token_nonce(a->token)),
+             bytes_arg(a->worker), bytes_arg(a->id), bytes_arg(a->queue)),
+        &rows);
+
+    if (rc <= 0)
+        return rc;
+    a->now_ms = rows->integer(rows, NOW);
+    rc = read_items(rows, a);
+    return rc < 0 ? rc : 1;
+}
+
+/* Returns 1 if one statement did the whole call, 0 if nothing has changed, or an error. */
+static int try_one_statement(mysql_store *store, jobq_attachments *a)
+{
+    if (a->worker.p && a->read && a->write_count == 0 && !a->awaited.p)
+        return try_fenced_read(store, a);
+    return store->supports_compound ? try_compound_write(store, a) : try_single_write(store, a);
+}
+
 static int change_and_read(mysql_store *store, void *context)
 {
     jobq_attachments *a = context;
@@ -225,7 +319,7 @@ static int change_and_read(mysql_store *store, void *context)
     a->awaited_value = jobq__slice(NULL, 0);
     a->items = NULL;
     a->item_count = 0;
-    rc = rc ? rc : try_single_write(store, a);
+    rc = rc ? rc : try_one_statement(store, a);
     rc = rc ? rc : find_job(store, a, &job);
     if (rc == 0 && a->result == 0 && a->only_new)
         rc = check_keys_are_new(store, a, &job);

@@ -64,6 +64,7 @@ static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *para
     const mysql_arg seq = int_arg(job->integer(job, JOB_SEQ));
     jobq_slice history, key;
     mysql_journal_job cancelled;
+    jobq_push hook;
     int rc;
 
     if (!job->copy(job, JOB_HISTORY, &store->scratch, &history) ||
@@ -83,8 +84,11 @@ static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *para
         rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(seq));
     if (rc == 0 && key.p)
         rc = jobq__mysql_pass_key(store, cancelled.queue, key, NULL);
+    if (rc < 0 || !params->failure_hook)
+        return rc;
     /* The failure hook is the job that runs the application's `failed` callback. */
-    return rc ? rc : jobq__mysql_push_failure_hook(store, params->failure_hook);
+    hook = *params->failure_hook;
+    return jobq__mysql_push_failure_hooks(store, &hook, 1);
 }
 
 static int cancel(mysql_store *store, void *context)

@@ -59,7 +59,7 @@ int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *stat
 enum { SETTLE_MISMATCH = 1 };
 int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one);
 
-enum { FAST_PATH_MAX_JOBS = 16 }; /* applies to settled and to reserved jobs */
+enum { FAST_PATH_MAX_JOBS = 64 }; /* applies to settled and to reserved jobs */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x);
 /* Returns SQL_FAST_PATH_* or an error. Unless the result is SQL_FAST_PATH_OK nothing has changed,
  * and the caller must use the slow path. */

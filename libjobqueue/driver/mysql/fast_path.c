@@ -1,26 +1,43 @@
 /* SPDX-License-Identifier: MIT
  *
  * The fast path for small exchanges on MariaDB. In one round trip, a compound statement (BEGIN ...
- * END) reads the store's status, deletes completed jobs, reserves ready jobs and commits. It
+ * END) reads the store's status, settles jobs, reserves ready jobs and commits. It
  * declines other cases without changing anything. An error leaves its transaction open for the
  * caller to roll back.
  */
 #include "driver/mysql/exchange.h"
 
-enum { MAX_QUEUES = 8 };
+enum { MAX_QUEUES = 8, MAX_RESULT_BYTES = 1024 };
+/* Settlements that use the journal take three statements each. For more of them, the slow path's
+ * round trips cost less. */
+enum { MAX_JOURNAL_SETTLEMENTS = 16 };
 
-/* The only outcome that the statement can store is the deletion of a completed job. It cannot
- * retain the job (keep_ms) or push the job for a `failed` callback (failure_hook), and it does
- * not write to the coordinator's journal. It also reserves at most FAST_PATH_MAX_JOBS, so it is not
- * used if the previous exchange reserved that many or more (reserved_count). */
+/* The statement can record a start and delete a completed job. It cannot retain the job (keep_ms)
+ * or push the job for a `failed` callback (failure_hook). */
+static bool is_supported(const jobq_settlement *s)
+{
+    return (s->op == JOBQ_OP_STARTED || (s->op == JOBQ_OP_DONE && s->keep_ms <= 0)) &&
+           !s->failure_hook && (!uses_journal(s) || s->stored_result.n <= MAX_RESULT_BYTES);
+}
+
+static bool are_all_plain(const jobq_exchange *x)
+{
+    for (size_t i = 0; i < x->settle_count; i++)
+        if (x->settle[i].op != JOBQ_OP_DONE || uses_journal(&x->settle[i]))
+            return false;
+    return true;
+}
+
+/* The statement reserves at most FAST_PATH_MAX_JOBS, so it is not used to reserve again if the
+ * previous exchange reserved that many or more (reserved_count). */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x)
 {
-    if (!store->supports_compound || store->reserved_count >= FAST_PATH_MAX_JOBS ||
-        x->settle_count > FAST_PATH_MAX_JOBS || x->queue_count > MAX_QUEUES)
+    if (!store->supports_compound || x->queue_count > MAX_QUEUES ||
+        (store->reserved_count >= FAST_PATH_MAX_JOBS && x->want > FAST_PATH_MAX_JOBS) ||
+        x->settle_count > (are_all_plain(x) ? (size_t)FAST_PATH_MAX_JOBS : MAX_JOURNAL_SETTLEMENTS))
         return false;
     for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].op != JOBQ_OP_DONE || x->settle[i].keep_ms > 0 ||
-            x->settle[i].failure_hook || uses_journal(&x->settle[i]))
+        if (!is_supported(&x->settle[i]))
             return false;
     return true;
 }
@@ -32,21 +49,27 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
     const jobq_exchange *x = r->x;
     const size_t queue_count = max_jobs ? x->queue_count : 0;
     int64_t seqs[FAST_PATH_MAX_JOBS] = {0}, nonces[FAST_PATH_MAX_JOBS] = {0};
+    int64_t ops[FAST_PATH_MAX_JOBS] = {0};
+    jobq_slice results[FAST_PATH_MAX_JOBS] = {{0}};
     const mysql_call call = {
-        .sql = x->settle_count ? SQL_FAST_COMPLETE_AND_RESERVE : SQL_FAST_RESERVE,
-        .args = ARGS(int_arg(store->server_start_ms), bytes_arg(x->worker),
-                     bytes_list_arg(x->queues, queue_count),
-                     int_list_arg(queue_indexes, queue_count), int_arg((int64_t)max_jobs),
-                     int_arg(x->want_bytes ? (int64_t)x->want_bytes : INT64_MAX),
-                     int_arg(r->nonce_base), bytes_arg(jobq__running_bytes(x)),
-                     bytes_arg(queue_list), int_list_arg(seqs, x->settle_count),
-                     int_list_arg(nonces, x->settle_count), int_arg((int64_t)x->settle_count)),
+        .sql = x->settle_count ? SQL_FAST_SETTLE_AND_RESERVE : SQL_FAST_RESERVE,
+        .args = ARGS(
+            int_arg(store->server_start_ms), bytes_arg(x->worker),
+            bytes_list_arg(x->queues, queue_count), int_list_arg(queue_indexes, queue_count),
+            int_arg((int64_t)max_jobs), int_arg(x->want_bytes ? (int64_t)x->want_bytes : INT64_MAX),
+            int_arg(r->nonce_base), bytes_arg(jobq__running_bytes(x)), bytes_arg(queue_list),
+            int_list_arg(seqs, x->settle_count), int_list_arg(nonces, x->settle_count),
+            int_arg((int64_t)x->settle_count), int_arg(are_all_plain(x)),
+            int_list_arg(ops, x->settle_count), bytes_list_arg(results, x->settle_count)),
         .repeat = queue_count};
 
     for (size_t i = 0; i < x->settle_count; i++) {
         /* The job's primary key (seq) and a random number (nonce) identify a reservation. */
         seqs[i] = jobq__sql_token_seq(x->settle[i].token);
         nonces[i] = jobq__sql_token_nonce(x->settle[i].token);
+        ops[i] = x->settle[i].op;
+        if (uses_journal(&x->settle[i]))
+            results[i] = x->settle[i].stored_result;
     }
     store->in_transaction = true; /* assumed until the reply arrives */
     store->in_doubt = x->settle_count > 0;
@@ -102,20 +125,6 @@ static int run_statement(mysql_store *store, reservation *r, size_t max_jobs)
     return store->should_retry ? rc : jobq__mysql_lost_reply_error(store);
 }
 
-/* Disables the fast path for a server or proxy that claims to be MariaDB but rejects the
- * statement. */
-static int handle_error(mysql_store *store, int error)
-{
-    if (error == JOBQ_ENOMEM || error == JOBQ_EPROTO)
-        store->broken = true; /* unread results may remain */
-    if (store->broken || !(jobq__mysql_last_error_is(MYSQL_PARSE_ERROR) ||
-                           jobq__mysql_last_error_is(MYSQL_CANNOT_PREPARE)))
-        return error;
-    store->supports_compound = store->in_transaction = store->in_doubt = false;
-    jobq__error_clear();
-    return SQL_FAST_PATH_DECLINED;
-}
-
 int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *x, mysql_status *status)
 {
     const size_t wanted = x->queue_count > 0 ? x->want : 0;
@@ -124,7 +133,7 @@ int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *x, mysql_status
     const int rc = run_statement(store, &r, max_jobs);
 
     if (rc < 0)
-        return handle_error(store, rc);
+        return jobq__mysql_handle_compound_error(store, rc) < 0 ? rc : SQL_FAST_PATH_DECLINED;
     store->in_transaction = store->in_doubt = false;
     if (rc != SQL_FAST_PATH_OK)
         return rc;

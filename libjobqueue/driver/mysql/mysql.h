@@ -44,7 +44,7 @@ struct mysql_store {
     int64_t server_id;           /* distinguishes servers behind the same address */
     int64_t session;             /* CONNECTION_ID(); 0 = unknown */
     int schema_version;          /* -1 = not read yet */
-    bool supports_compound;      /* compound statements (fast_path.c) */
+    bool supports_compound;      /* compound statements (BEGIN ... END) */
     bool supports_bulk;          /* bulk execution (client/bulk.c) */
     bool has_snapshot_isolation; /* it caused an error; the next connection turns it off */
     bool has_routines;           /* the stored procedures exist */
@@ -173,9 +173,9 @@ int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
 /* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. An expired job with
  * that id is deleted. */
 int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item);
-/* Inserts a failure-hook job, which runs the application's `failed` callback for a dead job, in the
- * current transaction. Does nothing if given NULL. */
-int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook);
+/* Inserts failure-hook jobs, which run the application's `failed` callback for a dead job, in the
+ * current transaction. */
+int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
 /* Evaluates a guard (the application's query that must be true for a push to proceed) in the
  * current transaction. Returns 1, 0 or an error. */
 int jobq__mysql_evaluate_guard(mysql_store *store, const jobq_statement *guard);
@@ -287,6 +287,10 @@ int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *x, bool che
  * column `first`. */
 void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *x,
                                   bool ready_checked, mysql_status *out);
+/* Formats the names as a JSON array of hexadecimal strings. An empty list gets one empty name, so
+ * that a join with it still has a row. */
+int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
+                                  jobq_slice *list_out);
 /* Sets the parameter :queue_list, to NULL if the exchange does not ask for x->status. */
 int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *x, jobq_slice *list_out);
 

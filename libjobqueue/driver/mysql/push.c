@@ -391,18 +391,12 @@ int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
     return rc ? rc : store_batch(store, batch);
 }
 
-/* Inserts a failure-hook job, which runs the application's `failed` callback for a dead job. */
-int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook)
+int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count)
 {
-    jobq_push item;
-    int rc;
+    const mysql_push_batch batch = {.items = hooks, .count = count, .fail_if_oversized = true};
+    const int rc = store_batch(store, &batch);
 
-    if (!hook)
-        return 0;
-    item = *hook;
-    rc = store_batch(store,
-                     &(mysql_push_batch){.items = &item, .count = 1, .fail_if_oversized = true});
-    if (rc == 0)
+    if (rc == 0 && count > 0)
         jobq__error_clear(); /* a duplicate failure-hook job is not an error */
     return rc;
 }

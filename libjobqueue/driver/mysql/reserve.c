@@ -140,6 +140,28 @@ static int choose_from_queue(mysql_store *store, reservation *r, chosen_jobs *ch
     return rc ? rc : merge_scans(r, chosen, queue, &ready, &rescued);
 }
 
+/* With more than two queues, one query first finds those that have jobs. */
+static int choose_jobs(mysql_store *store, reservation *r, chosen_jobs *chosen)
+{
+    const jobq_exchange *x = r->x;
+    jobq__sql_rows *rows = NULL;
+    jobq_slice list;
+    int rc = 0;
+
+    if (x->queue_count <= 2) {
+        for (size_t i = 0; i < x->queue_count && rc == 0 && wants_more(r); i++)
+            rc = choose_from_queue(store, r, chosen, x->queues[i]);
+        return rc;
+    }
+    rc = jobq__mysql_format_queue_list(store, x->queues, x->queue_count, &list);
+    if (rc == 0)
+        rc = jobq__mysql_select(store, SQL_QUEUES_WITH_JOBS_GET,
+                                ARGS(bytes_arg(list), int_arg(r->status->any_rescued)), &rows);
+    while (rc == 0 && wants_more(r) && rows->next(rows))
+        rc = choose_from_queue(store, r, chosen, x->queues[rows->integer(rows, 0)]);
+    return rc;
+}
+
 /* ---- reserving the chosen jobs --------------------------------------------------------------- */
 
 static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jobq_batch *out)
@@ -192,12 +214,11 @@ int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *stat
     reservation r = jobq__mysql_new_reservation(x, status);
     chosen_jobs chosen = {jobq_batch_alloc(&store->scratch, x->want * sizeof(int64_t)),
                           jobq_batch_alloc(&store->scratch, x->want * sizeof(jobq_record *)), 0};
-    int rc = 0;
+    int rc;
 
     if (!chosen.seqs || !chosen.large)
         return jobq__error_nomem();
-    for (size_t i = 0; i < x->queue_count && rc == 0 && wants_more(&r); i++)
-        rc = choose_from_queue(store, &r, &chosen, x->queues[i]);
+    rc = choose_jobs(store, &r, &chosen);
     for (size_t i = 0; i < chosen.large_count && rc == 0; i += BODIES_PER_QUERY)
         rc = fetch_bodies(store, chosen.large + i, chosen.large_count - i, x->out);
     if (rc == 0 && r.count)

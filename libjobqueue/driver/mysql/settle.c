@@ -7,8 +7,8 @@
  *
  * These statements skip jobs that have attachments or a successor (see `delivery`).
  * If they match fewer rows than expected, the batch is rolled back and repeated one job
- * at a time, with the rows locked and each token checked. Settlements that write to the
- * coordinator's journal always lock their rows, but adjacent ones of a kind share a statement.
+ * at a time, with the rows locked and each token checked. All other settlements always lock their
+ * rows first. Adjacent ones of a kind then share a statement.
  */
 #include <stdlib.h>
 
@@ -17,6 +17,8 @@
 #include "driver/mysql/sql/queries/settle.sql.inc"
 
 enum { MIN_JOBS_PER_RANGE = 64 }; /* each range costs a round trip */
+/* For each job, the server searches the statement's lists from their start. */
+enum { MAX_JOBS_WITH_DATA = 64 };
 
 typedef struct {
     int64_t seq, nonce; /* the nonce is 0 once the job is settled */
@@ -35,11 +37,16 @@ typedef struct {
     delivery *deliveries; /* sorted by seq */
     size_t count;
     int64_t *seqs, *nonces;
+    jobq_push *hooks; /* the failure hooks of the settlements so far */
+    size_t hook_count;
     /* A statement that is yet to be executed for the first `count` elements of `seqs`. */
     struct {
-        const char *sql;
-        jobq_slice group;
+        const jobq_settlement *last; /* has the values that are the same for all jobs */
         size_t count;
+        /* Only if has_data(last). */
+        jobq_slice results[MAX_JOBS_WITH_DATA], errors[MAX_JOBS_WITH_DATA];
+        jobq_slice histories[MAX_JOBS_WITH_DATA];
+        int64_t delays[MAX_JOBS_WITH_DATA];
     } shared;
 } settle_batch;
 
@@ -174,81 +181,133 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
     return rc;
 }
 
-/* There is no delay if the awaited attachment was written before the settlement. */
+/* There is no delay if the awaited attachment was written before the settlement. A job with a
+ * cancel request has none either, so that it is cancelled promptly. */
 static int64_t retry_delay(const jobq_settlement *s, const delivery *job)
 {
-    return s->awaits && !job->is_awaiting ? 0 : s->delay_ms;
+    return (s->awaits && !job->is_awaiting) || job->is_cancelled || s->delay_ms < 0 ? 0
+                                                                                    : s->delay_ms;
 }
 
-/* Each of these queries uses a prefix of the same argument list. With keep_tombstone, the done job
- * is kept without its body, to detect a repeated push of its id. */
-static int update_job(mysql_store *store, const jobq_settlement *s, const delivery *job)
+/* Whether the settlement's statement stores values that differ from job to job. */
+static bool has_data(const jobq_settlement *s)
 {
-    static const char *const queries[] = {
-        [JOBQ_OP_DONE] = SQL_JOB_RETAIN,          [JOBQ_OP_RETRY] = SQL_JOB_RETRY,
-        [JOBQ_OP_REQUEUE] = SQL_JOB_REQUEUE,      [JOBQ_OP_DEAD] = SQL_JOB_BURY,
-        [JOBQ_OP_FREE_KEY] = SQL_JOB_RELEASE_KEY, [JOBQ_OP_PROGRESS] = SQL_JOB_SET_PROGRESS,
-    };
-    const jobq_counters *c = &s->counters;
-    jobq_slice history = job->history;
-    int rc = jobq__mysql_append_history(store, &history, s->history);
-    const mysql_arg *args =
-        ARGS(int_arg(job->seq), bytes_arg(s->stored_result), bytes_arg(s->error),
-             bytes_arg(history), int_arg(s->keep_ms), int_arg(s->keep_tombstone),
-             int_arg(s->reason), int_arg(retry_delay(s, job)), int_arg(c->failures),
-             int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls), int_arg(c->snoozes),
-             int_arg(c->snoozed_since_ms), int_arg(c->suspensions), int_arg(s->awaits));
+    return s->op == JOBQ_OP_DONE ? s->keep_ms > 0
+                                 : s->op != JOBQ_OP_STARTED && s->op != JOBQ_OP_BLOCK;
+}
 
-    rc = rc ? rc : jobq__mysql_run(store, queries[s->op], args);
+/* The statement cache, too, identifies a statement by its address. */
+static const char *shared_statement(const jobq_settlement *s)
+{
+    static const char delete_sql[] = SQL_JOBS_DELETE;
+    static const char *const queries[] = {
+        [JOBQ_OP_DONE] = SQL_JOBS_RETAIN,     [JOBQ_OP_RETRY] = SQL_JOBS_RETRY,
+        [JOBQ_OP_REQUEUE] = SQL_JOBS_REQUEUE, [JOBQ_OP_DEAD] = SQL_JOBS_BURY,
+        [JOBQ_OP_STARTED] = SQL_JOBS_START,   [JOBQ_OP_BLOCK] = SQL_JOBS_BLOCK,
+    };
+
+    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 ? delete_sql : queries[s->op];
+}
+
+/* Each of the queries uses a prefix of the same argument list. With keep_tombstone, the done job is
+ * kept without its body, to detect a repeated push of its id. */
+static int execute_shared(mysql_store *store, const settle_batch *batch)
+{
+    const jobq_settlement *s = batch->shared.last;
+    const jobq_counters *c = &s->counters;
+    const size_t count = batch->shared.count, data_count = has_data(s) ? count : 0;
+    const mysql_call call = {
+        .sql = shared_statement(s),
+        .args =
+            ARGS(int_list_arg(batch->seqs, count), bytes_arg(s->group),
+                 bytes_list_arg(batch->shared.results, data_count),
+                 bytes_list_arg(batch->shared.errors, data_count),
+                 bytes_list_arg(batch->shared.histories, data_count), int_arg(s->keep_ms),
+                 int_arg(s->keep_tombstone), int_arg(s->reason),
+                 int_list_arg(batch->shared.delays, data_count), int_arg(c->failures),
+                 int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls), int_arg(c->snoozes),
+                 int_arg(c->snoozed_since_ms), int_arg(c->suspensions), int_arg(s->awaits)),
+        .repeat = data_count ? jobq__mysql_padded_length(count) : 0};
+    const int rc = jobq__mysql_run_call(store, &call);
+
     if (rc == 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
-        rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, args);
-    if (rc == 0 && s->op == JOBQ_OP_DONE && s->keep_tombstone && job->has_attachments)
-        rc = jobq__mysql_delete_attachments(store, job->seq);
+        return jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
     return rc;
 }
 
 static int run_shared_statement(mysql_store *store, settle_batch *batch)
 {
-    const size_t count = batch->shared.count;
+    const int rc = batch->shared.count ? execute_shared(store, batch) : 0;
 
     batch->shared.count = 0;
-    if (count == 0)
-        return 0;
-    return jobq__mysql_run(store, batch->shared.sql,
-                           ARGS(int_list_arg(batch->seqs, count), bytes_arg(batch->shared.group)));
+    return rc;
 }
 
-/* Returns the statement that can apply this settlement to many locked jobs, or NULL. */
-static const char *shared_statement(const jobq_settlement *s)
+static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
 {
-    /* The statement cache, too, identifies a statement by its address. */
-    static const char delete_sql[] = SQL_JOBS_DELETE, start_sql[] = SQL_JOBS_START,
-                      block_sql[] = SQL_JOBS_BLOCK;
-
-    if (s->op == JOBQ_OP_DONE && s->keep_ms <= 0)
-        return delete_sql;
-    if (s->op == JOBQ_OP_STARTED)
-        return start_sql;
-    return s->op == JOBQ_OP_BLOCK ? block_sql : NULL;
+    return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
+           a->stalls == b->stalls && a->snoozes == b->snoozes &&
+           a->snoozed_since_ms == b->snoozed_since_ms && a->suspensions == b->suspensions;
 }
 
-/* Executes the settlement, or adds it to the shared statement. A settlement of another kind ends
- * that statement, which keeps the changes of one job in order. */
+/* Compares the values that a statement has only once. */
+static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
+{
+    if (shared_statement(a) != shared_statement(b))
+        return false;
+    if (!has_data(a))
+        return a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group);
+    return a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
+           a->reason == b->reason && a->awaits == b->awaits &&
+           (a->op == JOBQ_OP_DONE || have_same_counters(&a->counters, &b->counters));
+}
+
+/* Adds the settlement to the shared statement. A settlement of another kind ends that statement,
+ * which keeps the changes of one job in order. A job with much data gets a statement of its own,
+ * so that no statement exceeds max_allowed_packet. */
+static int share(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
+                 const delivery *job)
+{
+    jobq_slice history = job->history;
+    int rc = jobq__mysql_append_history(store, &history, s->history);
+    const bool is_large = (int64_t)(s->stored_result.n + s->error.n + history.n) >
+                          jobq__mysql_max_statement_bytes(store) / (2 * MAX_JOBS_WITH_DATA);
+    size_t index;
+
+    if (rc == 0 && batch->shared.count && (is_large || !can_share(batch->shared.last, s)))
+        rc = run_shared_statement(store, batch);
+    if (rc < 0)
+        return rc;
+    index = batch->shared.count++;
+    batch->shared.last = s;
+    batch->seqs[index] = job->seq;
+    if (!has_data(s))
+        return 0;
+    batch->shared.results[index] = s->stored_result;
+    batch->shared.errors[index] = s->error;
+    batch->shared.histories[index] = history;
+    batch->shared.delays[index] = retry_delay(s, job);
+    return is_large || index + 1 == MAX_JOBS_WITH_DATA ? run_shared_statement(store, batch) : 0;
+}
+
 static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
                  const delivery *job)
 {
-    const char *sql = shared_statement(s);
-    const jobq_slice group = s->op == JOBQ_OP_BLOCK ? s->group : jobq__slice(NULL, 0);
-    int rc = 0;
+    int rc;
 
-    if (sql != batch->shared.sql || !jobq__slice_equal(group, batch->shared.group))
+    if (s->op == JOBQ_OP_FREE_KEY || s->op == JOBQ_OP_PROGRESS) {
         rc = run_shared_statement(store, batch);
-    if (rc < 0 || !sql)
-        return rc ? rc : update_job(store, s, job);
-    batch->shared.sql = sql;
-    batch->shared.group = group;
-    batch->seqs[batch->shared.count++] = job->seq;
-    return 0;
+        return rc ? rc
+                  : jobq__mysql_run(store,
+                                    s->op == JOBQ_OP_FREE_KEY ? SQL_JOB_RELEASE_KEY
+                                                              : SQL_JOB_SET_PROGRESS,
+                                    ARGS(int_arg(job->seq), bytes_arg(s->stored_result)));
+    }
+    rc = share(store, batch, s, job);
+    if (rc == 0 && s->op == JOBQ_OP_DONE && s->keep_ms > 0 && s->keep_tombstone &&
+        job->has_attachments)
+        rc = jobq__mysql_delete_attachments(store, job->seq);
+    return rc;
 }
 
 /* Reports what the queries in settle.sql do to the job. */
@@ -259,8 +318,7 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *s, del
 
     if (s->op == JOBQ_OP_BLOCK && !job->group.p)
         job->group = s->group;
-    if (s->op == JOBQ_OP_BLOCK ||
-        (s->op == JOBQ_OP_RETRY && (retry_delay(s, settled) <= 0 || settled->is_cancelled))) {
+    if (s->op == JOBQ_OP_BLOCK || (s->op == JOBQ_OP_RETRY && retry_delay(s, settled) == 0)) {
         jobq__mysql_journal_available(store, job);
         return;
     }
@@ -313,7 +371,9 @@ static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *
     rc = rc ? rc : release_key(store, batch, s, job, next_due);
     if (s->op != JOBQ_OP_FREE_KEY && s->op != JOBQ_OP_PROGRESS && s->op != JOBQ_OP_STARTED)
         job->nonce = 0;
-    return rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
+    if (s->failure_hook)
+        batch->hooks[batch->hook_count++] = *s->failure_hook;
+    return rc;
 }
 
 /* Applies settlements individually: all of them, or without `all` only those that settle_in_bulk()
@@ -339,6 +399,7 @@ static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, 
         any_rejected |= s->result != 0;
     }
     rc = rc ? rc : run_shared_statement(store, batch);
+    rc = rc ? rc : jobq__mysql_push_failure_hooks(store, batch->hooks, batch->hook_count);
     return rc == 0 && any_rejected && any_in_bulk ? SETTLE_MISMATCH : rc;
 }
 
@@ -353,7 +414,8 @@ int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *statu
     batch.deliveries = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(delivery));
     batch.seqs = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(int64_t));
     batch.nonces = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(int64_t));
-    if (!batch.deliveries || !batch.seqs || !batch.nonces)
+    batch.hooks = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(jobq_push));
+    if (!batch.deliveries || !batch.seqs || !batch.nonces || !batch.hooks)
         return jobq__error_nomem();
     if (!one_by_one) {
         rc = settle_in_bulk(store, &batch, JOBQ_OP_DONE);

@@ -9,10 +9,8 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
-/* Formats the names as a JSON array of hexadecimal strings. An empty list gets one empty name, so
- * that a join with it still has a row. */
-static int format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
-                             jobq_slice *list_out)
+int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
+                                  jobq_slice *list_out)
 {
     static const char digits[] = "0123456789abcdef";
     jobq__buf list = {0};
@@ -42,8 +40,9 @@ static bool wants_queue_status(const jobq_exchange *x)
 int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *x, jobq_slice *list_out)
 {
     *list_out = jobq__slice(NULL, 0);
-    return wants_queue_status(x) ? format_queue_list(store, x->queues, x->queue_count, list_out)
-                                 : 0;
+    return wants_queue_status(x)
+               ? jobq__mysql_format_queue_list(store, x->queues, x->queue_count, list_out)
+               : 0;
 }
 
 static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *x,
@@ -114,7 +113,7 @@ int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t
     jobq__sql_rows *row = NULL;
     jobq_slice list;
     int64_t due_in_ms;
-    int rc = format_queue_list(store, queues, queue_count, &list);
+    int rc = jobq__mysql_format_queue_list(store, queues, queue_count, &list);
 
     if (rc < 0)
         return rc;

@@ -53,6 +53,9 @@ bool jobq__mysql_last_error_is(int mysql_code);
 int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *message);
 int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt);
 int jobq__mysql_fail_read_only(mysql_store *store);
+/* Handles the failure of a compound statement (BEGIN ... END). If the server or a proxy does not
+ * support such statements, stops using them on this connection and returns 0. */
+int jobq__mysql_handle_compound_error(mysql_store *store, int error);
 /* Reports the failure of an application's statement as JOBQ_EINVAL, unless it is a server or
  * connection problem. `kind` names the statement in the message. */
 int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt);

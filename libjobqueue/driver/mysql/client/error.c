@@ -211,6 +211,18 @@ bool jobq__mysql_last_error_is(int mysql_code)
     return jobq_error_native(jobq_error_last()) == mysql_code;
 }
 
+int jobq__mysql_handle_compound_error(mysql_store *store, int error)
+{
+    if (error == JOBQ_ENOMEM || error == JOBQ_EPROTO)
+        store->broken = true; /* unread results may remain */
+    if (store->broken || !(jobq__mysql_last_error_is(MYSQL_PARSE_ERROR) ||
+                           jobq__mysql_last_error_is(MYSQL_CANNOT_PREPARE)))
+        return error;
+    store->supports_compound = store->in_transaction = store->in_doubt = false;
+    jobq__error_clear();
+    return 0;
+}
+
 int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt)
 {
     const unsigned int mysql_code = mysql_stmt_errno(stmt);

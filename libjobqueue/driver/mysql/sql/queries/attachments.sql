@@ -11,18 +11,31 @@ seq, state_or_worker, has_attachments, awaited, {now}, {journal_columns}
 j.seq = :seq AND j.nonce = :nonce AND j.id = :id AND (:queue IS NULL OR j.queue = :queue)
 AND j.state_or_worker = (SELECT w.worker FROM jobqueue_worker w WHERE w.id = :worker_id)
 
+-- fragment: has_id
+-- With FOR UPDATE, this locks the row by its primary key. A lock on the index of ids would come
+-- before the row's, and could deadlock with a deletion, which takes them in the other order.
+seq = (SELECT found.seq FROM jobqueue_job found WHERE found.id = :id) AND id = :id
+AND (:queue IS NULL OR queue = :queue)
+
+-- fragment: job_into_variables
+seq, state_or_worker, has_attachments, group_name IS NOT NULL, queue, awaited
+INTO v_seq, v_state, v_has_attachments, v_has_group, v_queue, v_awaited
+FROM jobqueue_job j FORCE INDEX (PRIMARY)
+
+-- fragment: wake_job(seq)
+UPDATE jobqueue_job
+SET available_at = LEAST(available_at, {now}), state_or_worker = {ready_or_blocked},
+    {match_new_state}
+WHERE seq = {seq}
+
 -- name: attached_job_lock_fenced
 -- params: seq, nonce, worker_id, id, queue
 SELECT {attached_job_columns} FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE {is_reserved_by_caller} FOR UPDATE;
 
 -- name: attached_job_get
--- With FOR UPDATE, this locks the row by its primary key. A lock on the index of ids would come
--- before the row's, and could deadlock with a deletion, which takes them in the other order.
 -- params: id, queue
-SELECT {attached_job_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
-WHERE seq = (SELECT found.seq FROM jobqueue_job found WHERE found.id = :id) AND id = :id
-    AND (:queue IS NULL OR queue = :queue);
+SELECT {attached_job_columns} FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE {has_id};
 
 -- name: attachment_set_fenced
 -- Writes one attachment if the job's own row needs no change. Otherwise it matches no row.
@@ -34,6 +47,62 @@ WHERE {is_reserved_by_caller} AND j.has_attachments AND j.awaited IS NULL
     AND LAST_INSERT_ID({now}) > 0
 FOR UPDATE
 ON DUPLICATE KEY UPDATE value = VALUES(value);
+
+-- name: attachments_write_at_once
+-- A compound statement (MariaDB only) that does the work of write_values() and update_job() in
+-- attachments.c, and commits. It returns whether it did, the time and the awaited value. It changes
+-- nothing if the call would be rejected, would end the delay of a job that has a group, or would
+-- return a large value.
+-- params: seq, nonce, worker_id, id, queue, names, values, count, only_new, awaited
+BEGIN NOT ATOMIC
+    DECLARE v_seq, v_state BIGINT;
+    DECLARE v_has_attachments, v_has_group, v_wakes, v_accepted INT DEFAULT 0;
+    DECLARE v_queue, v_awaited, v_new_awaited VARBINARY(255);
+    DECLARE v_value LONGBLOB;
+    DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
+
+    START TRANSACTION;
+    IF :worker_id IS NULL THEN
+        SELECT {job_into_variables} WHERE {has_id} FOR UPDATE;
+    ELSE
+        SELECT {job_into_variables} WHERE {is_reserved_by_caller} FOR UPDATE;
+    END IF;
+    SET v_new_awaited = IF(v_awaited IN (:names), NULL, v_awaited),
+        v_wakes = v_state <=> {STATE_DELAYED} AND NOT (v_new_awaited <=> v_awaited),
+        v_accepted = v_seq IS NOT NULL AND v_state <> {STATE_DONE}
+            AND NOT (v_wakes AND v_has_group);
+    IF v_accepted AND :only_new AND v_has_attachments THEN
+        SELECT COUNT(*) = 0 INTO v_accepted FROM jobqueue_attachment FORCE INDEX (PRIMARY)
+        WHERE job = v_seq AND name IN (:names);
+    END IF;
+
+    IF v_accepted THEN
+        IF :count > 0 AND NOT v_has_attachments THEN
+            DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
+            INSERT INTO jobqueue_attachment (job, name, value)
+            VALUES (v_seq, X'', v_queue), (v_seq, {last_boundary}, :id);
+        END IF;
+        [INSERT INTO jobqueue_attachment (job, name, value) VALUES (v_seq, :names, :values)
+        ON DUPLICATE KEY UPDATE value = VALUES(value);]
+        IF :worker_id IS NOT NULL THEN
+            IF :awaited IS NOT NULL AND (v_has_attachments OR :count > 0) THEN
+                SELECT value INTO v_value FROM jobqueue_attachment
+                WHERE job = v_seq AND name = :awaited;
+            END IF;
+            SET v_new_awaited = IF(v_value IS NULL, :awaited, NULL);
+        END IF;
+        IF :count > 0 AND NOT v_has_attachments OR NOT (v_new_awaited <=> v_awaited) THEN
+            UPDATE jobqueue_job
+            SET has_attachments = has_attachments OR :count > 0, awaited = v_new_awaited
+            WHERE seq = v_seq;
+        END IF;
+        IF v_wakes THEN {wake_job(v_seq)}; END IF;
+    END IF;
+    -- Sending a large value to a frozen client would block while the job is locked.
+    IF OCTET_LENGTH(v_value) > {MAX_INLINE_BYTES} THEN SET v_accepted = 0, v_value = NULL; END IF;
+    SELECT v_accepted, {now}, v_value;
+    IF v_accepted THEN COMMIT; ELSE ROLLBACK; END IF;
+END;
 
 -- name: attachment_boundaries_add
 -- params: seq, queue, id
@@ -62,13 +131,19 @@ SELECT value FROM jobqueue_attachment WHERE job = :seq AND name = :name;
 SELECT name, value FROM jobqueue_attachment FORCE INDEX (PRIMARY)
 WHERE job = :seq AND {between_boundaries} ORDER BY name;
 
+-- name: attachments_get_fenced
+-- One statement reads from one snapshot, so this needs no lock. A job without attachments yields
+-- one row without a name.
+-- params: seq, nonce, worker_id, id, queue
+SELECT a.name, a.value, {now} FROM jobqueue_job j FORCE INDEX (PRIMARY)
+LEFT JOIN jobqueue_attachment a FORCE INDEX (PRIMARY)
+    ON j.has_attachments AND a.job = :seq AND a.name > X'' AND a.name < {last_boundary}
+WHERE {is_reserved_by_caller} ORDER BY a.name;
+
 -- name: attached_job_update
 -- params: seq, has_attachments, awaited
 UPDATE jobqueue_job SET has_attachments = :has_attachments, awaited = :awaited WHERE seq = :seq;
 
 -- name: attached_job_wake
 -- params: seq
-UPDATE jobqueue_job
-SET available_at = LEAST(available_at, {now}), state_or_worker = {ready_or_blocked},
-    {match_new_state}
-WHERE seq = :seq;
+{wake_job(:seq)};

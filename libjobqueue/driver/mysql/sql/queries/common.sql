@@ -174,7 +174,8 @@ DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = :seq;
 UPDATE jobqueue_job SET has_attachments = 0 WHERE seq = :seq;
 
 -- name: expiry_add
--- Schedules the deletion of a dead job.
--- params: seq
+-- Schedules the deletion of dead jobs.
+-- params: seqs
 INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
-SELECT keep_until, seq FROM jobqueue_job WHERE seq = :seq AND keep_until IS NOT NULL;
+SELECT keep_until, seq FROM jobqueue_job FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs) AND keep_until IS NOT NULL;

@@ -46,12 +46,16 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 -- fragment: this_worker
 (SELECT 1 AS one) single_row LEFT JOIN jobqueue_worker me ON me.id = :worker_id
 
--- fragment: coordinators
--- One row for each queue in :queue_list, with the state of its coordinator (which runs in rounds,
--- one process at a time, under a claim). The list is a JSON array of hexadecimal names, so that one
+-- fragment: listed_queues
+-- One row for each queue in :queue_list. The list is a JSON array of hexadecimal names, so that one
 -- prepared statement serves any number of queues.
 JSON_TABLE(CONVERT(:queue_list USING utf8mb4),
     '$[*]' COLUMNS (number FOR ORDINALITY, hex_name VARCHAR(258) PATH '$')) listed
+
+-- fragment: coordinators
+-- The listed queues with the state of their coordinator, which runs in rounds, one process at a
+-- time, under a claim.
+{listed_queues}
 LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed.hex_name)
 
 -- fragment: listed_has_journal
@@ -104,21 +108,31 @@ seq, `rank`, available_at, id, name, version, unique_key, {counter_columns}, can
 admission, journaled, header, IF({include_body}, body, NULL), OCTET_LENGTH(body)
 
 -- fragment: first_jobs_locked(state, queue, limit)
--- Locks the first jobs of a queue that no other transaction has locked. The scan reads from a
--- snapshot, so the join reads the latest version of each chosen row.
+-- Locks the first jobs of a queue that no other transaction has locked. The server merges the
+-- subquery into the join, but FOR UPDATE does not extend to it. The index is therefore read from a
+-- snapshot (try_lock in common.sql gives the reason), and each row is locked by its primary key.
 (SELECT `rank` AS chosen_rank, available_at AS chosen_at, seq AS chosen_seq
  FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {state} AND {in_queue({queue})}
-     AND {try_lock(latest.state_or_worker = {state})}
- ORDER BY `rank`, available_at, seq LIMIT {limit}) chosen
-STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY) ON seq = chosen_seq
-ORDER BY chosen_rank, chosen_at, chosen_seq
-FOR UPDATE
+ WHERE state_or_worker = {state} AND {in_queue({queue})}) chosen
+STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY) ON seq = chosen_seq AND state_or_worker = {state}
+ORDER BY chosen_rank, chosen_at, chosen_seq LIMIT {limit}
+FOR UPDATE SKIP LOCKED
 
 -- fragment: lock_jobs(state)
 -- Large bodies are left out, because some of these jobs may not be reserved after all.
 SELECT {job_columns(OCTET_LENGTH(body) <= 8192)}
 FROM {first_jobs_locked({state}, :queue, :limit)}
+
+-- fragment: listed_has_jobs(state)
+(SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+ WHERE state_or_worker = {state} AND queue = UNHEX(listed.hex_name) LIMIT 1) IS NOT NULL
+
+-- name: queues_with_jobs_get
+-- Returns indexes into the list.
+-- params: queue_list, any_rescued
+SELECT listed.number - 1 FROM {listed_queues}
+WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
+ORDER BY listed.number;
 
 -- name: ready_lock
 -- params: queue, limit
@@ -154,8 +168,8 @@ WHERE {condition}
 -- params: worker, nonce_base, first, last, count
 {mark_reserved(seq BETWEEN :first AND :last)} ORDER BY seq LIMIT :count;
 
--- The fast path commits only if its result is FAST_PATH_OK. MISMATCH means that a finished job
--- could not be deleted, and DECLINED that the case needs separate statements.
+-- The fast path commits only if its result is FAST_PATH_OK. MISMATCH means that a settlement
+-- could not be applied, and DECLINED that the case needs separate statements.
 -- constant: FAST_PATH_OK = 0
 -- constant: FAST_PATH_MISMATCH = 1
 -- constant: FAST_PATH_DECLINED = 2
@@ -164,13 +178,59 @@ WHERE {condition}
 v_now, v_worker, v_lease_valid, v_any_rescued, v_next_delayed, v_next_done_expiry,
 v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 
--- fragment: fast_path(must_write, settle)
--- Deletes the finished jobs and reserves new ones. `must_write` is the condition for starting a
--- transaction, and `settle` is the SQL that deletes the finished jobs. Returns one result set of
--- jobs per queue, and then the status, with a row for each queue in :queue_list if that is given.
+-- fragment: can_settle
+has_successor = 0 AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER}
+
+-- fragment: settle_locked_job
+-- Starts or deletes the job v_seq, and tells the coordinator as journal_settlement() in settle.c
+-- does.
+IF ELT(v_index, :ops) = {OP_STARTED} THEN
+    SET v_new_admission = IF(v_admission, v_admission | {ADMISSION_STARTED}, 0), v_journaled = 0;
+    UPDATE jobqueue_job SET admission = v_new_admission WHERE seq = v_seq;
+ELSE
+    SET v_new_admission = 0;
+    DELETE FROM jobqueue_job WHERE seq = v_seq;
+    IF v_has_attachments THEN
+        DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
+    END IF;
+END IF;
+IF v_journaled OR v_new_admission <> v_admission THEN
+    INSERT INTO jobqueue_journal
+    SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
+        old_admission = v_admission, new_admission = v_new_admission,
+        event = IF(v_journaled, {JOB_EVENT_DONE}, 0), job_id = IF(v_journaled, v_id, NULL),
+        header = IF(v_journaled, v_header, NULL),
+        data = IF(v_journaled, ELT(v_index, :results), NULL);
+END IF;
+
+-- fragment: settle_each
+-- Applies the v_unsettled remaining settlements one by one. A job that has a successor (a job that
+-- waits for its unique key) is left to the slow path.
+BEGIN
+    DECLARE v_index, v_admission, v_new_admission, v_journaled, v_has_attachments INT DEFAULT 0;
+    DECLARE v_seq, v_nonce BIGINT;
+    DECLARE v_queue, v_id, v_group VARBINARY(129);
+    DECLARE v_header LONGBLOB;
+    DECLARE CONTINUE HANDLER FOR NOT FOUND SET v_queue = NULL;
+
+    WHILE v_index < :count DO
+        SET v_index = v_index + 1, v_seq = ELT(v_index, :seqs), v_nonce = ELT(v_index, :nonces);
+        SELECT {journal_columns}, has_attachments
+        INTO v_queue, v_id, v_group, v_admission, v_journaled, v_header, v_has_attachments
+        FROM jobqueue_job FORCE INDEX (PRIMARY)
+        WHERE seq = v_seq AND nonce = v_nonce AND {can_settle} FOR UPDATE;
+        IF v_queue IS NOT NULL THEN
+            SET v_unsettled = v_unsettled - 1;
+            {settle_locked_job};
+        END IF;
+    END WHILE;
+END;
+
+-- fragment: before_settling(must_write)
+-- The first part of the fast path. `must_write` is the condition for starting a transaction.
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
-    DECLARE v_result, v_in_transaction, v_wanted INT DEFAULT 0;
+    DECLARE v_result, v_in_transaction, v_wanted, v_unsettled INT DEFAULT 0;
     SELECT {status_columns}, {any_ready} INTO {status_variables} FROM {this_worker};
     SET v_wanted = :max_jobs, @jobqueue_seqs = '', @jobqueue_bytes = 0;
 
@@ -184,7 +244,10 @@ BEGIN NOT ATOMIC
             UPDATE jobqueue_worker SET running = :running WHERE worker = v_worker AND rescued = 0;
             IF ROW_COUNT() <> 1 THEN SET v_result = {FAST_PATH_DECLINED}; END IF;
         END IF;
-        {settle}
+
+-- fragment: after_settling
+-- The rest of the fast path. Returns one result set of reserved jobs per queue, and then the
+-- status, with a row for each queue in :queue_list if that is given.
         IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
             [IF v_wanted > 0 THEN
                 -- Two columns follow those of the job:
@@ -225,15 +288,19 @@ END
 -- name: fast_reserve
 -- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
 -- params: queue_list
-{fast_path(:running IS NOT NULL OR v_wanted > 0 AND v_any_ready, )};
+{before_settling(:running IS NOT NULL OR v_wanted > 0 AND v_any_ready)}; {after_settling};
 
--- name: fast_complete_and_reserve
+-- name: fast_settle_and_reserve
+-- :all_plain says that all settlements are completions that do not use the journal.
 -- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
--- params: queue_list, done_seqs, done_nonces, done_count
-{fast_path(TRUE,
-    DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
-    WHERE seq IN (:done_seqs) AND nonce IN (:done_nonces) AND has_successor = 0
-        AND has_attachments = 0
-        AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER};
-    IF ROW_COUNT() <> :done_count THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
-)};
+-- params: queue_list, seqs, nonces, count, all_plain, ops, results
+{before_settling(TRUE)};
+    SET v_unsettled = :count;
+    IF :all_plain THEN
+        DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+        WHERE seq IN (:seqs) AND nonce IN (:nonces) AND has_attachments = 0 AND {can_settle};
+        SET v_unsettled = v_unsettled - ROW_COUNT();
+    END IF;
+    IF v_unsettled > 0 THEN {settle_each}; END IF;
+    IF v_unsettled > 0 THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
+{after_settling};

@@ -7,6 +7,7 @@
 -- Overrides the server defaults that would change the behavior of the driver's statements.
 SET SESSION %s = 'READ-COMMITTED', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
     time_zone = '+00:00', autocommit = 1, completion_type = 0, sql_safe_updates = 0,
+    optimizer_switch = 'derived_merge=on',
     sql_select_limit = DEFAULT, innodb_lock_wait_timeout = %d, wait_timeout = %d;
 
 -- name: snapshot_isolation_disable

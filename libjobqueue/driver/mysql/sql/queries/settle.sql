@@ -38,8 +38,16 @@ SELECT seq, state_or_worker, nonce, history, IF(has_successor, unique_key, NULL)
 FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) ORDER BY seq
 FOR UPDATE;
 
+-- fragment: of_this_job(list)
+-- The element of a list that has the same position as the job has in :seqs.
+CASE seq [ WHEN :seqs THEN {list}] END
+
 -- fragment: end_delivery
-error = IFNULL(:error, error), history = IFNULL(:history, history), nonce = 0
+error = IFNULL({of_this_job(:errors)}, error),
+history = IFNULL({of_this_job(:histories)}, history), nonce = 0
+
+-- fragment: set_result
+result = IFNULL({of_this_job(:results)}, result)
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
@@ -66,36 +74,35 @@ UPDATE jobqueue_job SET key_state = NULL, has_successor = 0 WHERE seq = :seq;
 -- params: seq, result
 UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
 
--- name: job_requeue
--- params: seq, result, error, history
-UPDATE jobqueue_job SET {requeue}, {end_delivery} WHERE seq = :seq;
+-- name: jobs_requeue
+-- params: seqs, group, results, errors, histories
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {requeue}, {end_delivery} WHERE seq IN (:seqs);
 
--- name: job_retain
--- Keeps a completed job for :retention ms instead of deleting it. Adding DUE_DONE to `due`
+-- name: jobs_retain
+-- Keeps completed jobs for :retention ms instead of deleting them. Adding DUE_DONE to `due`
 -- distinguishes this expiry time from the due time of a delayed job.
--- params: seq, result, error, history, retention, drop_body
-UPDATE jobqueue_job
+-- params: seqs, group, results, errors, histories, retention, drop_body
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_DONE}, due = {now} + :retention + {DUE_DONE}, key_state = NULL,
-    rescued = 0, cancel = 0, result = IFNULL(:result, result), body = IF(:drop_body, '', body),
-    admission = 0, {end_delivery}
-WHERE seq = :seq;
+    rescued = 0, cancel = 0, {set_result}, body = IF(:drop_body, '', body), admission = 0,
+    {end_delivery}
+WHERE seq IN (:seqs);
 
--- name: job_retry
--- A job with a cancel request skips the delay, so that it is cancelled promptly.
--- params: seq, result, error, history, retention, drop_body, reason, delay
+-- name: jobs_retry
+-- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
 -- params: failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions, awaits
-UPDATE jobqueue_job
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
     awaited = IF(:awaits, awaited, NULL),
-    available_at = {now} + IF(:delay > 0 AND cancel = 0, :delay, 0),
-    state_or_worker = IF(:delay > 0 AND cancel = 0, {STATE_DELAYED}, {ready_or_blocked}),
+    available_at = {now} + CAST({of_this_job(:delays)} AS SIGNED),
+    state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
     {match_new_state}
-WHERE seq = :seq;
+WHERE seq IN (:seqs);
 
--- name: job_bury
--- Marks the job as dead.
--- params: seq, result, error, history, retention, drop_body, reason, delay
+-- name: jobs_bury
+-- Marks the jobs as dead.
+-- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
 -- params: failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions
-UPDATE jobqueue_job
-SET {set_counters}, {end_delivery}, {mark_dead}, result = IFNULL(:result, result)
-WHERE seq = :seq;
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {set_counters}, {end_delivery}, {mark_dead}, {set_result}
+WHERE seq IN (:seqs);
