@@ -98,6 +98,33 @@ static const char *queue_on_other_node(unsigned excluded)
     return NULL;
 }
 
+/* Lookups in the store-wide keys all go to one node, which would limit the whole Cluster. */
+static void test_generated_ids_in_several_queues_need_no_lookups(void **state)
+{
+    enum { JOBS = 200 };
+    static const char field[] = "cmdstat_hget:calls=";
+    static jobq_push items[JOBS];
+    static char ids[JOBS][40];
+
+    (void)state;
+    for (int i = 0; i < JOBS; i++) {
+        snprintf(ids[i], sizeof(ids[i]), "00000000-0000-7000-8000-%012d", i);
+        items[i] = job_item(ids[i], i % 2 ? "odd" : "even");
+        items[i].fresh_id = true;
+        jobq__queue_tag(items[i].queue, ids[i] + JOBQ__TAG_OFFSET);
+    }
+    for (size_t node = 0; node < CLUSTER_MASTERS; node++)
+        cluster_command(&redis, node, "config resetstat");
+    assert_ok(jobq__store_push(store, items, JOBS));
+    for (size_t node = 0; node < CLUSTER_MASTERS; node++) {
+        const char *line = strstr(cluster_command(&redis, node, "info commandstats"), field);
+
+        assert_in_range(line ? atoi(line + strlen(field)) : 0, 0, 10);
+    }
+    assert_non_null(find_job(ids[JOBS - 2]));
+    assert_non_null(find_job(ids[JOBS - 1]));
+}
+
 /* case B143: whatever a queue is called, all its keys share a slot. */
 static void test_queue_keys_share_a_slot(void **state)
 {
@@ -668,6 +695,7 @@ int main(void)
     };
     static const struct CMUnitTest own[] = {
         cmocka_unit_test(test_slots),
+        cmocka_unit_test(test_generated_ids_in_several_queues_need_no_lookups),
         cmocka_unit_test(test_queue_keys_share_a_slot),
         cmocka_unit_test(test_queue_order_across_nodes),
         cmocka_unit_test(test_wait_across_nodes),

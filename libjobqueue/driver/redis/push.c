@@ -23,43 +23,66 @@ static bool has_generated_id(const jobq_push *item)
     return item->fresh_id && jobq__id_has_queue_tag(item->id, item->queue);
 }
 
-static bool is_in_other_queue(const rds_routes *routes, size_t i, const jobq_push *items)
+/* A job with a generated id needs no route, so one such job registers its queue for all. */
+static bool needs_registration(const jobq_push *items, size_t i)
 {
-    const jobq_push *item = &items[routes->id_index[i]];
-
-    return !item->fresh_id && !jobq__slice_equal(item->queue, routes->queues.names[i]);
+    if (!has_generated_id(&items[i]))
+        return true;
+    for (size_t k = i; k-- > 0;)
+        if (jobq__slice_equal(items[k].queue, items[i].queue))
+            return false;
+    return true;
 }
 
-/* Registers the items' queues and routes, and rejects ids that exist in other queues. */
+static void add_registrations(rds_store *store, const jobq_push *items, size_t n)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < n; i++)
+        count += needs_registration(items, i);
+    jobq__redis_begin_register(store, count);
+    for (size_t i = 0; i < n; i++)
+        if (needs_registration(items, i))
+            jobq__redis_add_registration(store, items[i].queue, items[i].id);
+}
+
+static bool is_in_other_queue(const rds_routes *routes, size_t i, jobq_push *const *custom)
+{
+    return !jobq__slice_equal(custom[routes->id_index[i]]->queue, routes->queues.names[i]);
+}
+
+/* Registers the items' queues and routes, and rejects custom ids that exist in other queues. One
+ * node does this for the whole Cluster, so jobs with generated ids must cost it nothing. */
 static int register_items(rds_store *store, jobq_push *items, size_t n)
 {
     jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, n);
+    jobq_push **custom = RDS_NEW_ARRAY(store, jobq_push *, n);
+    size_t custom_count = 0;
     rds_routes routes = {0};
     rds_reply **replies;
     int rc;
 
-    if (!ids)
+    if (!ids || !custom)
         return jobq__error_nomem();
-    jobq__redis_begin_register(store, n);
-    for (size_t i = 0; i < n; i++) {
-        ids[i] = items[i].id;
-        jobq__redis_add_registration(store, items[i].queue, ids[i]);
-    }
-    rc = jobq__redis_find_queues(store, ids, n, &routes);
+    for (size_t i = 0; i < n; i++)
+        if (!items[i].fresh_id) {
+            ids[custom_count] = items[i].id;
+            custom[custom_count++] = &items[i];
+        }
+    add_registrations(store, items, n);
+    rc = jobq__redis_find_queues(store, ids, custom_count, &routes);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < routes.queues.count; i++)
-        if (is_in_other_queue(&routes, i, items)) {
-            const jobq_slice id = ids[routes.id_index[i]];
-
+        if (is_in_other_queue(&routes, i, custom)) {
             jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1,
                                      /* argc */ 1);
-            jobq__redis_add_slice(&store->conn, id);
+            jobq__redis_add_slice(&store->conn, ids[routes.id_index[i]]);
         }
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     for (size_t i = 0; i < routes.queues.count && rc == 0; i++)
-        if (is_in_other_queue(&routes, i, items) && (*replies++)->integer)
-            items[routes.id_index[i]].result = JOBQ_EEXISTS;
+        if (is_in_other_queue(&routes, i, custom) && (*replies++)->integer)
+            custom[routes.id_index[i]]->result = JOBQ_EEXISTS;
     return rc;
 }
 
