@@ -194,7 +194,7 @@ static inline void check_job_states(void)
     static const char sql[] =
         "SELECT COUNT(*) FROM jobqueue_job j "
         "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
-        "WHERE (state_or_worker BETWEEN 7 AND 15) OR rank NOT BETWEEN 0 AND 9 "
+        "WHERE (state_or_worker BETWEEN 7 AND 15) OR `rank` NOT BETWEEN 0 AND 9 "
         /* Exactly the blocked jobs have a block_key. A job with a group runs only if admitted. */
         "OR (state_or_worker=6)<>(block_key<>'') OR (state_or_worker IN (3, 4, 6) AND admission) "
         "OR (state_or_worker NOT BETWEEN 2 AND 6 AND (group_name IS NOT NULL)<>(admission&1)) "
