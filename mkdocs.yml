@@ -75,6 +75,7 @@ nav:
       - Making a job take effect once: guides/exactly-once.md
   - Operations:
       - Deployment: operations/deployment.md
+      - Capacity planning: operations/capacity.md
       - Troubleshooting: operations/troubleshooting.md
       - Worker output: operations/logging.md
       - Prometheus metrics: operations/prometheus.md

@@ -34,6 +34,13 @@ final class Subprocess
         return trim((string) fgets($this->pipes[1]));
     }
 
+    /* Sends an empty line and returns the reply. */
+    public function ask(): string
+    {
+        fwrite($this->pipes[0], "\n");
+        return $this->line();
+    }
+
     public function isRunning(): bool
     {
         return proc_get_status($this->process)['running'];
@@ -62,6 +69,35 @@ final class Subprocess
     public function pids(): array
     {
         return [$this->pid, ...Proc::children($this->pid)];
+    }
+}
+
+/* A running delay_proxy.c in front of a server. */
+final class Proxy
+{
+    private Subprocess $process;
+    private string $port;
+
+    public function __construct(string $build, private Server $server, int $oneWayMicroseconds)
+    {
+        $this->process = new Subprocess(["$build/tests/bench/delay_proxy", "$server->port", "$oneWayMicroseconds"], interactive: true);
+        $this->port = $this->process->line() ?: throw new RuntimeException('delay_proxy did not start');
+    }
+
+    /* Changes a DSN of the server so that it connects through the proxy. */
+    public function dsn(string $dsn): string
+    {
+        return str_replace(":{$this->server->port}", ":$this->port", $dsn);
+    }
+
+    public function roundTrips(): int
+    {
+        return (int) $this->process->ask();
+    }
+
+    public function close(): void
+    {
+        $this->process->closeInput();
     }
 }
 
@@ -120,7 +156,7 @@ abstract class Benchmark
         $this->useBuild("$build/bench/lib");
     }
 
-    /* Selects the directory with the library and the extension to measure. */
+    /* Selects the directory with the library, the PHP extension and the Python package to measure. */
     protected function useBuild(string $directory): void
     {
         $this->binaries = $directory;
@@ -179,14 +215,27 @@ abstract class Benchmark
 
     /* ---- processes ------------------------------------------------------------------------------ */
 
+    /* Returns the command that runs a PHP script with the extension. */
+    protected function php(string $path): array
+    {
+        return [PHP_BINARY, '-d', "extension=$this->binaries/jobqueue.so", $path];
+    }
+
+    /* Returns the command that runs a Python script of this directory. Bytecode is cached outside the source tree. */
+    protected function python(string $script, ?string $interpreter = null): array
+    {
+        return ['env', "PYTHONPATH=$this->binaries/python", 'PYTHONDONTWRITEBYTECODE=', "PYTHONPYCACHEPREFIX=$this->build/bench/bytecode",
+            $interpreter ?? (getenv('PYTHON') ?: 'python3'), __DIR__ . "/$script"];
+    }
+
     private function command(string $function, array $arguments): array
     {
-        if (str_starts_with($function, 'python_')) {
-            return ['env', "PYTHONPATH=$this->build/bench/python", 'PYTHONDONTWRITEBYTECODE=1', getenv('PYTHON') ?: 'python3',
-                __DIR__ . '/python_subprocess.py', substr($function, 7), ...array_map('strval', $arguments)];
-        }
-        $extension = $function === 'bare' ? [] : ['-d', "extension=$this->binaries/jobqueue.so"];
-        return [PHP_BINARY, ...$extension, __DIR__ . '/subprocess.php', $function, ...array_map('strval', $arguments)];
+        $program = match (true) {
+            str_starts_with($function, 'python_') => [...$this->python('python_subprocess.py'), substr($function, 7)],
+            $function === 'bare' => [PHP_BINARY, __DIR__ . '/subprocess.php', $function],
+            default => [...$this->php(__DIR__ . '/subprocess.php'), $function],
+        };
+        return [...$program, ...array_map(strval(...), $arguments)];
     }
 
     protected function start(string $function, mixed ...$arguments): Subprocess
@@ -273,6 +322,18 @@ abstract class Benchmark
         }
         $span = max(array_column($rows, 1)) - min(array_column($rows, 0));
         return [($count - 1) / $span * 1e9, $cpu];
+    }
+
+    /* Returns the seconds that Python takes to push the jobs in bulk, divided equally among the queues. */
+    protected function timePush(string $dsn, int $jobs, array $queues, array $options = []): float
+    {
+        return $this->call('python_time_push', $dsn, $jobs, implode(',', $queues), json_encode((object) $options))['seconds'];
+    }
+
+    /* Runs a Python worker until its queues are empty. Returns its 'attempts', and its 'seconds' including start and shutdown. */
+    protected function timeWorker(string $dsn, string $handler, array $queues, array $options = []): array
+    {
+        return $this->call('python_time_worker', $dsn, $handler, implode(',', $queues), json_encode((object) $options));
     }
 
     /* ---- baselines ------------------------------------------------------------------------------- */

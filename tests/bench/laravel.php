@@ -4,15 +4,12 @@
  *
  * Compares jobqueue:work with queue:work and Laravel's own driver, on the same server and in the same skeleton application.
  * doc/internals/performance.md describes the rows.
- *
- * The queue connection "stock" uses Laravel's driver, and "bridge" uses jobqueue's Laravel
- * integration.
  */
 final class Laravel extends Benchmark
 {
+    use LaravelApplication;
+
     private const PROCESSES = 16;
-    private string $app;
-    private string $storage;
 
     public function run(): array
     {
@@ -47,41 +44,10 @@ final class Laravel extends Benchmark
         return $this->results();
     }
 
-    private function install(): void
-    {
-        $this->app = $this->execute([dirname(__DIR__, 2) . '/integrations/laravel/tests/install-app', $this->build]);
-        $this->storage = "$this->build/bench/laravel";
-        @mkdir("$this->storage/logs", recursive: true);
-        copy("$this->app/database/database.sqlite", "$this->storage/app.db");
-    }
-
-    /* Creates the empty queue connections "stock" and "bridge". Laravel's cache uses the measured store, too. */
-    private function configure(): void
-    {
-        $dsn = $this->fresh('stock');
-        $driver = $this->store->name === 'redis' ? 'redis' : 'database';
-        if ($this->store->name === 'sqlite') {
-            touch($file = substr($dsn, strlen('sqlite:')));
-        }
-        $config = match ($this->store->name) {
-            'redis' => ['database.redis.default.url' => $dsn, 'database.redis.cache.url' => $dsn],
-            'sqlite' => ['database.default' => 'bench', 'database.connections.bench' => ['driver' => 'sqlite', 'database' => $file,
-                'journal_mode' => 'wal', 'synchronous' => 'full']],
-            default => ['database.default' => 'bench', 'database.connections.bench' => ['url' => strtok($dsn, '?')]],
-        };
-        file_put_contents("$this->storage/config.json", json_encode($config + [
-            'cache.default' => $driver,
-            'queue.connections.stock' => ['driver' => $driver, 'table' => 'jobs', 'queue' => 'default'],
-            'queue.connections.bridge' => ['driver' => 'jobqueue', 'dsn' => $this->fresh()],
-        ]));
-        $this->execute($this->artisan('migrate:fresh'));
-    }
-
     private function drain(string $connection, string $command): void
     {
         $jobs = $this->scaled(5_000);
-        $this->evaluate("for (\$i = 0; \$i < $jobs; \$i += 100)
-            Queue::connection('$connection')->bulk(array_fill(0, 100, new Fixtures\\EmptyJob));");
+        $this->pushInBulk($connection, $jobs, 'new Fixtures\EmptyJob');
         [$start, $cpu] = [hrtime(true), Proc::exitedCpu()];
         // queue:work sleeps before it stops at an empty queue, and in jobqueue:work --max-jobs only replaces a child.
         $limit = $command === 'queue:work' ? "--max-jobs=$jobs" : '--stop-when-empty';
@@ -115,17 +81,5 @@ final class Laravel extends Benchmark
             touch("$this->storage/gate");
             array_walk($workers, fn(Subprocess $worker) => $worker->stop());
         }
-    }
-
-    private function artisan(string ...$arguments): array
-    {
-        return ['env', "LARAVEL_STORAGE_PATH=$this->storage", "DB_DATABASE=$this->storage/app.db",
-            PHP_BINARY, "-dextension=$this->build/bench/lib/jobqueue.so", "$this->app/artisan", ...$arguments];
-    }
-
-    private function evaluate(string $code): string
-    {
-        file_put_contents("$this->storage/script.php", "<?php $code");
-        return $this->execute($this->artisan('script', "$this->storage/script.php"));
     }
 }

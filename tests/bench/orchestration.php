@@ -14,7 +14,6 @@ final class Orchestration extends Benchmark
         $this->drains();
         $this->otherTenantLatency('few_blocked_latency', 1_000);
         $this->otherTenantLatency('many_blocked_latency', $this->scaled(1_000_000));
-        $this->rateLimit();
         $this->chain();
         $this->batchMemory();
         return $this->results();
@@ -64,21 +63,6 @@ final class Orchestration extends Benchmark
             throw new RuntimeException(count($this->ledger()) . ' of ' . self::LATENCY_SAMPLES . ' jobs were run');
         }
         return median($this->ledger()) / 1e6;
-    }
-
-    private function rateLimit(): void
-    {
-        $this->log('a rate-limited backlog');
-        [$rate, $seconds] = [200, $this->quick ? 3 : 8];
-        $dsn = $this->fresh();
-        $this->call('limit_group', $dsn, 'shop', json_encode(['rate' => $rate]));
-        $this->call('push_backlog', $dsn, $rate * $seconds, '{"group": "shop"}');
-        $worker = $this->start('log_starts', $dsn, $this->ledger, 0);
-        $this->awaitLedgerLines($rate * $seconds, 10 * $seconds);
-        $worker->stop();
-        $starts = array_map(fn($line) => (int) explode(' ', $line)[1], $this->ledger());
-        /* The first $rate jobs start at once, so the measurement begins after them. */
-        $this->record('rate_share', ($seconds - 1) * 1e9 / (end($starts) - $starts[$rate - 1]));
     }
 
     private function chain(): void

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: MIT
 """Usage: python_subprocess.py FUNCTION DSN ARGUMENT...
 
-The Python counterparts of the producers and workers in subprocess.php. Prints the result as JSON.
+Python producers and workers, like those in subprocess.php. Prints the result as JSON.
 """
 from __future__ import annotations
 
 import fcntl
 import json
+import os
 import sys
+import uuid
 from collections.abc import Iterator
-from time import monotonic_ns
+from time import monotonic_ns, sleep
 from typing import Any
 
 from jobqueue import Event, Job, Queue, Worker
@@ -66,6 +68,49 @@ def drain(dsn: str, processes: str, max_jobs: str, ledger: str) -> dict[str, int
     return {"code": worker.run([QUEUE], max_jobs=int(max_jobs), stop_when_empty=True)}
 
 
-print(
-    json.dumps({"push": push, "push_many": push_many, "drain": drain}[sys.argv[1]](*sys.argv[2:]))
-)
+def time_push(dsn: str, n: str, queues: str, options: str) -> dict[str, float]:
+    """Pushes jobs in bulk. The time excludes building the list and creating the schema."""
+    names, shared = queues.split(","), json.loads(options)
+    items = [("noop", {"i": i}, {**shared, "queue": names[i % len(names)]}) for i in range(int(n))]
+    if shared.get("idempotent"):
+        for _, _, own in items:
+            own["id"] = uuid.uuid4().hex
+    queue = Queue(dsn)
+    queue.push("noop", None, queue="other")
+    start = monotonic_ns()
+    results = queue.push_many(items)
+    seconds = (monotonic_ns() - start) / 1e9
+    for result in results:
+        if isinstance(result, Exception):
+            raise result
+    return {"seconds": seconds}
+
+
+def fail_once(job: Job, _payload: Any) -> None:
+    if job.attempt == 1:
+        raise ValueError("first attempt")
+
+
+HANDLERS = {
+    "noop": lambda job, payload: None,
+    "return_payload": lambda job, payload: payload,
+    "sleep_10_ms": lambda job, payload: sleep(0.01),
+    "fail_once": fail_once,
+    "fail": lambda job, payload: job.fail("benchmark"),
+}
+
+
+def time_worker(dsn: str, handler: str, queues: str, options: str) -> dict[str, float]:
+    """Runs all jobs. The time includes the worker's start and shutdown."""
+    if handler == "fail":  # the worker logs every dead job
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
+    result: dict[str, float] = {}
+    start = monotonic_ns()
+    worker = Worker(Queue(dsn), output="quiet", stop_when_empty=True, **json.loads(options))
+    worker.handle("noop", HANDLERS[handler])
+    worker.on("worker.stopping", lambda event: result.update(attempts=event.data["jobs"]))
+    result["code"] = worker.run(queues.split(","))
+    return {**result, "seconds": (monotonic_ns() - start) / 1e9}
+
+
+print(json.dumps(globals()[sys.argv[1]](*sys.argv[2:])))

@@ -17,7 +17,11 @@ require __DIR__ . '/benchmark.php';
 require __DIR__ . '/stores.php';
 require __DIR__ . '/throughput.php';
 require __DIR__ . '/scheduling.php';
+require __DIR__ . '/laravel_application.php';
 require __DIR__ . '/laravel.php';
+require __DIR__ . '/applications.php';
+require __DIR__ . '/features.php';
+require __DIR__ . '/capacity.php';
 require __DIR__ . '/store_workloads.php';
 require __DIR__ . '/orchestration.php';
 require __DIR__ . '/steps.php';
@@ -28,6 +32,7 @@ require __DIR__ . '/compare_builds.php';
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
 const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
+    'applications' => Applications::class, 'features' => Features::class, 'capacity' => Capacity::class,
     'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class, 'steps' => Steps::class, 'dashboard' => Dashboard::class];
 /* name => [class, driver name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
@@ -91,11 +96,27 @@ const TARGETS = [
     'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', '>= ratio', 2],
     'laravel_bridge_cpu' => ['Laravel against queue:work: CPU per empty job', 'ms', 'laravel_stock_cpu', '<= ratio', 0.6],
     'laravel_bridge_memory' => ['Laravel against queue:work: memory of 16 processes', 'MB', 'laravel_stock_memory', '<= ratio', 0.35],
+    'app_stock' => ['Laravel queue:work, against ideal', '/s', 'app_ideal', null, null],
+    'app_laravel' => ['Laravel jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', [null, 0.6, 0.5, 0.5]],
+    'app_against_stock' => ['Laravel jobqueue:work, against queue:work', '/s', 'app_stock', '>= ratio', [null, 2.2, 4, 4]],
+    'app_laravel_quiet' => ['Laravel jobqueue:work --quiet, against ideal', '/s', 'app_ideal', null, null],
+    'app_laravel_tries' => ['Laravel jobqueue:work --tries=3, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
+    'app_celery' => ['Celery with late acknowledgement, against ideal', '/s', 'app_ideal', null, null],
+    'app_python' => ['Python tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.9],
+    'app_symfony' => ['Symfony jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
+    'app_django' => ['Django tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
+    'feature_tracked' => ['results kept with track, against plain', '/s', 'feature_plain', '>= ratio', 0.5],
+    'feature_kept' => ['results kept with keep_done, against plain', '/s', 'feature_plain', '>= ratio', 0.5],
+    'feature_idempotent_push' => ['idempotent jobs, against plain: bulk push', '/s', 'feature_plain_push', '>= ratio', 0.5],
+    'feature_idempotent' => ['idempotent jobs, against plain: drain', '/s', 'feature_plain', '>= ratio', 0.5],
+    'feature_retried' => ['jobs that fail once, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
+    'feature_dead' => ['jobs that die, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
+    'feature_many_queues' => ['worker of 60 queues, against one queue', '/s', 'feature_plain', '>= ratio', 0.7],
+    'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
+    'cluster_imbalance' => ['Redis Cluster: CPU of the busiest node / the mean', '', null, '<=', 1.2],
     'analyzed_drain' => ['drain after ANALYZE, against without', '/s', 'unanalyzed_drain', '>= ratio', 0.9],
     'against_graphile' => ['drain after ANALYZE, against graphile-worker', '/s', 'graphile_drain', '>= ratio', 1.5],
     'plain_drain' => ['drain against BullMQ', '/s', 'bullmq_drain', '>= ratio', 5],
-    'tracked_drain' => ['drain of tracked jobs, against plain', '/s', 'plain_drain', '>= ratio', 0.33],
-    'kept_drain' => ['drain of kept jobs, against plain', '/s', 'plain_drain', '>= ratio', 0.33],
     'fpm_bridge' => ['Laravel dispatch in php-fpm, against persistent PDO', 'ms', 'fpm_stock', '<= ratio', 1],
     'commands_with_30' => ['commands per job, 30 idle workers against one', '', 'commands_with_1', '<= ratio', 3],
     'aged_push' => ['aged store against small: push', 'ms', 'small_push', '<= ratio', 2],
@@ -112,7 +133,6 @@ const TARGETS = [
     'batch_drain' => ['drain of batch members, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
     'limited_drain' => ['drain under a limit not reached, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
     'many_blocked_latency' => ['latency behind 1,000,000 blocked, against 1,000', 'ms', 'few_blocked_latency', '<= ratio', 2],
-    'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
     'chain_link' => ['one link of a chain, against push to start', 'ms', 'plain_latency', '<= ratio', 4],
     'large_batch_memory' => ['memory to create a batch of 1,000,000, against 10,000', 'MB', 'small_batch_memory', '<= ratio', 1.5],
     'step_trips' => ['round trips per step', '', null, '<=', 1.05],
@@ -216,7 +236,13 @@ function table(array $rows): string
 
 function markdown(array $rows): string
 {
-    $lines = [HEADINGS, array_fill(0, count(HEADINGS), '---'), ...array_map(cells(...), array_values($rows))];
+    return markdown_table([HEADINGS, ...array_map(cells(...), array_values($rows))]);
+}
+
+/* The first line holds the headings. */
+function markdown_table(array $lines): string
+{
+    array_splice($lines, 1, 0, [array_fill(0, count($lines[0]), '---')]);
     return implode('', array_map(fn($cells) => '| ' . implode(' | ', $cells) . " |\n", $lines));
 }
 
@@ -264,7 +290,7 @@ function arguments(string $build, array $arguments): array
     return [$options, $names ?: $built, array_values($groups ?: GROUPS)];
 }
 
-/* Copies the library and the extension, so that a rebuild during the run does not affect it. */
+/* Copies the library, the PHP extension and the Python package, so that a rebuild during the run does not affect it. */
 function copy_binaries(string $build, string $binaries): void
 {
     @mkdir($binaries, recursive: true);
@@ -272,11 +298,8 @@ function copy_binaries(string $build, string $binaries): void
         copy($file, "$binaries/" . basename($file));
     }
     copy("$build/php-ext/modules/jobqueue.so", "$binaries/jobqueue.so");
-}
-
-function copy_python_package(string $build): void
-{
-    exec('cp -r ' . escapeshellarg("$build/python-ext/lib/.") . ' ' . escapeshellarg("$build/bench/python"));
+    $package = escapeshellarg("$binaries/python");
+    exec("rm -rf $package && cp -rL " . escapeshellarg("$build/python-ext/lib") . " $package");
 }
 
 /* Starts the store, calls $measure with it, and returns the measurements with a description of the run. */
@@ -315,7 +338,8 @@ function report(string $build, string $name, array $options, array $groups): arr
     $result['results'] = evaluate($result['raw'], $name);
     $format = array_key_exists('--markdown', $options) ? markdown(...) : table(...);
     if (!array_key_exists('--json', $options)) {
-        printf("%s%s\n\n%s\n", describe_run($result), $quick ? '; --quick results are not representative' : '', $format($result['results']));
+        $tables = array_filter([$result['results'] ? $format($result['results']) : '', Capacity::tables($result['raw'], $name)]);
+        printf("%s%s\n\n%s\n", describe_run($result), $quick ? '; --quick results are not representative' : '', implode("\n", $tables));
     }
     return $result;
 }
@@ -330,7 +354,6 @@ if (isset($options['--against'])) {
     }
     exit;
 }
-copy_python_package($build);
 $results = array_map(fn($name) => report($build, $name, $options, $groups), $names);
 if (array_key_exists('--json', $options)) {
     echo json_encode(['machine' => machine(), 'stores' => $results], JSON_PRETTY_PRINT | JSON_UNESCAPED_SLASHES), "\n";

@@ -6,14 +6,19 @@
  */
 use JobQueue\{Job, Queue, Worker};
 
+function take_steps(Job $job, int $count): void
+{
+    for ($i = 0; $i < $count; $i++) {
+        $job->step('step', fn() => payload($i));
+    }
+}
+
 /* Runs jobs of that many steps until the queue is empty. Each job records its start and its end. */
 function run_steps(string $dsn, string $steps, string $ledger, string $processes = '1'): array
 {
     return work($dsn, (int) $processes, function (Job $job) use ($steps, $ledger): void {
         $start = hrtime(true);
-        for ($i = 0; $i < $steps; $i++) {
-            $job->step('step', fn() => payload($i));
-        }
+        take_steps($job, (int) $steps);
         file_put_contents($ledger, "$start " . hrtime(true) . "\n", FILE_APPEND);
     }, fn() => null, ['stopWhenEmpty' => true]);
 }
@@ -57,10 +62,13 @@ function signal_paced(string $dsn, string $n, string $pause_ms): array
     return [];
 }
 
-/* Makes the queue's $n jobs wait for a signal. */
-function suspend_all(string $dsn, string $n): array
+/* Makes the queue's $n jobs run that many steps and then wait for a signal. */
+function suspend_all(string $dsn, string $n, string $steps = '0'): array
 {
-    $result = work($dsn, 8, fn(Job $job) => $job->waitFor('never'), fn() => null, ['stopWhenEmpty' => true]);
+    $result = work($dsn, 8, function (Job $job) use ($steps): void {
+        take_steps($job, (int) $steps);
+        $job->waitFor('never');
+    }, fn() => null, ['stopWhenEmpty' => true]);
     if (($suspended = (new Queue($dsn))->stats(QUEUE)->delayed) !== (int) $n) {
         throw new RuntimeException("$suspended of $n jobs were suspended");
     }

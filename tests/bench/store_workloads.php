@@ -10,7 +10,7 @@ final class StoreWorkloads extends Benchmark
     {
         $workloads = match ($this->store->name) {
             'postgres' => ['analyzedDrain', 'webDispatch', 'idleWorkers'],
-            'redis' => ['retainedDrain', 'idleWorkers'],
+            'redis' => ['againstBullmq', 'idleWorkers'],
             'mariadb' => ['idleWorkers'],
             'sqlite' => [],
         };
@@ -40,15 +40,11 @@ final class StoreWorkloads extends Benchmark
         $this->store->setAutovacuum(true);
     }
 
-    /* Redis: the cost of keeping completed jobs (the options `track` and `keepDone`), and a
-     * comparison with BullMQ. */
-    private function retainedDrain(): void
+    private function againstBullmq(): void
     {
         $jobs = $this->scaled(100_000);
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
             $this->record('plain_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
-            $this->record('tracked_drain', $this->timeDrain($this->backlog($jobs, ['track' => true]), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
-            $this->record('kept_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs, function: 'drain_and_keep')[0]);
             $this->record('bullmq_drain', $this->runPeer('drain.js', 'bullmq', $jobs));
         }
     }
@@ -99,9 +95,9 @@ final class StoreWorkloads extends Benchmark
     }
 
     /* Returns the DSN of a new store with that many ready jobs. */
-    private function backlog(int $jobs, array $pushOptions = []): string
+    private function backlog(int $jobs): string
     {
-        $this->call('push_backlog', $dsn = $this->fresh(), $jobs, json_encode($pushOptions));
+        $this->call('push_backlog', $dsn = $this->fresh(), $jobs, '{}');
         return $dsn;
     }
 }

@@ -19,6 +19,8 @@ abstract class Store
     /* Creates or empties the store with this name and returns its DSN. */
     abstract public function fresh(string $name): string;
     abstract public function drop(string $name): void;
+    /* The bytes that the store with this name occupies. Only differences are meaningful. */
+    abstract public function bytes(string $name): float;
     /* The address argument of the baseline program. */
     abstract public function baselineAddress(): string;
     abstract public function close(): void;
@@ -63,6 +65,12 @@ final class SqliteStore extends Store
         array_map(unlink(...), glob("$this->directory/$name.db*"));
     }
 
+    public function bytes(string $name): float
+    {
+        $sql = 'SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size';
+        return (float) shell_exec('sqlite3 ' . escapeshellarg("$this->directory/$name.db") . ' ' . escapeshellarg($sql));
+    }
+
     public function baselineAddress(): string
     {
         return "$this->directory/baseline.db";
@@ -89,7 +97,7 @@ abstract class Server extends Store
     protected const KIND = '';
     protected const ARGUMENTS = [];
     protected string $address;
-    protected int $port;
+    public readonly int $port;
     protected int $pid;
 
     public function __construct(string $name, string $driver, string $build)
@@ -135,7 +143,7 @@ abstract class Server extends Store
     }
 }
 
-final class RedisStore extends Server
+class RedisStore extends Server
 {
     protected const KIND = 'redis';
     private array $databases = [];
@@ -163,6 +171,11 @@ final class RedisStore extends Server
         $this->query('-n', (string) $this->database($name), 'FLUSHDB', 'SYNC');
     }
 
+    public function bytes(string $name): float
+    {
+        return $this->info('memory', 'used_memory');
+    }
+
     public function baselineAddress(): string
     {
         return "127.0.0.1:$this->port";
@@ -187,9 +200,28 @@ final class RedisStore extends Server
         return preg_match("/^$name:(\S+)/m", $this->query('INFO', $section), $m) ? (float) $m[1] : 0;
     }
 
-    private function query(string ...$arguments): string
+    protected function query(string ...$arguments): string
     {
         return $this->command('redis-cli', '-e', '-p', "$this->port", ...$arguments);
+    }
+}
+
+final class RedisClusterNode extends RedisStore
+{
+    protected const ARGUMENTS = ['--', '--cluster-enabled', 'yes'];
+
+    /* Forms a cluster in which the nodes have equally many slots, and returns its DSN. */
+    public static function join(array $nodes): string
+    {
+        $addresses = array_map(fn(self $node) => "127.0.0.1:$node->port", $nodes);
+        $nodes[0]->command('redis-cli', '--cluster-yes', '--cluster', 'create', ...$addresses);
+        $isReady = fn(self $node) => str_contains($node->query('CLUSTER', 'INFO'), 'cluster_state:ok');
+        for ($deadline = time() + 30; array_filter($nodes, $isReady) !== $nodes; usleep(100_000)) {
+            if (time() > $deadline) {
+                throw new RuntimeException('the Redis Cluster was not ready within 30 s');
+            }
+        }
+        return 'redis-cluster://' . implode(',', $addresses);
     }
 }
 
@@ -213,6 +245,12 @@ final class PostgresStore extends Server
     public function drop(string $name): void
     {
         $this->query("SET client_min_messages = warning; DROP SCHEMA IF EXISTS bench_$name CASCADE");
+    }
+
+    public function bytes(string $name): float
+    {
+        return (float) $this->query("SELECT sum(pg_total_relation_size(oid)) FROM pg_class
+            WHERE relkind = 'r' AND relnamespace = 'bench_$name'::regnamespace");
     }
 
     public function baselineAddress(): string
@@ -294,6 +332,13 @@ final class MariadbStore extends Server
     public function drop(string $name): void
     {
         $this->query("DROP DATABASE IF EXISTS bench_$name");
+    }
+
+    /* Counts pages in the buffer pool, which holds the whole store. The files grow in steps of megabytes. */
+    public function bytes(string $name): float
+    {
+        return (float) $this->query("SELECT count(*) * @@innodb_page_size FROM information_schema.innodb_buffer_page
+            WHERE space IN (SELECT space FROM information_schema.innodb_sys_tablespaces WHERE name LIKE 'bench_$name/%')");
     }
 
     public function baselineAddress(): string

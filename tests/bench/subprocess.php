@@ -103,9 +103,9 @@ function drain(string $dsn, string $processes, string $max, string $ledger, arra
     }, ['maxJobs' => (int) $max, 'stopWhenEmpty' => true] + $options);
 }
 
-function drain_and_keep(string $dsn, string $processes, string $max, string $ledger): array
+function drain_without_prefetch(string $dsn, string $processes, string $max, string $ledger): array
 {
-    return drain($dsn, $processes, $max, $ledger, ['keepDone' => 3600]);
+    return drain($dsn, $processes, $max, $ledger, ['prefetch' => 0]);
 }
 
 function push_backlog(string $dsn, string $n, string $options): array
@@ -120,10 +120,13 @@ function push_batch(string $dsn, string $n): array
     return ['peak_kb' => getrusage()['ru_maxrss']];
 }
 
-function push_chain(string $dsn, string $n): array
+function push_chain(string $dsn, string $length, string $chains = '1'): array
 {
-    (new Queue($dsn))->chain(iterator_to_array(jobs((int) $n)));
-    return ['pushed' => (int) $n];
+    $queue = new Queue($dsn);
+    for ($i = 0; $i < $chains; $i++) {
+        $queue->chain(iterator_to_array(jobs((int) $length)));
+    }
+    return ['pushed' => $length * $chains];
 }
 
 function limit_group(string $dsn, string $group, string $options): array

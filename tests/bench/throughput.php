@@ -38,7 +38,7 @@ final class Throughput extends Benchmark
         $this->recordBaseline('push_many');
         $this->drainBaseline();
         $this->record('push_many', $this->drain(1, 'drain'));
-        $this->python();
+        $this->pythonRates();
         $this->drain(2, 'drain2');
     }
 
@@ -69,7 +69,7 @@ final class Throughput extends Benchmark
         return $pushRate;
     }
 
-    private function python(): void
+    private function pythonRates(): void
     {
         $n = $this->scaled(100_000);
         $pushes = $this->store->name === 'redis' ? 20_000 : 3000;
