@@ -17,7 +17,7 @@ enum {
     BACKOFF_FIRST_MS = 1000,
     BACKOFF_MAX_MS = 2000,
     REQUEUE_TIMEOUT_MS = 5000 /* at shutdown in an outage, with no results to lose */,
-    HOOKS_PER_FETCH = 16
+    HOOKS_PER_FETCH = 32 /* each needs a further call, which reads its dead job */
 };
 
 static bool is_stopping(const jobq__policy_input *input)
