@@ -107,3 +107,4 @@ nav:
       - Steps: internals/steps.md
       - Failure cases: internals/cases.md
       - Performance: internals/performance.md
+      - Test evidence: internals/evidence.md
