@@ -20,7 +20,7 @@ STORES = {
 }
 # The tests in these directories start a whole application, often several times.
 ROOT = Path(__file__).resolve().parent.parent
-SLOW_DIRECTORIES = {ROOT / "integrations", ROOT / "tests/frameworks"}
+SLOW_DIRECTORIES = {ROOT / "integrations", ROOT / "tests/frameworks", ROOT / "tests/compatibility"}
 
 
 def stores_of(item: pytest.Item) -> set[str]:

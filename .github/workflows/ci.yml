@@ -51,7 +51,7 @@ jobs:
           - command: tsan --fast server
     env:
       JOBQUEUE_TEST_STORES: ${{ matrix.store }}
-      STORE_TESTS: test faults contract phpt interop laravel symfony integration python cli server fpm
+      STORE_TESTS: test faults compatibility contract phpt interop laravel symfony integration python cli server fpm
     steps:
       - name: Install git, which the checkout and the packaging tests need
         run: |

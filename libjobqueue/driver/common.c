@@ -33,22 +33,6 @@ int jobq__error_lease_expired(const char *driver, jobq_slice worker)
                                   (const char *)worker.p);
 }
 
-int jobq__error_schema_version(const char *driver, const char *location, int version, int expected)
-{
-    const char *colon = location ? ": " : "";
-
-    location = location ? location : "";
-    if (version > expected)
-        return jobq__error_set_driver(
-            JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, driver, 0,
-            "%s%s%s: schema version %d is newer than this library's %d: update the library", driver,
-            colon, location, version, expected);
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, driver, 0,
-                                  "%s%s%s: schema version %d, this library needs %d (run `jobqueue "
-                                  "migrate`, or set migrate=true)",
-                                  driver, colon, location, version, expected);
-}
-
 int jobq__error_wait_failed(const char *driver)
 {
     if (errno == EINTR)

@@ -17,27 +17,10 @@ enum {
     JOBQ__TOP_PRIORITY = 9          /* listings sort by this minus the priority: highest first */
 };
 
-/* Pre-release versions wrote incompatible schemas with a lower number. They are not migrated. */
-enum { JOBQ__FIRST_SCHEMA_VERSION = 3 };
-
-/* Returns the index of the first migration that a schema needs. Version 0 means that there is no
- * schema. Migration 0 creates JOBQ__FIRST_SCHEMA_VERSION, and each later one adds 1. */
-static inline int jobq__next_migration(int version)
-{
-    return version < JOBQ__FIRST_SCHEMA_VERSION ? 0 : version - JOBQ__FIRST_SCHEMA_VERSION + 1;
-}
-
-static inline bool jobq__is_pre_release_schema(int64_t version)
-{
-    return version > 0 && version < JOBQ__FIRST_SCHEMA_VERSION;
-}
-
 /* Each sets the error record and returns its code; `driver` is the driver's name. */
 int jobq__error_job_not_found(jobq_slice id);                         /* JOBQ_ENOTFOUND */
 int jobq__error_invalid_cursor(void);                                 /* JOBQ_EINVAL */
 int jobq__error_lease_expired(const char *driver, jobq_slice worker); /* JOBQ_ELEASE */
-/* Fatal JOBQ_ECONF for a schema version other than `expected`. `location` may be NULL. */
-int jobq__error_schema_version(const char *driver, const char *location, int version, int expected);
 int jobq__error_wait_failed(const char *driver); /* JOBQ_EINTR or JOBQ_EIO, depending on errno */
 
 /* Appends a finding for `jobqueue doctor`, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */

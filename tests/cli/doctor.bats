@@ -173,7 +173,7 @@ END
     require_command psql
     start_server postgres --durable
     jobqueue migrate
-    psql -qX "$JOBQUEUE_DSN" -c 'ALTER TABLE jobqueue.schema_version ALTER version SET DEFAULT 99'
+    psql -qX "$JOBQUEUE_DSN" -c 'ALTER TABLE jobqueue.schema_version ALTER version SET DEFAULT 99, ALTER compatible_version SET DEFAULT 99'
     run_jobqueue 2 doctor --dsn="$(dsn_with "$JOBQUEUE_DSN" migrate=off)"
     assert_stdout_contains 'problem  connection' 'schema version 99' 'update the library'
 }

@@ -364,13 +364,7 @@ static void test_interrupted_migration_is_rerun(void **state)
 static void test_prerelease_schema_is_rejected(void **state)
 {
     (void)state;
-    query_int("CREATE TABLE jobqueue_schema(version INT PRIMARY KEY)");
-    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
-    expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
-    query_int("DROP TABLE jobqueue_schema");
-    query_int("CREATE TABLE jobqueue_control(id INT) COMMENT='jobqueue schema version 1'");
-    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
-    query_int("ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=1'");
+    query_int("CREATE TABLE jobqueue_control(id INT) COMMENT='jobqueue schema_version=1'");
     expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
     expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
 }

@@ -382,7 +382,8 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 999");
+    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 999, "
+            "ALTER compatible_version SET DEFAULT 999");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));

@@ -105,12 +105,6 @@ static void test_pre_release_schema(void **state)
     reopen("read_timeout=20");
     assert_code(jobq__store_schema(store), JOBQ_ECONF);
     assert_error_contains("pre-release");
-    execute("DROP TABLE schema_version; CREATE TABLE meta (schema_version int DEFAULT 1)");
-    assert_code(jobq__store_schema(store), JOBQ_ECONF);
-    assert_error_contains("pre-release");
-    execute("DROP TABLE meta; CREATE TABLE held ()");
-    assert_code(jobq__store_schema(store), JOBQ_ECONF);
-    assert_error_contains("pre-release");
 }
 
 /* Every common operator is shadowed by one that fails. */

@@ -211,7 +211,7 @@ static void test_newer_schema(void **state)
     push_job("a", "q");
     jobq__store_disconnect(store);
     execute("DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version "
-            "AS SELECT 999 AS version");
+            "AS SELECT 999 AS version, 999 AS compatible_version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -1414,15 +1414,8 @@ static void test_prerelease_schema_is_rejected(void **state)
     jobq_push item = job_item("a", "q");
 
     (void)state;
-    execute("CREATE TABLE jobqueue_schema(version)");
-    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_error_contains("pre-release");
-    execute("DROP TABLE jobqueue_schema; CREATE TABLE jobqueue_job(losses); "
-            "CREATE VIEW jobqueue_version AS SELECT 1 AS version");
-    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_error_contains("pre-release");
-    execute("DROP VIEW jobqueue_version; "
-            "CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version");
+    execute("CREATE TABLE jobqueue_job(losses); "
+            "CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version, 1 AS compatible_version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("pre-release");
 }

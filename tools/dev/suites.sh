@@ -5,9 +5,9 @@
 
 # Listed roughly by duration, so that the longest files start first.
 DEFAULT_SUITES=(contract docs phpt interop laravel symfony integration python cli tools server examples unit fpm fuzz)
-# These four run only on request. The fault tests are slow, the frameworks suite needs micromamba, the dashboard suite
-# needs Node.js and Chromium, and the packaging tests compile the whole project several times.
-SUITES=(faults frameworks "${DEFAULT_SUITES[@]}" dashboard package)
+# These five run only on request. The fault and compatibility tests are slow, the frameworks suite needs micromamba, the
+# dashboard suite needs Node.js and Chromium, and the packaging tests compile the whole project several times.
+SUITES=(faults compatibility frameworks "${DEFAULT_SUITES[@]}" dashboard package)
 
 SPEED=all   # which tests of a suite to run: fast, slow or all; tests/run-test applies it
 
@@ -32,7 +32,7 @@ suite_files() (
         integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
         tools | fuzz | examples | dashboard | package) ls tests/"$1"/*.bats ;;
-        docs | interop | faults | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
+        docs | interop | faults | compatibility | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;

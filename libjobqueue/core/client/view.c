@@ -17,6 +17,7 @@
 #include "core/job/statement.h"
 #include "driver/common.h"
 #include "driver/output.h"
+#include "driver/schema.h"
 #include "driver/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -189,19 +190,22 @@ static void ensure_schema(operation *op)
 {
     const jobq_tx_dialect *sql = op->view->sql;
     const jobq__store *store = op->view->queue.parent->store;
-    int version = 0;
+    jobq__schema schema = {0};
     size_t n;
 
     run(op, sql->has_schema);
     if (integer_at(op, 0)) {
         run(op, sql->version_get);
-        version = (int)integer_at(op, 0);
+        schema = (jobq__schema){integer_at(op, 0), integer_at(op, 1)};
     }
-    if (op->error || version == sql->version)
+    if (op->error || schema.version == sql->version)
         return;
-    if (version != 0 || !store->config.migrate)
-        fail(op, jobq__error_schema_version(store->driver->name, store->masked_dsn, version,
-                                            sql->version));
+    if (schema.version != 0 || !store->config.migrate) {
+        const int state = jobq__schema_require(schema, store->driver->name, store->masked_dsn);
+
+        fail(op, state < 0 ? state : 0);
+        return;
+    }
     for (const char *rest = sql->schema; !op->error && strchr(rest, ';'); rest += n) {
         if ((n = sql->statement_length(rest)) == 0)
             fail(op, jobq__error_nomem());

@@ -29,7 +29,7 @@ void jobq__mysql_disconnect(mysql_store *store)
     store->db = NULL;
     store->broken = store->in_transaction = store->is_short = store->has_routines = false;
     store->reserved_count = 0;
-    store->schema_version = -1;
+    store->has_read_schema = false;
     store->server_start_ms = 0;
 }
 

@@ -285,19 +285,12 @@ static int check_privileges(mysql_store *store, jobq_diagnose_params *report)
 static int check_schema(mysql_store *store, jobq_diagnose_params *report)
 {
     int rc = jobq__mysql_read_server_info(store);
-    const int version = store->schema_version;
     bool all_exist = false;
 
-    if (rc < 0)
+    rc = rc ? rc : jobq__schema_diagnose(store->schema, "mysql", report);
+    if (rc <= 0) {
+        store->has_read_schema = false; /* reread by the next operation */
         return rc;
-    if (version != MYSQL_SCHEMA_VERSION) {
-        store->schema_version = -1; /* reread by the next operation */
-        if (version > MYSQL_SCHEMA_VERSION)
-            return jobq__add_finding(report, PROBLEM, "schema", "update the library",
-                                     "the schema is newer than this library supports");
-        return jobq__add_finding(report, PROBLEM, "schema",
-                                 "run `jobqueue migrate` as a user who can create tables",
-                                 "the schema is missing or older than this library requires");
     }
     rc = jobq__add_finding(report, OK, "schema", NULL, "the schema is up to date");
     rc = rc ? rc : check_tables_exist(store, report, &all_exist);

@@ -15,7 +15,6 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     if (!store)
         return jobq__error_nomem();
     store->config = config;
-    store->schema_version = -1;
     rc = jobq__mysql_parse_options(store);
     if (rc < 0)
         jobq__free(store);

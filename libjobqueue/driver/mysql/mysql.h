@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "driver/mysql/client/client.h"
+#include "driver/schema.h"
 #include "util/buf.h"
 #include "util/error.h"
 
@@ -43,7 +44,8 @@ struct mysql_store {
     int64_t server_start_ms;     /* on the server's clock; 0 = not read yet */
     int64_t server_id;           /* distinguishes servers behind the same address */
     int64_t session;             /* CONNECTION_ID(); 0 = unknown */
-    int schema_version;          /* -1 = not read yet */
+    jobq__schema schema;         /* valid if has_read_schema */
+    bool has_read_schema;        /* on this connection */
     bool supports_compound;      /* compound statements (BEGIN ... END) */
     bool supports_bulk;          /* bulk execution (client/bulk.c) */
     bool has_snapshot_isolation; /* it caused an error; the next connection turns it off */
@@ -147,7 +149,7 @@ int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-enum { MYSQL_SCHEMA_VERSION = 3, MYSQL_TABLE_COUNT = 13 };
+enum { MYSQL_TABLE_COUNT = 13 };
 #define PROCEDURES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define PROCEDURES_ADVICE \
@@ -155,7 +157,7 @@ enum { MYSQL_SCHEMA_VERSION = 3, MYSQL_TABLE_COUNT = 13 };
 
 /* Reads max_allowed_packet, the connection and server ids, and the schema version. */
 int jobq__mysql_read_server_info(mysql_store *store);
-int jobq__mysql_check_schema(mysql_store *store); /* fails if the version differs */
+int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
 const char *jobq__mysql_table_name(size_t index);
 int jobq__mysql_table_exists(mysql_store *store, const char *name); /* 1, 0 or an error */
 int jobq__mysql_has_procedures(mysql_store *store);                 /* 1, 0 or an error */

@@ -39,10 +39,10 @@ static const char *const procedures[] = {begin_sql, end_sql, store_job_sql, push
                                          done_sql};
 enum { PROCEDURE_COUNT = JOBQ_ARRAY_LENGTH(procedures) };
 
-/* Each migration upgrades the schema by one version. One that changes a routine or the view only
- * needs to drop it: missing ones are created afterwards. */
-enum { MIGRATION_COUNT = MYSQL_SCHEMA_VERSION - JOBQ__FIRST_SCHEMA_VERSION + 1 };
-static const char *const migrations[MIGRATION_COUNT] = {schema_sql};
+/* Each migration upgrades the schema by one version. Missing routines and a missing view are
+ * created afterwards. */
+static const char *const migrations[] = {schema_sql};
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
 /* `rebuild` derives the contents of a dropped table from the jobs. */
 static const struct {
@@ -67,38 +67,37 @@ static const struct {
 
 int jobq__mysql_read_server_info(mysql_store *store)
 {
-    enum { MAX_PACKET, SESSION, SERVER_ID, VERSION, COLUMNS };
+    enum { MAX_PACKET, SESSION, SERVER_ID, VERSION, COMPATIBLE_VERSION, COLUMNS };
     int64_t info[COLUMNS] = {0};
-    int rc = jobq__mysql_query_ints(store, SQL_SERVER_INFO, info, COLUMNS);
+    const int rc = jobq__mysql_query_ints(store, SQL_SERVER_INFO, info, COLUMNS);
 
-    /* Pre-release versions had the table jobqueue_schema or another version marker. */
-    if (rc == 0 && info[VERSION] == 0)
-        rc = jobq__mysql_table_exists(store, "jobqueue_schema");
     if (rc < 0)
         return rc;
-    if (rc > 0 || info[VERSION] < 0 || jobq__is_pre_release_schema(info[VERSION]))
-        return jobq__error_set_driver(
-            JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
-            "mysql: database %s has tables of a pre-release version, which cannot be migrated: "
-            "drain the queues with that version, then drop all jobqueue_* tables, views and "
-            "routines",
-            store->database);
     store->max_packet = info[MAX_PACKET];
     store->session = info[SESSION];
     store->server_id = info[SERVER_ID];
-    store->schema_version = info[VERSION] <= INT32_MAX ? (int)info[VERSION] : 0;
+    store->schema = (jobq__schema){info[VERSION], info[COMPATIBLE_VERSION]};
+    store->has_read_schema = true;
     return 0;
 }
 
 int jobq__mysql_check_schema(mysql_store *store)
 {
-    int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
-    int version = store->schema_version;
+    int rc = store->has_read_schema ? 0 : jobq__mysql_read_server_info(store);
 
-    if (rc < 0 || version == MYSQL_SCHEMA_VERSION)
-        return rc;
-    store->schema_version = -1; /* another process may migrate before the next call */
-    return jobq__error_schema_version("mysql", NULL, version, MYSQL_SCHEMA_VERSION);
+    rc = rc ? rc : jobq__schema_require(store->schema, "mysql", NULL);
+    store->has_read_schema = rc >= 0; /* another process may migrate before the next call */
+    return rc < 0 ? rc : 0;
+}
+
+/* Returns the result of jobq__schema_classify. */
+static int get_state(mysql_store *store)
+{
+    int rc = store->has_read_schema ? 0 : jobq__mysql_read_server_info(store);
+
+    rc = rc ? rc : jobq__schema_classify(store->schema, "mysql", NULL);
+    store->has_read_schema = rc > JOBQ__SCHEMA_OUTDATED;
+    return rc;
 }
 
 const char *jobq__mysql_table_name(size_t index)
@@ -137,7 +136,7 @@ static int execute_if_permitted(mysql_store *store, const char *sql)
     return rc;
 }
 
-int jobq__mysql_create_routines(mysql_store *store)
+static int create_routines(mysql_store *store)
 {
     const int has_procedures = jobq__mysql_has_procedures(store);
     /* Clients check once per connection whether the procedures and the function exist
@@ -194,7 +193,8 @@ static int execute_script(mysql_store *store, const char *script)
 static int migrate_tables(mysql_store *store)
 {
     int exists[MYSQL_TABLE_COUNT];
-    int from = store->schema_version, rc = 0;
+    int64_t from = store->schema.version;
+    int rc = 0;
 
     for (size_t i = 0; i < MYSQL_TABLE_COUNT; i++) {
         exists[i] = jobq__mysql_table_exists(store, tables[i].name);
@@ -203,7 +203,7 @@ static int migrate_tables(mysql_store *store)
         if (!exists[i])
             from = 0;
     }
-    for (int i = jobq__next_migration(from); i < MIGRATION_COUNT && rc == 0; i++)
+    for (int i = jobq__next_migration(from); i < JOBQ__MIGRATION_COUNT && rc == 0; i++)
         rc = execute_script(store, migrations[i]);
     for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc == 0; i++)
         if (!exists[i] && tables[i].rebuild)
@@ -211,51 +211,62 @@ static int migrate_tables(mysql_store *store)
     return rc;
 }
 
-static int migrate_locked(mysql_store *store)
+static int migrate_all(mysql_store *store)
 {
-    char sql[sizeof(SQL_SCHEMA_VERSION_SET) + 16];
-    int rc = jobq__mysql_read_server_info(store);
+    char sql[sizeof(SQL_SCHEMA_VERSION_SET) + 32];
+    int rc = migrate_tables(store);
 
-    if (rc == 0 && store->schema_version > MYSQL_SCHEMA_VERSION)
-        return jobq__mysql_check_schema(store);
-    rc = rc ? rc : migrate_tables(store);
     rc = rc ? rc : create_view(store);
-    rc = rc ? rc : jobq__mysql_create_routines(store);
-    if (rc < 0 || store->schema_version == MYSQL_SCHEMA_VERSION)
+    rc = rc ? rc : create_routines(store);
+    if (rc < 0 || store->schema.version == JOBQ__SCHEMA_VERSION)
         return rc;
-    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, MYSQL_SCHEMA_VERSION);
-    rc = jobq__mysql_query(store, sql);
-    if (rc == 0)
-        store->schema_version = MYSQL_SCHEMA_VERSION;
-    return rc;
+    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, JOBQ__SCHEMA_VERSION,
+             JOBQ__COMPATIBLE_VERSION);
+    return jobq__mysql_query(store, sql);
 }
 
-static int migrate(mysql_store *store, void *unused)
+/* Calls `change` under the migration lock, unless the schema is newer than this library's. The
+ * version is read again, because another process may have migrated since this one connected. */
+static int change_schema(mysql_store *store, int (*change)(mysql_store *))
 {
     const mysql_arg timeout_s =
         int_arg(store->config->read_timeout_ms / 2 / 1000 + 1 /* never 0 */);
     struct jobq_error saved;
     int64_t locked = 0;
-    int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
+    int rc = jobq__mysql_select_ints(store, SQL_MIGRATION_LOCK, ARGS(timeout_s), &locked, 1);
 
-    (void)unused;
-    /* Automatic migration (config->migrate) stops here if the version is current. An explicit
-     * migration continues, in order to recreate missing tables, routines and the view. */
-    if (rc < 0 || (store->schema_version == MYSQL_SCHEMA_VERSION && store->config->migrate))
-        return rc;
-    rc = jobq__mysql_select_ints(store, SQL_MIGRATION_LOCK, ARGS(timeout_s), &locked, 1);
     if (rc < 0)
         return rc;
     if (locked != 1)
         return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
                                       "mysql: timed out waiting for another process's migration");
-    rc = migrate_locked(store);
+    store->has_read_schema = false;
+    rc = get_state(store);
+    if (rc >= 0)
+        rc = rc == JOBQ__SCHEMA_NEWER ? 0 : change(store);
     jobq__error_save(&saved);
     if (!store->broken && jobq__mysql_select_row(store, SQL_MIGRATION_UNLOCK, NULL, NULL) < 0)
         store->broken = true; /* closing the connection releases the lock */
     if (rc < 0)
         jobq__error_restore(&saved);
     return rc;
+}
+
+int jobq__mysql_create_routines(mysql_store *store)
+{
+    return change_schema(store, create_routines);
+}
+
+static int migrate(mysql_store *store, void *unused)
+{
+    const int state = get_state(store);
+
+    (void)unused;
+    /* Automatic migration (config->migrate) stops here if the schema is usable. An explicit
+     * migration continues, in order to recreate missing tables, routines and the view. */
+    if (state < 0 || (state != JOBQ__SCHEMA_OUTDATED && store->config->migrate))
+        return state < 0 ? state : 0;
+    return change_schema(store, migrate_all);
 }
 
 int jobq__mysql_schema(void *handle)

@@ -224,6 +224,16 @@ static int check_routines(pgsql_store *store, jobq_diagnose_params *report)
     return rc;
 }
 
+static int check_schema(pgsql_store *store, jobq_diagnose_params *report)
+{
+    int rc = jobq__pgsql_diagnose_version(store, report);
+
+    if (rc <= 0)
+        return rc;
+    rc = check_tables(store, report);
+    return rc ? rc : check_routines(store, report);
+}
+
 int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *report)
 {
     pgsql_store *store = handle;
@@ -233,8 +243,7 @@ int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *report)
         return rc;
     rc = jobq__pgsql_command(store, SQL_BEGIN_DIAGNOSIS);
     rc = rc ? rc : check_server(store, report);
-    rc = rc ? rc : check_tables(store, report);
-    rc = rc ? rc : check_routines(store, report);
+    rc = rc ? rc : check_schema(store, report);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
     store->broken |= rc < 0; /* disconnecting rolls back */
     return jobq__pgsql_leave(store, rc);

@@ -296,6 +296,8 @@ bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or 
 
 /* Inserts the schema's names into SQL. Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
+/* Returns the result of jobq__schema_diagnose. */
+int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *report);
 /* Verifies the schema version, and creates or upgrades the schema if that is allowed. */
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
 /* Creates or upgrades the schema, and restores missing functions and the view. */

@@ -9,16 +9,14 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/schema.sql.inc"
+#include "driver/schema.h"
 #include "util/hash.h"
 
-/* Each migration upgrades the schema by one version and records that version. */
+/* Each migration upgrades the schema by one version and records both version numbers. */
 static const char *const migrations[] = {
 #include "driver/pgsql/sql/schema.sql.inc"
 };
-enum {
-    MIGRATION_COUNT = JOBQ_ARRAY_LENGTH(migrations),
-    SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
-};
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
 /* Every migration recreates the functions and the view. The order matters. */
 /* clang-format off */
@@ -55,32 +53,30 @@ static const char routines[] =
 enum { UPGRADE_TIMEOUT_MS = 3600000 };
 
 typedef struct {
-    int version; /* 0 if there are no tables */
+    jobq__schema versions;
     bool schema_exists;
 } schema_state;
 
-/* Fails for a schema that this library can neither use nor upgrade. */
+/* Returns the result of jobq__schema_classify. */
 static int read_state(pgsql_store *store, schema_state *state)
 {
-    enum { VERSION, SCHEMA_EXISTS, HAS_PRE_RELEASE_TABLES, COLUMNS };
+    enum { VERSION, COMPATIBLE_VERSION, SCHEMA_EXISTS, COLUMNS };
     int64_t row[COLUMNS];
     const int rc =
         jobq__pgsql_run_integers(store, SQL_GET_SCHEMA_STATE, NULL, PG_SAFE_TO_RETRY, row, COLUMNS);
 
     if (rc < 0)
         return rc;
-    state->version = (int)row[VERSION];
-    state->schema_exists = row[SCHEMA_EXISTS];
-    if (state->version ? jobq__is_pre_release_schema(state->version) : row[HAS_PRE_RELEASE_TABLES])
-        return jobq__error_set_driver(
-            JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
-            "postgresql: the schema %s was created by a pre-release version and cannot be "
-            "upgraded; drop its jobqueue objects or use another schema",
-            store->schema);
-    if (state->version < 0 || state->version > SCHEMA_VERSION)
-        return jobq__error_schema_version("postgresql", store->schema, state->version,
-                                          SCHEMA_VERSION);
-    return 0;
+    *state = (schema_state){{row[VERSION], row[COMPATIBLE_VERSION]}, row[SCHEMA_EXISTS]};
+    return jobq__schema_classify(state->versions, "postgresql", store->schema);
+}
+
+int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *report)
+{
+    schema_state state = {0};
+    const int rc = read_state(store, &state);
+
+    return rc < 0 ? rc : jobq__schema_diagnose(state.versions, "postgresql", report);
 }
 
 /* Finds the name of the next function definition. `@.` is the placeholder for the schema. */
@@ -111,7 +107,7 @@ int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out)
     return jobq__pgsql_run(store, SQL_LIST_MISSING_ROUTINES, &args, PG_SAFE_TO_RETRY, res_out);
 }
 
-static int upgrade(pgsql_store *store, int version)
+static int upgrade(pgsql_store *store, int64_t version)
 {
     pgsql_params args = {0};
     int rc;
@@ -120,7 +116,7 @@ static int upgrade(pgsql_store *store, int version)
     add_function_names(&args);
     rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_SAFE_TO_RETRY, NULL, 0);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_LIMIT_LOCK_WAIT);
-    for (int i = jobq__next_migration(version); i < MIGRATION_COUNT && rc == 0; i++)
+    for (int i = jobq__next_migration(version); i < JOBQ__MIGRATION_COUNT && rc == 0; i++)
         rc = jobq__pgsql_command(store, migrations[i]);
     return rc ? rc : jobq__pgsql_command(store, routines);
 }
@@ -129,13 +125,15 @@ static int migrate_locked(pgsql_store *store)
 {
     schema_state state = {0};
     PGresult *missing = NULL;
-    int rc = read_state(store, &state);
+    const int age = read_state(store, &state);
+    int rc;
 
-    if (rc == 0 && !state.schema_exists)
-        rc = jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
+    if (age < 0 || age == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
+        return age < 0 ? age : 0;
+    rc = state.schema_exists ? 0 : jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
     rc = rc ? rc : jobq__pgsql_list_missing_routines(store, &missing);
-    if (rc == 0 && (state.version < SCHEMA_VERSION || PQntuples(missing) > 0))
-        rc = upgrade(store, state.version);
+    if (rc == 0 && (age == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
+        rc = upgrade(store, state.versions.version);
     PQclear(missing);
     return rc;
 }
@@ -160,15 +158,14 @@ int jobq__pgsql_migrate(pgsql_store *store)
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
 {
     schema_state state = {0};
-    int rc = read_state(store, &state);
+    const int rc = read_state(store, &state);
 
-    if (rc < 0 || state.version == SCHEMA_VERSION)
-        return rc;
+    if (rc != JOBQ__SCHEMA_OUTDATED)
+        return rc < 0 ? rc : 0;
     if (may_migrate)
         return jobq__pgsql_migrate(store);
-    if (state.version > 0)
-        return jobq__error_schema_version("postgresql", store->schema, state.version,
-                                          SCHEMA_VERSION);
+    if (state.versions.version > 0)
+        return jobq__schema_require(state.versions, "postgresql", store->schema);
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
                                   "postgresql: the schema %s has no jobqueue tables (run `jobqueue "
                                   "migrate`, or set migrate=true)",

@@ -228,7 +228,7 @@ static int read_handshake(rds_store *store, rds_reply **replies, size_t select_i
     if (!store->cluster) {
         if (replies[SCHEMA_REPLY]->type == RDS_ERROR)
             return jobq__redis_reply_error(store, replies[SCHEMA_REPLY]);
-        store->schema_version = jobq__redis_parse_version(replies[SCHEMA_REPLY]);
+        store->schema = jobq__redis_parse_schema(replies[SCHEMA_REPLY]);
     }
     return jobq__redis_check_server(store, replies[INFO_REPLY], replies[TIME_REPLY]);
 }

@@ -227,28 +227,16 @@ static int check_masters(server_check *server)
 
 static int check_schema(server_check *server)
 {
-    int64_t version = 0;
-    int rc = jobq__redis_query_version(server->store, /* create */ false, &version);
+    jobq__schema schema = {0};
+    int rc = jobq__redis_query_schema(server->store, /* migrate */ false, &schema);
 
-    if (rc < 0)
-        return rc;
-    if (version == RDS_SCHEMA)
-        return jobq__add_finding(server->params, OK, "schema", NULL, "schema version %d",
-                                 RDS_SCHEMA);
-    if (version == RDS_SCHEMA_UNKNOWN)
-        return jobq__add_finding(server->params, PROBLEM, "schema",
-                                 "delete the keys or use another prefix",
-                                 "the keys were created by a pre-release version of jobqueue");
-    if (version > RDS_SCHEMA)
-        return jobq__add_finding(server->params, PROBLEM, "schema", "update the library",
-                                 "the schema has version %" PRId64
-                                 ", but this library supports only %d",
-                                 version, RDS_SCHEMA);
-    return jobq__add_finding(
-        server->params, version ? PROBLEM : NOTE, "schema", "run `jobqueue migrate`",
-        version ? "the schema has version %" PRId64 ", but this library needs %d"
-                : "there is no job store under this prefix yet (version %" PRId64 " of %d)",
-        version, RDS_SCHEMA);
+    if (rc == 0 && schema.version == 0)
+        return jobq__add_finding(server->params, NOTE, "schema", "run `jobqueue migrate`",
+                                 "there is no job store under this prefix yet");
+    rc = rc ? rc : jobq__schema_diagnose(schema, "redis", server->params);
+    return rc <= 0 ? rc
+                   : jobq__add_finding(server->params, OK, "schema", NULL,
+                                       "schema version %" PRId64, schema.version);
 }
 
 static int check_privileges(server_check *server)

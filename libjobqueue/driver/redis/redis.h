@@ -23,11 +23,10 @@
 #include "driver/redis/client/conn.h"
 #include "driver/redis/constants.h"
 #include "driver/redis/scripts.h"
+#include "driver/schema.h"
 
 enum {
-    RDS_SCHEMA = 3,          /* current schema version */
-    RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
-    RDS_BATCH = 1000,        /* maximum number of jobs per script call */
+    RDS_BATCH = 1000, /* maximum number of jobs per script call */
     RDS_DEFAULT_PORT = 6379,
 };
 
@@ -102,7 +101,7 @@ typedef struct {
     rds_address master;      /* as last reported by the sentinels */
     int64_t wait_replicas;   /* replicas that must acknowledge a push */
     int database;
-    int64_t schema_version; /* 0 = not created yet */
+    jobq__schema schema;
     bool schema_checked;
     uint32_t connection_count; /* number of command connections opened so far */
     int64_t started_at_ms;     /* server start time, on the server's clock */
@@ -363,9 +362,9 @@ jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 int jobq__redis_compare_names(const void *a, const void *b);
 
 /* schema.c: parses the schema marker. The version is 0 if there is none. */
-int64_t jobq__redis_parse_version(const rds_reply *reply);
-/* Reads the version from the server. With `create`, writes the marker if it is missing. */
-int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_out);
+jobq__schema jobq__redis_parse_schema(const rds_reply *reply);
+/* Reads the marker from the server. With `migrate`, first writes it if it is missing or older. */
+int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out);
 
 /* wait.c: pipelines the scripts that remove this handle from its queues' lists of idle workers.
  * Returns the number of scripts. */

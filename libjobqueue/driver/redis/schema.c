@@ -9,61 +9,61 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-int64_t jobq__redis_parse_version(const rds_reply *reply)
+/* The marker is "schema-VERSION compatible-VERSION". Later versions may append to it. */
+jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
 {
-    static const char marker[] = "schema-";
-    int64_t version;
+    static const char first[] = "schema-", second[] = " compatible-";
+    jobq__schema schema = {0};
+    char *end;
 
     if (!reply->p)
-        return 0;
-    if (strncmp(reply->p, marker, strlen(marker)) != 0)
-        return RDS_SCHEMA_UNKNOWN;
-    version = strtoll(reply->p + strlen(marker), NULL, 10);
-    return version < JOBQ__FIRST_SCHEMA_VERSION ? RDS_SCHEMA_UNKNOWN : version;
+        return schema;
+    if (strncmp(reply->p, first, strlen(first)) == 0) {
+        schema.version = strtoll(reply->p + strlen(first), &end, 10);
+        if (strncmp(end, second, strlen(second)) == 0)
+            schema.compatible_version = strtoll(end + strlen(second), NULL, 10);
+    }
+    schema.version = schema.version > 0 ? schema.version : -1;
+    return schema;
 }
 
-int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_out)
+int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schema_out)
 {
     rds_reply *reply;
     int rc;
 
-    if (create) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, /* argc */ 1);
-        jobq__redis_add_int(&store->conn, RDS_SCHEMA);
+    if (migrate) {
+        jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, /* argc */ 2);
+        jobq__redis_add_int(&store->conn, JOBQ__SCHEMA_VERSION);
+        jobq__redis_add_int(&store->conn, JOBQ__COMPATIBLE_VERSION);
     } else {
         jobq__redis_add_get(store, ":schema");
     }
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc == 0)
-        *version_out = jobq__redis_parse_version(reply);
+        *schema_out = jobq__redis_parse_schema(reply);
     return rc;
 }
 
-static int check_version(int64_t version)
+static int require_usable(jobq__schema schema)
 {
-    if (version == 0)
+    if (schema.version == 0)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
                                       "redis: there is no job store under this prefix yet: run "
                                       "\"jobqueue migrate\", or remove migrate=false");
-    if (version == RDS_SCHEMA_UNKNOWN)
-        return jobq__error_set_driver(
-            JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
-            "redis: the keys under this prefix were created by a pre-release version of jobqueue: "
-            "delete them or use another prefix");
-    return version == RDS_SCHEMA
-               ? 0
-               : jobq__error_schema_version("redis", NULL, (int)version, RDS_SCHEMA);
+    return jobq__schema_require(schema, "redis", NULL) < 0 ? jobq__error_code() : 0;
 }
 
-static int verify_schema(rds_store *store, bool create)
+static int verify_schema(rds_store *store, bool migrate)
 {
     int rc = jobq__redis_ensure_connected(store);
 
     if (rc == 0 && store->cluster) /* on a single server the handshake reads the version */
-        rc = jobq__redis_query_version(store, /* create */ false, &store->schema_version);
-    if (rc == 0 && create && store->schema_version == 0)
-        rc = jobq__redis_query_version(store, /* create */ true, &store->schema_version);
-    rc = rc ? rc : check_version(store->schema_version);
+        rc = jobq__redis_query_schema(store, /* migrate */ false, &store->schema);
+    if (rc == 0 && migrate &&
+        jobq__schema_classify(store->schema, "redis", NULL) == JOBQ__SCHEMA_OUTDATED)
+        rc = jobq__redis_query_schema(store, /* migrate */ true, &store->schema);
+    rc = rc ? rc : require_usable(store->schema);
     store->schema_checked = rc == 0;
     if (rc < 0)
         jobq__redis_disconnect(store); /* the next handshake rereads the version */
@@ -72,12 +72,20 @@ static int verify_schema(rds_store *store, bool create)
 
 int jobq__redis_schema(void *handle)
 {
-    return verify_schema(handle, /* create */ true);
+    return verify_schema(handle, /* migrate */ true);
 }
 
 int jobq__redis_begin_operation(rds_store *store)
 {
-    int rc = store->schema_checked ? 0 : verify_schema(store, /* create */ false);
+    int rc = store->schema_checked ? 0 : verify_schema(store, /* migrate */ false);
 
-    return rc ? rc : jobq__redis_ensure_connected(store);
+    rc = rc ? rc : jobq__redis_ensure_connected(store);
+    /* A reconnection reads the marker again. A missing one is accepted, because the server may
+     * have lost its data. */
+    if (rc == 0 && store->schema.version > JOBQ__SCHEMA_VERSION) {
+        rc = require_usable(store->schema);
+        if (rc < 0)
+            jobq__redis_disconnect(store);
+    }
+    return rc;
 }

@@ -239,8 +239,11 @@ static int check_schema(sqlite_store *store, jobq_diagnose_params *report)
     sqlite3 *reference = NULL;
     sqlite3_stmt *objects = NULL;
     bool complete = true;
-    int rc = 0;
+    int rc = jobq__sqlite_diagnose_version(store, report);
 
+    if (rc <= 0)
+        return rc;
+    rc = 0;
     if (sqlite3_open(":memory:", &reference) != SQLITE_OK ||
         jobq__sqlite_run_migrations(reference, 0) != SQLITE_OK ||
         sqlite3_prepare_v2(reference, SQL_LIST_DEFINITIONS, -1, &objects, NULL) != SQLITE_OK)

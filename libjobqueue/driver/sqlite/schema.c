@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates and migrates the schema. The version is stored in the view jobqueue_schema_version,
+ * Creates and migrates the schema. The versions are stored in the view jobqueue_schema_version,
  * because PRAGMA user_version belongs to the application when it shares the file.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "driver/schema.h"
 #include "driver/sqlite/sql/queries/application.sql.inc"
 #include "driver/sqlite/sql/queries/schema.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -19,10 +20,7 @@ static const char version_3[] =
 
 /* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
 static const char *const migrations[] = {version_3};
-enum {
-    MIGRATION_COUNT = JOBQ_ARRAY_LENGTH(migrations),
-    SCHEMA_VERSION = JOBQ__FIRST_SCHEMA_VERSION + MIGRATION_COUNT - 1
-};
+_Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
 static int query_integer(sqlite_store *store, const char *sql)
 {
@@ -33,64 +31,67 @@ static int query_integer(sqlite_store *store, const char *sql)
     return (int)strtol(value, NULL, 10);
 }
 
-static int pre_release_error(sqlite_store *store)
+static int read_schema(sqlite_store *store, jobq__schema *schema)
 {
-    return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, 0, store,
-                                   "the store was created by a pre-release version and cannot be "
-                                   "migrated; drop its jobqueue_ tables or use a new file");
+    int rc = query_integer(store, SQL_HAS_TABLES);
+
+    *schema = (jobq__schema){0};
+    if (rc > 0)
+        schema->version = rc = query_integer(store, SQL_GET_SCHEMA_VERSION);
+    if (rc > 0)
+        schema->compatible_version = rc = query_integer(store, SQL_GET_COMPATIBLE_VERSION);
+    return rc < 0 ? rc : 0;
 }
 
-/* Returns the version, 0 if the tables do not exist, or an error if it cannot be migrated. */
-static int read_version(sqlite_store *store)
+/* Returns the result of jobq__schema_classify. */
+static int read_state(sqlite_store *store, jobq__schema *schema)
 {
-    int rc = query_integer(store, SQL_IS_PRE_RELEASE);
+    const int rc = read_schema(store, schema);
 
-    if (rc > 0)
-        return pre_release_error(store);
-    if (rc == 0)
-        rc = query_integer(store, SQL_HAS_TABLES);
-    if (rc > 0)
-        rc = query_integer(store, SQL_GET_SCHEMA_VERSION);
-    if (jobq__is_pre_release_schema(rc))
-        return pre_release_error(store);
-    if (rc > SCHEMA_VERSION)
-        return jobq__error_schema_version("sqlite", store->path, rc, SCHEMA_VERSION);
-    return rc;
+    return rc ? rc : jobq__schema_classify(*schema, "sqlite", store->path);
 }
 
 int jobq__sqlite_run_migrations(sqlite3 *db, int from_version)
 {
     int code = SQLITE_OK;
 
-    for (int i = jobq__next_migration(from_version); i < MIGRATION_COUNT && code == SQLITE_OK; i++)
+    for (int i = jobq__next_migration(from_version); i < JOBQ__MIGRATION_COUNT && !code; i++)
         code = sqlite3_exec(db, migrations[i], NULL, NULL, NULL);
     return code;
 }
 
 int jobq__sqlite_migrate(sqlite_store *store)
 {
-    int version = read_version(store), rc;
+    jobq__schema schema;
+    int rc = read_state(store, &schema);
 
-    if (version < 0 || version == SCHEMA_VERSION)
-        return version < 0 ? version : 0;
+    if (rc != JOBQ__SCHEMA_OUTDATED)
+        return rc < 0 ? rc : 0;
     rc = jobq__sqlite_begin_schema(store);
     if (rc < 0)
         return rc;
-    version = read_version(store); /* another process may have migrated in the meantime */
-    if (version < 0)
-        rc = version;
-    else if (jobq__sqlite_run_migrations(store->db, version) != SQLITE_OK)
+    rc = read_state(store, &schema); /* another process may have migrated in the meantime */
+    if (rc == JOBQ__SCHEMA_OUTDATED &&
+        jobq__sqlite_run_migrations(store->db, (int)schema.version) != SQLITE_OK)
         rc = jobq__sqlite_error(store, "creating the schema");
-    return jobq__sqlite_finish(store, rc);
+    return jobq__sqlite_finish(store, rc < 0 ? rc : 0);
 }
 
 int jobq__sqlite_check_schema(sqlite_store *store)
 {
-    const int version = read_version(store);
+    jobq__schema schema;
+    int rc = read_schema(store, &schema);
 
-    if (version < 0 || version == SCHEMA_VERSION)
-        return version < 0 ? version : 0;
-    return jobq__error_schema_version("sqlite", store->path, version, SCHEMA_VERSION);
+    rc = rc ? rc : jobq__schema_require(schema, "sqlite", store->path);
+    return rc < 0 ? rc : 0;
+}
+
+int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report)
+{
+    jobq__schema schema;
+    const int rc = read_schema(store, &schema);
+
+    return rc ? rc : jobq__schema_diagnose(schema, "sqlite", report);
 }
 
 /* A semicolon can also be part of a trigger. */
@@ -111,7 +112,7 @@ static size_t statement_length(const char *sql)
     return 0;
 }
 
-_Static_assert(MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
+_Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .capacity_get = SQL_TX_CAPACITY_GET,
@@ -131,7 +132,7 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .capacity_init = SQL_TX_CAPACITY_INIT,
     .has_schema = SQL_HAS_TABLES,
     .version_get = SQL_GET_SCHEMA_VERSION,
-    .version = SCHEMA_VERSION,
+    .version = JOBQ__SCHEMA_VERSION,
     .schema = version_3,
     .statement_length = statement_length,
 };

@@ -218,6 +218,8 @@ int jobq__sqlite_check_schema(sqlite_store *store);
 void jobq__sqlite_discard_statistics(sqlite_store *store);
 /* Migrates `db` to the current version. Returns an SQLite result code. */
 int jobq__sqlite_run_migrations(sqlite3 *db, int from_version);
+/* Returns the result of jobq__schema_diagnose. */
+int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report);
 
 /* ---- job.c: steps that several operations share ---------------------------------------------- */
 

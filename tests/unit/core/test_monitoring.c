@@ -264,7 +264,8 @@ static void flags_schema_mismatch(void **state)
     assert_int_equal(sqlite3_open(strchr(dsn, ':') + 1, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db,
                                   "DROP VIEW jobqueue_schema_version; "
-                                  "CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version",
+                                  "CREATE VIEW jobqueue_schema_version AS "
+                                  "SELECT 999 AS version, 999 AS compatible_version",
                                   NULL, NULL, NULL),
                      SQLITE_OK);
     sqlite3_close(db);

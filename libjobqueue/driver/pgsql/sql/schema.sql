@@ -12,8 +12,11 @@
 --   * CHECK constraints reject only values that would make queries overflow, or keep the driver
 --     from finding a row again. The store layer sanitizes the others.
 
--- Always empty. The version is the column's default, so that it is part of a schema-only dump.
-CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 3);
+-- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.
+CREATE TABLE @.schema_version (
+    version int PRIMARY KEY DEFAULT 3,
+    compatible_version int DEFAULT 3
+);
 
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,

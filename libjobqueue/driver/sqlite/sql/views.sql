@@ -7,7 +7,7 @@
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
-CREATE VIEW jobqueue_schema_version AS SELECT 3 AS version;
+CREATE VIEW jobqueue_schema_version AS SELECT 3 AS version, 3 AS compatible_version;
 
 -- The current time. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;

@@ -26,16 +26,17 @@ SET SESSION autocommit = 1, wait_timeout = %d;
 SELECT COUNT(*) FROM information_schema.processlist WHERE id = %lld;
 
 -- name: schema_version_set
-ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d';
+ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d compatible_version=%d';
 
 -- name: server_info
--- The last column is the schema version, or -1 for the marker that pre-release versions wrote.
+-- The last two columns are the rest of the table comment after each version's name. The driver
+-- reads the number at the start, and takes NULL and any other text as 0.
 SELECT @@max_allowed_packet, CONNECTION_ID(),
     CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)),
-    (SELECT IF(table_comment LIKE 'jobqueue schema version %', -1,
-        SUBSTRING_INDEX(table_comment, '=', -1))
-     FROM information_schema.tables
-     WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control');
+    SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1),
+    SUBSTRING_INDEX(MAX(table_comment), 'compatible_version=', -1)
+FROM information_schema.tables
+WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control';
 
 -- name: server_uptime
 SHOW GLOBAL STATUS LIKE 'Uptime';

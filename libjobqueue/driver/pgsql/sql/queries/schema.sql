@@ -4,16 +4,18 @@
 
 -- name: get_schema_state
 -- Reads only the catalog, so it also works if the schema does not exist. It can run under any
--- search path. Pre-release versions had one of the tables `meta` and `held`.
+-- search path. The versions are the defaults of the first two columns of schema_version.
 SELECT (
         SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid)::int FROM pg_catalog.pg_attrdef d
         WHERE d.adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
+            AND d.adnum OPERATOR(pg_catalog.=) 1::smallint
     ) AS version,
-    pg_catalog.to_regnamespace('{SCHEMA}') IS NOT NULL AS schema_exists,
-    pg_catalog.to_regclass('{SCHEMA}.jobqueue_jobs') IS NOT NULL AND (
-        pg_catalog.to_regclass('@.meta') IS NOT NULL
-        OR pg_catalog.to_regclass('{SCHEMA}.held') IS NOT NULL
-    ) AS has_pre_release_tables;
+    (
+        SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid)::int FROM pg_catalog.pg_attrdef d
+        WHERE d.adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
+            AND d.adnum OPERATOR(pg_catalog.=) 2::smallint
+    ) AS compatible_version,
+    pg_catalog.to_regnamespace('{SCHEMA}') IS NOT NULL AS schema_exists;
 
 -- name: begin_migration
 BEGIN ISOLATION LEVEL READ COMMITTED;

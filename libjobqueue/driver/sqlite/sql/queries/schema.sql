@@ -5,17 +5,14 @@
 -- fragment: has_object(name)
 EXISTS (SELECT 1 FROM sqlite_master WHERE type IN ('table', 'view') AND name = {name})
 
--- name: is_pre_release
--- Pre-release versions kept their version in jobqueue_schema or jobqueue_version.
-SELECT {has_object('jobqueue_schema')} OR (
-    {has_object('jobqueue_job')} AND {has_object('jobqueue_version')}
-    AND NOT {has_object('jobqueue_schema_version')});
-
 -- name: has_tables
 SELECT {has_object('jobqueue_job')};
 
 -- name: get_schema_version
-SELECT max(version, 0) FROM jobqueue_schema_version;
+SELECT max(version, 0), compatible_version FROM jobqueue_schema_version;
+
+-- name: get_compatible_version
+SELECT max(compatible_version, 0) FROM jobqueue_schema_version;
 
 -- name: get_schema_cookie
 -- SQLite increments this number whenever any table, index, view or trigger changes.

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Compares a store's schema version with this library's (see schema.h).
+ */
+#include "driver/schema.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "driver/common.h"
+#include "util/error.h"
+
+enum { CAUSE_MAX = 200 };
+
+static int refuse(const char *driver, const char *location, const char *cause)
+{
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, driver, 0, "%s%s%s: %s",
+                                  driver, location ? ": " : "", location ? location : "", cause);
+}
+
+int jobq__schema_classify(jobq__schema schema, const char *driver, const char *location)
+{
+    const int64_t needed = schema.compatible_version >= JOBQ__FIRST_SCHEMA_VERSION
+                               ? schema.compatible_version
+                               : schema.version;
+    char cause[CAUSE_MAX];
+
+    if (schema.version != 0 && schema.version < JOBQ__FIRST_SCHEMA_VERSION)
+        return refuse(driver, location,
+                      "the schema version was not written by a release of jobqueue (a pre-release "
+                      "version, or damage): restore a backup or use another store");
+    if (schema.version <= JOBQ__SCHEMA_VERSION)
+        return schema.version < JOBQ__SCHEMA_VERSION ? JOBQ__SCHEMA_OUTDATED : JOBQ__SCHEMA_CURRENT;
+    if (needed <= JOBQ__SCHEMA_VERSION)
+        return JOBQ__SCHEMA_NEWER;
+    snprintf(cause, sizeof(cause),
+             "schema version %" PRId64 " is newer than this library's %d and needs at least "
+             "%" PRId64 ": update the library",
+             schema.version, JOBQ__SCHEMA_VERSION, needed);
+    return refuse(driver, location, cause);
+}
+
+int jobq__schema_require(jobq__schema schema, const char *driver, const char *location)
+{
+    const int state = jobq__schema_classify(schema, driver, location);
+    char cause[CAUSE_MAX];
+
+    if (state != JOBQ__SCHEMA_OUTDATED)
+        return state;
+    snprintf(cause, sizeof(cause),
+             "schema version %" PRId64 ", this library needs %d (run `jobqueue migrate`, or set "
+             "migrate=true)",
+             schema.version, JOBQ__SCHEMA_VERSION);
+    return refuse(driver, location, cause);
+}
+
+int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose_params *report)
+{
+    const int state = jobq__schema_require(schema, driver, NULL);
+    const char *advice = schema.version > JOBQ__SCHEMA_VERSION
+                             ? "update the library"
+                             : "run `jobqueue migrate` as a user who can change the schema";
+    int rc;
+
+    if (state == JOBQ__SCHEMA_CURRENT)
+        return 1;
+    if (state == JOBQ__SCHEMA_NEWER)
+        return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "schema",
+                                 "use the newer library to check or repair the schema",
+                                 "schema version %" PRId64
+                                 " is newer than this library's %d, and compatible with it",
+                                 schema.version, JOBQ__SCHEMA_VERSION);
+    rc = jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "schema", advice, "%s",
+                           jobq_error_message(jobq_error_last()));
+    if (rc == 0)
+        jobq__error_clear();
+    return rc;
+}
