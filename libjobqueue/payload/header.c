@@ -190,12 +190,12 @@ int jobq__header_write(jobq__buf *out, const jobq__header *h)
     const unsigned present = present_fields(h) | retention;
     const size_t start = out->n;
     msgpack_packer packer;
-    size_t count = 0;
+    size_t count = h->unknown_count;
 
-    if (present == 0 && h->format == JOBQ_FORMAT_MSGPACK)
+    if (present == 0 && count == 0 && h->format == JOBQ_FORMAT_MSGPACK)
         return 0;
     jobq__buf_add(out, prefix, sizeof(prefix));
-    if (present) {
+    if (present || count) {
         msgpack_packer_init(&packer, out, append);
         for (int f = 0; f < F_COUNT; f++)
             count += present >> f & 1;
@@ -205,6 +205,8 @@ int jobq__header_write(jobq__buf *out, const jobq__header *h)
         for (int f = 0; f < F_COUNT; f++)
             if ((present & ~retention) >> f & 1)
                 put_field(&packer, h, (field)f);
+        if (h->unknown_count > 0)
+            jobq__buf_add(out, h->unknown.p, h->unknown.n);
     }
     if (!out->failed)
         return 0;
@@ -219,6 +221,7 @@ typedef struct {
     jobq_slice map; /* the bytes after the version and format */
     jobq__arena *arena;
     jobq__header h;
+    char *unknown; /* the memory of h.unknown */
 } header_reader;
 
 static int malformed(const char *message)
@@ -450,8 +453,22 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
     }
 }
 
+/* Keeps the entry that begins at offset `start` of the map and has just been read. */
+static int keep_unknown(header_reader *in, size_t start)
+{
+    const size_t n = in->reader.at - start;
+
+    if (!in->unknown && (in->unknown = jobq__arena_alloc(in->arena, in->map.n - start)) == NULL)
+        return jobq__error_nomem();
+    memcpy(in->unknown + in->h.unknown.n, (const char *)in->map.p + start, n);
+    in->h.unknown = (jobq_slice){in->unknown, in->h.unknown.n + n};
+    in->h.unknown_count++;
+    return 0;
+}
+
 static int read_entry(header_reader *in)
 {
+    const size_t start = in->reader.at;
     jobq_token t;
     field f;
     int rc = next_token(in, &t);
@@ -460,7 +477,8 @@ static int read_entry(header_reader *in)
         return rc;
     f = find_field(&t);
     rc = next_token(in, &t);
-    return rc < 0 ? rc : read_field(in, f, &t);
+    rc = rc < 0 ? rc : read_field(in, f, &t);
+    return rc < 0 || f != F_COUNT ? rc : keep_unknown(in, start);
 }
 
 static int read_map(header_reader *in)
@@ -519,6 +537,7 @@ int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
     if (rc > 0) {
         in.map = (jobq_slice){p + PREFIX_SIZE, bytes.n - PREFIX_SIZE};
         in.arena = arena;
+        in.unknown = NULL;
         jobq__reader_init(&in.reader);
         rc = read_map(&in);
         jobq__reader_fini(&in.reader);

@@ -7,8 +7,8 @@
  *   byte 1  body format: 'm' for MessagePack, 'j' for JSON
  *   rest    optional MessagePack map with options and context
  *
- * An empty header means version 1, MessagePack and no options. Headers are never re-encoded, so
- * unknown keys are preserved.
+ * An empty header means version 1, MessagePack and no options. Unknown keys are ignored, and are
+ * kept when a header is encoded again.
  */
 #ifndef JOBQ_PAYLOAD_HEADER_H
 #define JOBQ_PAYLOAD_HEADER_H
@@ -45,7 +45,9 @@ typedef struct {
     const jobq__pair *context;
     size_t context_count;
     jobq__flow_link flow;
-    jobq_slice tags; /* separated by commas, and NUL-terminated when decoded; absent if none */
+    jobq_slice tags;    /* separated by commas, and NUL-terminated when decoded; absent if none */
+    jobq_slice unknown; /* the encoded entries of a later version */
+    size_t unknown_count;
 } jobq__header;
 
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */

@@ -309,7 +309,7 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
         memcpy(&number, (const char *)summary + offset, sizeof(number));
         jobq__encode_int(value, number);
     }
-    jobq__txn_put(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
+    jobq__txn_update(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
 }
 
 void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue)

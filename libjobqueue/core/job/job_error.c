@@ -200,28 +200,31 @@ static bool read_seventh_value(jobq_reader *r, jobq__arena *arena, jobq__history
     if (token.kind == JOBQ_STR)
         entry->trace = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
     entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
-    return token.kind == JOBQ_BOOL || entry->trace.p;
+    return token.kind != JOBQ_STR || entry->trace.p;
 }
 
-/* Reads a list of exactly `int_count` integers and `string_count` strings or nils. If `entry` is
- * not NULL, the seventh value of a history entry may follow. */
+/* Reads a list of `int_count` integers and `string_count` strings or nils. If `entry` is not NULL,
+ * the seventh value of a history entry may follow. Further values belong to a later version. */
 static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
                       size_t int_count, jobq_slice *strings, size_t string_count,
                       jobq__history_entry *entry)
 {
     jobq_token token;
     bool has_seventh;
+    int rc;
 
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
     if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST)
         return false;
-    has_seventh = entry && token.as.count == int_count + string_count + 1;
-    if (token.as.count != int_count + string_count + has_seventh ||
-        !read_ints(r, ints, int_count) || !read_strings(r, arena, strings, string_count))
+    has_seventh = entry && token.as.count > int_count + string_count;
+    if (token.as.count < int_count + string_count || !read_ints(r, ints, int_count) ||
+        !read_strings(r, arena, strings, string_count))
         return false;
     if (has_seventh && !read_seventh_value(r, arena, entry))
         return false;
-    return jobq_reader_next(r, &token) == 0;
+    while ((rc = jobq_reader_next(r, &token)) == 1)
+        continue;
+    return rc == 0;
 }
 
 static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, size_t int_count,

@@ -9,6 +9,7 @@
  *
  * An entry's message is limited to 1 KiB. It may have a seventh value: either true, which means
  * that other jobs were running in the process that crashed, or a stack trace of at most 2 KiB.
+ * Values that a later version appends to either list are ignored.
  */
 #ifndef JOBQ_CORE_JOB_JOB_ERROR_H
 #define JOBQ_CORE_JOB_JOB_ERROR_H

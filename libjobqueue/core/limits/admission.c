@@ -179,7 +179,7 @@ static jobq_slice group_of_input(const jobq__input *input)
                    : jobq__slice(NULL, 0);
     if (entry.kind != JOBQ_JOURNAL_MESSAGE)
         return entry.group;
-    entry.data.n -= JOBQ__SEAL_SIZE;
+    entry.data.n = jobq__record_open(entry.data).n;
     return announced_group(&entry);
 }
 

@@ -71,7 +71,7 @@ void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *r
         return;
     }
     encode_rule(jobq__txn_encoder(txn), rule);
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
 jobq_slice jobq__shared_rules_key(jobq__txn *txn)
@@ -117,7 +117,7 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
         jobq__encode_bytes(value, rules->prefixes[i].prefix);
         encode_rule(value, &rules->prefixes[i].rule);
     }
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
 static void override_options(jobq__rule *rule, const jobq__rule *specific)

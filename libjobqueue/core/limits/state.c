@@ -51,7 +51,7 @@ static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
     jobq__encode_bytes(value, queue->scan_from);
     jobq__buf_addc(value, (char)queue->may_lack_keys);
     jobq__usage_encode(value, &queue->usage);
-    jobq__txn_put(txn, queue_key(txn), jobq__txn_sealed(txn));
+    jobq__txn_update(txn, queue_key(txn), jobq__txn_sealed(txn));
 }
 
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
@@ -165,7 +165,7 @@ static void put_group(jobq__txn *txn, jobq_slice key, const jobq__group_state *g
     jobq__encode_int(value, group->turn);
     jobq__encode_int(value, group->runnable_turn);
     jobq__usage_encode(value, &group->usage);
-    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
 }
 
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)

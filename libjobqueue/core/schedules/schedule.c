@@ -170,7 +170,7 @@ void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)
     if (clock.latest_ms < txn->now_ms)
         jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, clock.cursor});
     jobq__schedule_encode(jobq__txn_encoder(txn), schedule);
-    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    jobq__txn_update(txn, key, jobq__txn_encoded(txn));
 }
 
 void jobq__schedule_limit_next(jobq__txn *txn, jobq__schedule *schedule)

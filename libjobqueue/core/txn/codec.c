@@ -8,7 +8,7 @@
 
 #include "util/hash.h"
 
-enum { INT_SIZE = 8, ABSENT_LENGTH = -1 };
+enum { INT_SIZE = 8, ABSENT_LENGTH = -1, HAS_EXTENSION = 0x80 };
 
 void jobq__encode_int(jobq__buf *out, int64_t value)
 {
@@ -128,22 +128,75 @@ static int64_t checksum_of(const void *p, size_t n)
     return (int64_t)jobq__hash64(JOBQ__HASH64_START, p, n);
 }
 
-void jobq__record_seal(jobq__buf *out, size_t start)
+static void add_seal(jobq__buf *out, size_t start, uint8_t version)
 {
-    jobq__buf_addc(out, JOBQ__RECORD_VERSION);
+    jobq__buf_addc(out, (char)version);
     if (!out->failed)
         jobq__encode_int(out, checksum_of(out->p + start, out->n - start));
 }
 
+void jobq__record_seal(jobq__buf *out, size_t start)
+{
+    add_seal(out, start, JOBQ__RECORD_VERSION);
+}
+
+void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension)
+{
+    if (out->failed)
+        return;
+    out->n -= JOBQ__SEAL_SIZE;
+    jobq__buf_add(out, extension.p, extension.n);
+    jobq__encode_int(out, (int64_t)extension.n);
+    add_seal(out, start, JOBQ__RECORD_VERSION | HAS_EXTENSION);
+}
+
+/* Returns false if the record is absent or its seal is wrong. */
+static bool split_record(jobq_slice stored, jobq_slice *fields_out, jobq_slice *extension_out)
+{
+    const char *p = stored.p;
+    jobq__decoder in = jobq__decoder_of(stored);
+    size_t n, length;
+    uint8_t version;
+
+    if (stored.n < JOBQ__SEAL_SIZE || !consume(&in, n = stored.n - JOBQ__SEAL_SIZE))
+        return false;
+    version = jobq__decode_byte(&in);
+    if ((version & ~HAS_EXTENSION) != JOBQ__RECORD_VERSION ||
+        jobq__decode_int(&in) != checksum_of(p, stored.n - INT_SIZE))
+        return false;
+    *fields_out = jobq__slice(p, n);
+    *extension_out = jobq__slice(NULL, 0);
+    if (!(version & HAS_EXTENSION))
+        return true;
+    if (n < INT_SIZE)
+        return false;
+    n -= INT_SIZE;
+    in = jobq__decoder_of(jobq__slice(p + n, INT_SIZE));
+    length = (size_t)jobq__decode_int_in(&in, 0, (int64_t)n);
+    fields_out->n = n - length;
+    *extension_out = jobq__slice(p + n - length, length);
+    return !in.failed;
+}
+
+jobq_slice jobq__record_extension(jobq_slice stored)
+{
+    const unsigned char *p = stored.p;
+    jobq_slice fields, extension;
+
+    /* The first test saves the checksum for records without an extension. */
+    if (stored.n < JOBQ__SEAL_SIZE || !(p[stored.n - JOBQ__SEAL_SIZE] & HAS_EXTENSION) ||
+        !split_record(stored, &fields, &extension))
+        return jobq__slice(NULL, 0);
+    return extension;
+}
+
 jobq__decoder jobq__record_open(jobq_slice stored)
 {
-    jobq__decoder in = jobq__decoder_of(stored);
+    jobq_slice fields, extension;
 
-    if (stored.n < JOBQ__SEAL_SIZE || !consume(&in, stored.n - JOBQ__SEAL_SIZE) ||
-        jobq__decode_byte(&in) != JOBQ__RECORD_VERSION ||
-        jobq__decode_int(&in) != checksum_of(stored.p, stored.n - INT_SIZE))
+    if (!split_record(stored, &fields, &extension))
         return (jobq__decoder){.failed = true, .is_absent = !stored.p};
-    return jobq__decoder_of(jobq__slice(stored.p, stored.n - JOBQ__SEAL_SIZE));
+    return jobq__decoder_of(fields);
 }
 
 jobq__record_state jobq__record_close(const jobq__decoder *in)

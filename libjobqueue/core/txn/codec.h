@@ -6,6 +6,9 @@
  *
  * A record is a value or message that ends with a seal: the format version (one byte) and a
  * checksum of everything before the checksum.
+ *
+ * A later version can add fields to any record in an extension, which this version skips. The
+ * extension and its length then precede the seal, and the version byte has its top bit set.
  */
 #ifndef JOBQ_CORE_TXN_CODEC_H
 #define JOBQ_CORE_TXN_CODEC_H
@@ -44,7 +47,7 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* Increment the version whenever the format of any record changes. */
+/* Another version makes every record unreadable for older libraries. Prefer an extension. */
 enum { JOBQ__RECORD_VERSION = 1, JOBQ__SEAL_SIZE = 9 };
 /* The bound of stored times and counts. Sums of a few of them cannot overflow. */
 #define JOBQ__RECORD_NUMBER_MAX (INT64_C(1) << 52)
@@ -59,6 +62,10 @@ typedef enum {
 
 /* Makes a record of the bytes from offset `start` on. See also jobq__txn_sealed. */
 void jobq__record_seal(jobq__buf *out, size_t start);
+/* Adds an extension to the record that starts at offset `start`, which must not have one yet. */
+void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension);
+/* Returns an absent slice if the record has no extension, or is absent or unreadable. */
+jobq_slice jobq__record_extension(jobq_slice stored);
 /* Returns a decoder for the record's fields. It has failed already if the record is absent or its
  * seal is wrong. */
 jobq__decoder jobq__record_open(jobq_slice stored);

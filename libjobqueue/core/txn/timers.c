@@ -21,7 +21,8 @@ static jobq_slice timer_key(jobq__txn *txn, jobq__timer timer)
 
 bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
 {
-    unsigned char record[JOBQ_KV_MAX_KEY + JOBQ__SEAL_SIZE];
+    enum { VALUE_MAX = 256 }; /* the seal, and the extension of a later version */
+    unsigned char record[JOBQ_KV_MAX_KEY + VALUE_MAX];
     jobq__decoder in = jobq__decoder_of(stored.key);
 
     jobq__decode_byte(&in); /* JOBQ__KEY_TIMER */
@@ -29,11 +30,11 @@ bool jobq__timer_decode(jobq_kv stored, jobq__timer *timer_out)
     timer_out->owner = (jobq__owner)jobq__decode_byte(&in);
     timer_out->subject = jobq__decode_rest(&in);
     if (!jobq__owner_is_known(timer_out->owner) || stored.key.n > JOBQ_KV_MAX_KEY ||
-        stored.value.n != JOBQ__SEAL_SIZE)
+        stored.value.n < JOBQ__SEAL_SIZE || stored.value.n > VALUE_MAX)
         return false;
     memcpy(record, stored.key.p, stored.key.n);
-    memcpy(record + stored.key.n, stored.value.p, JOBQ__SEAL_SIZE);
-    return !jobq__record_open(jobq__slice(record, stored.key.n + JOBQ__SEAL_SIZE)).failed;
+    memcpy(record + stored.key.n, stored.value.p, stored.value.n);
+    return jobq__record_open(jobq__slice(record, stored.key.n + stored.value.n)).n == stored.key.n;
 }
 
 void jobq__txn_wake_by(jobq__txn *txn, int64_t at_ms)
@@ -48,7 +49,7 @@ void jobq__timer_set(jobq__txn *txn, jobq__timer timer)
     const jobq_slice record = jobq__txn_sealed(txn); /* the encoder still has the key */
 
     if (!txn->error)
-        jobq__txn_put(txn, key, jobq__slice((const char *)record.p + key.n, JOBQ__SEAL_SIZE));
+        jobq__txn_put(txn, key, jobq__slice((const char *)record.p + key.n, record.n - key.n));
     jobq__txn_wake_by(txn, timer.at_ms);
 }
 

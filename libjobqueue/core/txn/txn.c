@@ -383,6 +383,22 @@ void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value)
     txn->bytes += value.n;
 }
 
+void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record)
+{
+    const item *found = cache_item(txn, key);
+    const jobq_slice extension =
+        found && found->is_known ? jobq__record_extension(found->kv.value) : jobq__slice(NULL, 0);
+
+    if (extension.p && record.p && !jobq__record_extension(record).p) {
+        jobq__buf *out = jobq__txn_encoder(txn);
+
+        jobq__buf_add(out, record.p, record.n);
+        jobq__record_extend(out, /* start */ 0, extension);
+        record = jobq__txn_encoded(txn);
+    }
+    jobq__txn_put(txn, key, record);
+}
+
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key)
 {
     jobq__txn_put(txn, key, jobq__slice(NULL, 0));

@@ -130,6 +130,8 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
 /* These functions borrow their slices until the commit, so pass slices that the transaction owns or
  * that outlive it. */
 void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
+/* Puts a changed record, and keeps the extension (codec.h) of the one that was read. */
+void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
 void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */

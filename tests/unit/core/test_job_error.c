@@ -64,6 +64,21 @@ static void errors_and_history_round_trip(void **state)
     jobq__arena_free(&arena);
 }
 
+static void values_of_a_later_version_are_ignored(void **state)
+{
+    jobq__arena arena = {0};
+    jobq__history_entry entry;
+    jobq__job_error error;
+
+    (void)state;
+    assert_true(jobq__job_error_read(slice_of("\x95\xa1X\xa1m\xc0\xc0\x91\x07"), &arena, &error));
+    assert_string_equal(error.message.p, "m");
+    assert_true(jobq__history_entry_read(slice_of("\x98\x01\x02\xa1w\xa1o\xc0\xa1m\xc0\x91\x07"),
+                                         &arena, &entry));
+    assert_string_equal(entry.message.p, "m");
+    jobq__arena_free(&arena);
+}
+
 /* Covers case B037: when a lease expires, the driver builds the job's history entry from a fixed
  * head, the worker id and a fixed tail. The result must be a valid entry. */
 static void lease_lost_entry_is_readable(void **state)
@@ -201,6 +216,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lease_lost_entry_is_readable),
         cmocka_unit_test(errors_and_history_round_trip),
+        cmocka_unit_test(values_of_a_later_version_are_ignored),
         cmocka_unit_test(truncates_huge_strings),
         cmocka_unit_test(escapes_unprintable_bytes),
         cmocka_unit_test(sanitizes_within_every_size_limit),

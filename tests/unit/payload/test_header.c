@@ -143,6 +143,24 @@ static void test_accepts_unknown_keys(void **state)
     assert_int_equal(h.format, JOBQ_FORMAT_MSGPACK);
 }
 
+/* The header of a scheduled job or of a flow's callback is encoded again with more context. */
+static void test_unknown_keys_are_kept_when_encoding_again(void **state)
+{
+    static const char stored[] = "\1m\x83\xa3new\x92\x80\x01\xa1t\x06\xa1z\xc3",
+                      expected[] = "\1m\x83\xa1t\x06\xa3new\x92\x80\x01\xa1z\xc3";
+    jobq__arena memory = {0};
+    jobq__buf out = {0};
+    jobq__header h;
+
+    (void)state;
+    assert_ok(jobq__header_read((jobq_slice){stored, sizeof(stored) - 1}, &memory, &h));
+    assert_ok(jobq__header_write(&out, &h));
+    assert_int_equal(out.n, sizeof(expected) - 1);
+    assert_memory_equal(out.p, expected, out.n);
+    jobq__buf_free(&out);
+    jobq__arena_free(&memory);
+}
+
 static const struct {
     const char *bytes;
     size_t n;
@@ -237,6 +255,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_accepts_unknown_keys),
+        cmocka_unit_test(test_unknown_keys_are_kept_when_encoding_again),
         cmocka_unit_test(test_rejects_malformed_headers),
         cmocka_unit_test(test_newer_version),
     };

@@ -16,10 +16,12 @@ LEFT JOIN jobqueue_pause p ON p.until = 0 OR p.until > :now
 ORDER BY p.queue;
 
 -- name: increment_control_version
-INSERT INTO jobqueue_control VALUES ('version', 1) ON CONFLICT DO UPDATE SET value = value + 1;
+INSERT INTO jobqueue_control (name, value) VALUES ('version', 1)
+ON CONFLICT DO UPDATE SET value = value + 1;
 
 -- name: increment_generation
-INSERT INTO jobqueue_control VALUES ('generation', 1) ON CONFLICT DO UPDATE SET value = value + 1;
+INSERT INTO jobqueue_control (name, value) VALUES ('generation', 1)
+ON CONFLICT DO UPDATE SET value = value + 1;
 
 -- name: pause
 -- params: queue_name, until
