@@ -66,8 +66,10 @@ $(EMBEDDED_ASSETS): libjobqueue/embed-assets.sh libjobqueue/server/openapi.json 
 lib_LTLIBRARIES = libjobqueue.la
 libjobqueue_la_SOURCES =
 libjobqueue_la_LIBADD = libjobqueue-core.la
-libjobqueue_la_LDFLAGS = $(AM_LDFLAGS) -version-info 0:0:0 -no-undefined \
-    -Wl,--version-script=$(srcdir)/libjobqueue/libjobqueue.sym
+libjobqueue_la_LDFLAGS = $(AM_LDFLAGS) -version-info 0:0:0 -no-undefined
+if HAVE_VERSION_SCRIPT
+libjobqueue_la_LDFLAGS += -Wl,--version-script=$(srcdir)/libjobqueue/libjobqueue.sym
+endif
 EXTRA_libjobqueue_la_DEPENDENCIES = libjobqueue/libjobqueue.sym
 
 jobqueuedir = $(includedir)/jobqueue

@@ -83,6 +83,9 @@ PKG_CHECK_MODULES([CMOCKA], [cmocka], [have_cmocka=yes], [have_cmocka=no])
 AM_CONDITIONAL([HAVE_CMOCKA], [test "$have_cmocka" = yes])
 AM_CONDITIONAL([CROSS_COMPILING], [test "x$cross_compiling" = xyes])
 
+# Apple's linker has no version scripts.
+AM_CONDITIONAL([HAVE_VERSION_SCRIPT], [test "x$host_vendor" != xapple])
+
 AC_SEARCH_LIBS([pow], [m])
 
 # The server loads libevent at run time, so only its headers are needed here.

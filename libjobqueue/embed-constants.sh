@@ -34,7 +34,8 @@ function calculate(left, operator, right,    result) {
     if (left !~ /[0-9]$/ || right !~ /[0-9]$/ || operator !~ /^[+*]$/)
         return ""
     result = operator == "+" ? left + right : left * right
-    return result > -2 ^ 31 && result < 2 ^ 31 ? result "" : ""
+    # The bounds are 2 to the power of 31. Some builds of BusyBox awk cannot compute powers.
+    return result > -2147483648 && result < 2147483648 ? result "" : ""
 }
 
 function define(name, result) {
