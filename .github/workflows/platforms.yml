@@ -1,0 +1,118 @@
+# Weekly: builds the images of examples/docker, and builds jobqueue on macOS. Each build must finish a job.
+name: Platforms
+
+on:
+  schedule:
+    - cron: "47 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  package:
+    name: Build the release files
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container: debian:12
+    steps:
+      - name: Install git, which the checkout and the packaging need
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends git ca-certificates
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+      - run: ./dev package
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist
+          path: dist/
+
+  image:
+    name: ${{ matrix.language }} on ${{ matrix.system }}
+    needs: package
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        language: [php, python]
+        system: [debian, alpine]
+        include:
+          - {language: php, release: dist/jobqueue-*.tgz, command: php artisan}
+          - {language: python, release: dist/python/libjobqueue-*.tar.gz, command: jobqueue}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: dist
+      - name: Build the image with the example application
+        run: |
+          cp ${{ matrix.release }} examples/${{ matrix.language }}/
+          docker build -f examples/docker/${{ matrix.language }}-${{ matrix.system }}.Dockerfile -t worker examples/${{ matrix.language }}
+      - name: Check the drivers, finish a job as a non-root user, and stop
+        run: |
+          docker run --detach --name worker --env JOBQUEUE_DSN=sqlite:/tmp/queue.db worker
+          jobqueue() { docker exec worker ${{ matrix.command }} "$@"; }
+          test "$(docker exec worker id -u)" != 0
+          for driver in sqlite redis postgresql mysql; do jobqueue version | grep "$driver"; done
+          id=$(jobqueue push thumbnail.make '{"file": "cat.jpg", "width": 320}' --track)
+          jobqueue wait "$id" --timeout=30
+          docker stop worker
+          test "$(docker wait worker)" = 0
+      - if: always()
+        run: docker logs worker
+
+  macos:
+    name: ${{ matrix.part }} on macOS
+    needs: package
+    runs-on: macos-15
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [c, php, python]
+    env:
+      JOBQUEUE_DSN: sqlite:/tmp/queue.db
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: dist
+      - name: Install the libraries
+        run: |
+          brew install pkgconf msgpack sqlite hiredis openssl@3 libpq mariadb-connector-c libevent
+          # Homebrew does not link all of these into its prefix, and the compiler does not search that prefix.
+          opt=$(brew --prefix)/opt
+          {
+            echo "PKG_CONFIG_PATH=$opt/sqlite/lib/pkgconfig:$opt/libpq/lib/pkgconfig:$opt/mariadb-connector-c/lib/pkgconfig"
+            echo "CPATH=$(brew --prefix)/include"
+          } >>"$GITHUB_ENV"
+      - if: matrix.part == 'c'
+        run: |
+          mkdir build && cd build
+          tar xf ../dist/libjobqueue-*.tar.gz --strip-components=1
+          ./configure --with-redis --with-pgsql --with-mysql
+          make -j3
+          id=$(./jobqueue push mail.send '{"to": "ada@example.com"}' --track)
+          ./jobqueue work --exec=../examples/deploy/handle-job --stop-when-empty
+          ./jobqueue wait "$id" --timeout=5
+      - if: matrix.part == 'php'
+        run: |
+          brew install php
+          MAKEFLAGS=-j3 pecl install dist/jobqueue-*.tgz </dev/null
+          cd examples/php
+          id=$(php artisan push thumbnail.make '{"file": "cat.jpg", "width": 320}' --track)
+          php artisan work --processes=2 --stop-when-empty
+          php artisan wait "$id" --timeout=5
+      - if: matrix.part == 'python'
+        run: |
+          python3 -m venv "$RUNNER_TEMP/venv"
+          export PATH="$RUNNER_TEMP/venv/bin:$PATH"
+          JOBQUEUE_WITH="redis pgsql mysql" pip install dist/python/libjobqueue-*.tar.gz
+          cd examples/python
+          id=$(jobqueue push thumbnail.make '{"file": "cat.jpg", "width": 320}' --track)
+          python -m jobqueue work --app=shop.jobs:worker --processes=2 --stop-when-empty
+          jobqueue wait "$id" --timeout=5
