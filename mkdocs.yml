@@ -47,6 +47,7 @@ nav:
       - C in two minutes: getting-started/c.md
       - Concepts: getting-started/concepts.md
       - Guarantees: getting-started/guarantees.md
+      - Known limitations: limitations.md
       - Switching from Horizon: getting-started/from-horizon.md
       - Coming from another queue: getting-started/coming-from.md
       - Switching from Celery: getting-started/from-celery.md

@@ -91,7 +91,7 @@ check_readme() {
     block() { sed -n "/^\`\`\`$1\\b/,/^\`\`\`\$/p" "$tree/README.md" | sed '/^```$/q' | sed '/^```/d'; }
     block text >expected
     for language in php python; do
-        block $language >first.$language
+        block "$language file=first" >first.$language
         "$(command -v $language || command -v ${language}3)" first.$language >actual
         fails grep -vFxf actual expected
         rm -f first.db*
