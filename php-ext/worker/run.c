@@ -281,21 +281,36 @@ static void run_child(php_jobq_worker *worker)
 
 /* PHP's exit() is caught by the protected call. The C function exit() is called only by an
  * extension or by Zend when the system is out of memory, so it is reported as a crash. */
-static void handle_native_exit(int status, void *user_data)
+static void report_native_exit(const char *argument, int status)
 {
     const php_jobq_attempt *a = JQG(attempt);
     char message[160];
-    (void)user_data;
     if (!a || a->settled) {
         return;
     }
     int n = snprintf(
         message, sizeof(message),
-        "PHP or an extension ended the process with exit(%d); the system may be out of memory",
-        status);
+        "PHP or an extension ended the process with exit(%s); the system may be out of memory",
+        argument);
     jobq_worker_fatal(a->worker->worker, message, (size_t)n);
     _exit(status);
 }
+
+/* Only glibc passes the status to an exit handler. */
+#ifdef __GLIBC__
+static void handle_native_exit(int status, void *user_data)
+{
+    char argument[16];
+    (void)user_data;
+    snprintf(argument, sizeof(argument), "%d", status);
+    report_native_exit(argument, status);
+}
+#else
+static void handle_native_exit(void)
+{
+    report_native_exit("", EXIT_FAILURE);
+}
+#endif
 
 /* Also catches fatal errors outside user code, such as running out of memory while building an
  * event. A child must not run PHP's normal shutdown, which would release the master's resources. */
@@ -303,7 +318,12 @@ static ZEND_COLD void child_main(php_jobq_worker *worker)
 {
     zend_execute_data *frame = EG(current_execute_data);
     worker->child = true;
-    on_exit(handle_native_exit, NULL); /* runs before the exit handlers inherited from the master */
+    /* This handler runs before those inherited from the master. */
+#ifdef __GLIBC__
+    on_exit(handle_native_exit, NULL);
+#else
+    atexit(handle_native_exit);
+#endif
     php_jobq_end_output();
     zend_try
     {

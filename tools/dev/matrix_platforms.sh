@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # ./dev matrix posix: the worker's tests on SQLite, with the fallback for systems other than Linux (JOBQ_FORCE_POSIX).
-# ./dev matrix musl: the same tests with the Linux system calls, linked statically with musl.
+# ./dev matrix musl: the same tests with the Linux system calls, linked statically with musl. It also checks that
+# the PHP extension compiles with musl's headers.
 # ./dev matrix cross: compiles the library and the program for other systems with `zig cc`, without linking or running
 # them. micromamba installs zig into build/zig, unless JOBQUEUE_ZIG names the program.
 # The compiler is called directly, because configure needs the target's client libraries.
@@ -99,11 +100,18 @@ musl_link() {
         -Wl,--defsym=fcntl64=fcntl,--defsym=__memcpy_chk=memcpy,--defsym=__memset_chk=memset
 }
 
+musl_check_php_extension() {
+    # shellcheck disable=SC2014,SC2046 # a list of options, the same for all files
+    find "$ROOT/php-ext" -name '*.c' -exec musl-gcc -fsyntax-only -std=gnu11 -D_GNU_SOURCE \
+        -Werror=implicit-function-declaration $(php-config --includes) -I"$ROOT/php-ext" -I"$ROOT/libjobqueue/include" {} +
+}
+
 matrix_musl() {
     need_packages test musl
     [ -e "$BUILD/musl/libraries.a" ] ||
         step "building cmocka and msgpack-c for musl" "$BUILD/logs/musl-libraries.log" musl_prepare "$BUILD/musl"
-    platform_test musl musl-gcc -isystem "$BUILD/musl/include"
+    platform_test musl musl-gcc -isystem "$BUILD/musl/include" &&
+        matrix_step "musl: the PHP extension compiles" "$BUILD/logs/matrix-musl.log" musl_check_php_extension
 }
 
 # cross_compile ZIG TARGET
