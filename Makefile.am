@@ -4,7 +4,7 @@ include sources.am
 
 ACLOCAL_AMFLAGS = -I m4
 AM_CFLAGS = -std=c11 $(JOBQ_CFLAGS)
-AM_CPPFLAGS = -D_GNU_SOURCE $(JOBQ_CPPFLAGS) \
+AM_CPPFLAGS = -D_GNU_SOURCE \
     -DJOBQ_WITH_SQLITE=$(JOBQ_WITH_SQLITE) -DJOBQ_WITH_REDIS=$(JOBQ_WITH_REDIS) \
     -DJOBQ_WITH_PGSQL=$(JOBQ_WITH_PGSQL) -DJOBQ_WITH_MYSQL=$(JOBQ_WITH_MYSQL) \
     "-DJOBQ_LEFT_OUT=($(JOBQ_LEFT_OUT))" \
@@ -79,7 +79,7 @@ jobqueuesys_HEADERS = $(PUBLIC_SYS_H)
 pkgconfig_DATA = libjobqueue.pc
 
 # The program and the examples see only the public headers.
-USER_CPPFLAGS = -D_GNU_SOURCE $(JOBQ_CPPFLAGS) -I$(srcdir)/libjobqueue/include
+USER_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/libjobqueue/include
 
 # ---- program -----------------------------------------------------------------------------------
 bin_PROGRAMS = jobqueue
@@ -170,7 +170,8 @@ DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
     MANIFEST.in pyproject.toml setup.py \
     libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA) \
-    libjobqueue/embed-constants.sh libjobqueue/embed-assets.sh libjobqueue/server/openapi.json
+    libjobqueue/embed-constants.sh libjobqueue/embed-assets.sh libjobqueue/hardening-flags.sh \
+    libjobqueue/server/openapi.json
 
 # Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:

@@ -102,15 +102,11 @@ AS_IF([test "x$enable_asan" = xyes],
 AS_IF([test "x$enable_tsan" = xyes], [JOBQ_SANITIZE="-fsanitize=thread"])
 AS_IF([test -n "$JOBQ_SANITIZE"],
     [JOBQ_CFLAGS="$JOBQ_CFLAGS $JOBQ_SANITIZE -fno-omit-frame-pointer"],
-    # _FORTIFY_SOURCE conflicts with the sanitizers.
-    [JOBQ_CPPFLAGS="-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2"
-     AS_CASE([" $CFLAGS "], [*" -O0 "*], [JOBQ_CPPFLAGS=""])
-     AX_APPEND_COMPILE_FLAGS([-fstack-protector-strong -fstack-clash-protection -fcf-protection],
-         [JOBQ_CFLAGS], [-Werror])
-     AX_APPEND_LINK_FLAGS([-Wl,-z,relro -Wl,-z,now], [JOBQ_LDFLAGS])])
+    [jobq_hardening="$SHELL $srcdir/libjobqueue/hardening-flags.sh"
+     JOBQ_CFLAGS="$JOBQ_CFLAGS `$jobq_hardening compile $CC $CPPFLAGS $CFLAGS`"
+     JOBQ_LDFLAGS=`$jobq_hardening link $CC $CFLAGS $LDFLAGS`])
 
 AC_SUBST([JOBQ_CFLAGS])
-AC_SUBST([JOBQ_CPPFLAGS])
 AC_SUBST([JOBQ_LDFLAGS])
 AC_SUBST([JOBQ_SANITIZE])
 AC_SUBST([JOBQ_DRIVERS])

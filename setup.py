@@ -9,6 +9,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 import sysconfig
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -92,6 +93,11 @@ def check_tools(compiler: list[str]) -> None:
         )
 
 
+def hardening_flags(stage: str, compiler: list[str]) -> list[str]:
+    command = ["sh", str(LIBRARY / "hardening-flags.sh"), stage, *compiler]
+    return subprocess.check_output(command, text=True).split()
+
+
 def build_dashboard() -> None:
     """Builds the dashboard's pages in a clone. The source distribution already contains them.
 
@@ -110,6 +116,8 @@ class BuildExtension(build_ext):
 
     def build_extension(self, ext: Extension) -> None:
         check_tools(shlex.split(os.environ.get("CC", "")) or self.compiler.compiler_so)
+        ext.extra_compile_args += hardening_flags("compile", self.compiler.compiler_so)
+        ext.extra_link_args += hardening_flags("link", self.compiler.linker_so)
         if os.environ.get("JOBQUEUE_LIBDIR"):
             ext.include_dirs.append(os.environ["JOBQUEUE_INCDIR"])
             ext.library_dirs.append(os.environ["JOBQUEUE_LIBDIR"])
@@ -205,7 +213,8 @@ setup(
                 "-Wno-missing-field-initializers",
                 "-Wno-cast-function-type",
             ],
-            extra_link_args=["-Wl,-Bsymbolic"],
+            # Apple's linker rejects the option, and binds symbols in that way by default.
+            extra_link_args=[] if sys.platform == "darwin" else ["-Wl,-Bsymbolic"],
             py_limited_api=True,
         )
     ],

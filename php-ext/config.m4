@@ -174,6 +174,12 @@ if test "$PHP_JOBQUEUE" != "no"; then
     jobqueue_cflags="$jobqueue_cflags -D_GNU_SOURCE -DJOBQ_WITH_SQLITE=1"
   fi
 
+  jobqueue_hardening=PHP_EXT_SRCDIR()/libjobqueue/hardening-flags.sh
+  test -f "$jobqueue_hardening" || jobqueue_hardening=PHP_EXT_SRCDIR()/../libjobqueue/hardening-flags.sh
+  test -f "$jobqueue_hardening" || AC_MSG_ERROR([jobqueue: "$jobqueue_hardening" is missing; build in a complete source tree])
+  jobqueue_cflags="$jobqueue_cflags `$SHELL "$jobqueue_hardening" compile $CC $CPPFLAGS $CFLAGS`"
+  JOBQUEUE_SHARED_LIBADD="$JOBQUEUE_SHARED_LIBADD `$SHELL "$jobqueue_hardening" link $CC $CFLAGS $LDFLAGS`"
+
   PHP_ADD_BUILD_DIR([$ext_builddir/classes])
   PHP_ADD_BUILD_DIR([$ext_builddir/codec])
   PHP_ADD_BUILD_DIR([$ext_builddir/worker])

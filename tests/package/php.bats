@@ -63,6 +63,8 @@ bare_php() { "$PHP" -n -d "extension=$INSTALLED" "$@"; }
     [ "$(nm -D --defined-only "$INSTALLED" | awk '{ print $NF }')" = get_module ]
 }
 
+@test "the extension is hardened" { "$BATS_TEST_DIRNAME/check-hardening" "$INSTALLED"; }
+
 @test "loading the extension twice is harmless" {
     run -0 bare_php -d "extension=$INSTALLED" -r 'echo (new JobQueue\Queue("memory:"))->push("x") ? "works" : "";'
     output_matches 'already loaded'

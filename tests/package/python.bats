@@ -33,6 +33,7 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     run -0 venv/bin/jobqueue version
     output_matches 'python 3'
     "$CHECK_SERVE" venv/bin/jobqueue serve --dsn=sqlite:queue.db
+    "$BATS_TEST_DIRNAME/check-hardening" venv/lib/python*/site-packages/jobqueue/_core*.so
 }
 
 @test "the source distribution records no file owners" {
