@@ -19,6 +19,9 @@ $valid = [
     'extension-name' => preg_match('~^(ext-)?[a-z0-9_]+$~i', $extension['extension-name']),
     'os-families' => !isset($extension['os-families'], $extension['os-families-exclude'])
         && !array_diff($extension['os-families'], $osFamilies),
+    'support-zts' => $extension['support-zts'],
+    // GitHub's archive of a tag lacks the dashboard's pages.
+    'download-url-method' => $extension['download-url-method'] === 'pre-packaged-source',
     'build-path' => is_file("$root/{$extension['build-path']}/config.m4"),
 ];
 foreach ($extension as $key => $value) {

@@ -6,7 +6,7 @@ load helpers
 INSTALLED=$SHARED/ext/jobqueue.so
 
 setup_file() {
-    PACKAGE=$(echo "$(release_dir php)"/*.tgz)
+    PACKAGE=$(echo "$(release_dir php)"/jobqueue-*.tgz)
     export PACKAGE
     private_pecl "$SHARED"
     MAKEFLAGS=-j$(nproc) "$SHARED/bin/pecl" install --offline -n "$PACKAGE"
@@ -16,9 +16,18 @@ setup() { cd "$BATS_TEST_TMPDIR"; }
 
 bare_php() { "$PHP" -n -d "extension=$INSTALLED" "$@"; }
 
-@test "the package is reproducible" {
+@test "the packages are reproducible" {
     TZ=Asia/Tokyo "$ROOT/tools/package-php" .
-    cmp "$PACKAGE" ./*.tgz
+    diff -r "${PACKAGE%/*}" .
+}
+
+# ./dev matrix compiles this archive.
+@test "PIE's archive is named after the tag, and its build path embeds the dashboard's pages" {
+    tar xzf "${PACKAGE%/*}/php_jobqueue-v$VERSION-src.tgz" --strip-components=1
+    cd "$("$PHP" -r 'echo json_decode(file_get_contents("composer.json"))->{"php-ext"}->{"build-path"};')"
+    "$PHPIZE"
+    ./configure --with-php-config="$PHP_CONFIG"
+    grep -qF '"/app.js"' embedded/server/assets.inc
 }
 
 @test "the package contains every source file" {

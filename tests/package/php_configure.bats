@@ -6,7 +6,7 @@ load helpers
 setup_file() {
     cd "$SHARED"
     mkdir source
-    tar xzf "$(release_dir php)"/*.tgz --strip-components=1 -C source
+    tar xzf "$(release_dir php)"/jobqueue-*.tgz --strip-components=1 -C source
     cd source
     "$PHPIZE"
 }
