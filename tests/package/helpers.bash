@@ -9,7 +9,7 @@ unset PYTHONPATH LD_LIBRARY_PATH JOBQUEUE_INCDIR JOBQUEUE_LIBDIR JOBQUEUE_SYSTEM
 
 CHECK_SERVE=$ROOT/tests/package/check-serve
 
-# release_dir source|php|python: prints the directory that holds the output of tools/package-KIND.
+# release_dir source|php|python|composer: prints the directory that holds the output of tools/package-KIND.
 # Each package is built once per ./dev test run, in $JOBQUEUE_TEST_PACKAGES.
 release_dir() (
     directory=${JOBQUEUE_TEST_PACKAGES:-$SHARED/releases}/$1
