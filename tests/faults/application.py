@@ -104,6 +104,9 @@ class Application:
         self.log("pushed", id=job_id)
         return job_id
 
+    def create_flow(self, queue: Queue, members: list[Any], **callbacks: Any) -> str:
+        return random.choice([queue.batch, queue.chain])(members, **callbacks)
+
     def push_flow(self, queue: Queue, number: int) -> str:
         def member(dies: bool) -> tuple[str, dict[str, Any], dict[str, Any]]:
             payload = {"kind": "member", "flow": number, "dies": dies}
@@ -117,10 +120,8 @@ class Application:
 
         has_failure = random.random() < 0.4
         members = [member(has_failure and i == 1) for i in range(4)]
-        create = random.choice([queue.batch, queue.chain])
-        flow_id = create(
-            members, then=callback("then"), catch=callback("catch"), finally_=callback("finally")
-        )
+        callbacks = {"then": callback("then"), "catch": callback("catch")}
+        flow_id = self.create_flow(queue, members, **callbacks, finally_=callback("finally"))
         self.log("flow", flow=number, id=flow_id, has_failure=has_failure)
         return flow_id
 
@@ -129,7 +130,7 @@ class Application:
         queue.cancel(job_or_flow)
 
     def retry_dead_members(self, queue: Queue) -> int:
-        dead = queue.dead(reason="failed_by_handler")
+        dead = queue.dead(name="work", reason="failed_by_handler")
         for job in dead:
             (self.directory / f"retried-{job.id}").touch()
             queue.retry(job.id)

@@ -19,6 +19,7 @@ declare -A PACKAGES=(
     [lint]='black python3-mypy python3-pytest clang-format clang-tidy cppcheck shellcheck composer php-cli php-mbstring unzip'
     [valgrind]='valgrind'
     [bench]='strace sqlite3'
+    [plot]='gnuplot-nox'
     [node]='nodejs npm'
     [browser]='chromium'
     [fuzz]='clang libclang-rt-dev'
