@@ -499,18 +499,57 @@ static int severity_of(const char *check, const char *fragment)
 
 /* ---- Sentinel -------------------------------------------------------------------------------- */
 
-/* Starts a Sentinel in the background and writes its pid file to the given directory. */
+static server *start_replica(const server *master)
+{
+    char arguments[64];
+    server *replica;
+
+    store_admin(master, STORE_REDIS, "config set repl-diskless-sync-delay 0");
+    snprintf(arguments, sizeof(arguments), "--replicaof 127.0.0.1 %d", server_port(master));
+    replica = server_start_with("redis", /* shiftable_clock */ false, arguments);
+    wait_until(strstr(store_admin(replica, STORE_REDIS, "info replication"), "link_status:up") !=
+                   NULL,
+               30);
+    return replica;
+}
+
+/* Starts a Sentinel in the background and writes its pid file to the given directory. It fails over
+ * only on request, so that a test decides whether a call comes before or after the failover. */
 static void start_sentinel(const char *directory, int port, int master_port)
 {
     char text[600];
 
     snprintf(text, sizeof(text),
              "cd '%s' && printf 'port %d\\nbind 127.0.0.1\\ndir .\\npidfile %s/pid\\n"
-             "sentinel monitor jobs 127.0.0.1 %d 1\\nsentinel down-after-milliseconds jobs 500\\n"
-             "sentinel failover-timeout jobs 3000\\n' >conf && "
+             "sentinel monitor jobs 127.0.0.1 %d 1\\n"
+             "sentinel down-after-milliseconds jobs 120000\\n' >conf && "
              "(timeout -s KILL 120 ${REDIS_SERVER:-redis-server} conf --sentinel >log 2>&1 &)",
              directory, port, directory, master_port);
     assert_int_equal(system(text), 0);
+}
+
+/* Runs a shell command until it succeeds. This asserts nothing, so a child process may call it. */
+JOBQ_PRINTF(1, 2) static bool succeeds_soon(const char *format, ...)
+{
+    const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
+    char command[300];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(command, sizeof(command), format, args);
+    va_end(args);
+    while (system(command) != 0) {
+        if (jobq__clock_mono_ms() > deadline_ms)
+            return false;
+        poll(NULL, 0, 50);
+    }
+    return true;
+}
+
+/* Sentinel refuses until it has read the state of the replica. */
+static bool start_failover(int sentinel_port)
+{
+    return succeeds_soon("redis-cli -p %d sentinel failover jobs | grep -qx OK", sentinel_port);
 }
 
 static void kill_sentinel(const char *directory)
@@ -574,17 +613,12 @@ static void test_driver_follows_a_sentinel_failover(void **state)
 {
     const char *directory = jobq_test_tmpdir();
     server *first = server_start("redis", /* shiftable_clock */ false),
-           *second = server_start("redis", /* shiftable_clock */ false);
+           *second = start_replica(first);
     int port = server_free_port();
     char text[300];
 
     (void)state;
     jobq__store_free(store);
-    snprintf(text, sizeof(text), "replicaof 127.0.0.1 %d", server_port(first));
-    store_admin(second, STORE_REDIS, text);
-    wait_until(strstr(store_admin(second, STORE_REDIS, "info replication"),
-                      "master_link_status:up") != NULL,
-               30);
     start_sentinel(directory, port, server_port(first));
     snprintf(text, sizeof(text),
              "redis-sentinel://127.0.0.1:1,127.0.0.1:%d/jobs/2?connect_timeout=2&read_timeout=2",
@@ -598,6 +632,7 @@ static void test_driver_follows_a_sentinel_failover(void **state)
     wait_until_finished("a", JOBQ_WAIT_TIMEOUT);
     server_kill(first);
     assert_false(push_works("b"));
+    assert_true(start_failover(port));
     wait_until(push_works("c"), 30);
     assert_true(find_job("a") != NULL);
     wait_until_finished("a", JOBQ_WAIT_JOBS);
@@ -606,44 +641,59 @@ static void test_driver_follows_a_sentinel_failover(void **state)
     server_remove(second);
 }
 
+/* Returns the port from which the driver is connected. Only the driver uses database 2. */
+static int driver_port(server *master)
+{
+    const char *clients = store_admin(master, STORE_REDIS, "client list type normal");
+    const char *line = strstr(clients, " db=2 ");
+
+    assert_non_null(line);
+    while (line > clients && line[-1] != '\n')
+        line--;
+    return (int)strtol(strchr(line, ':') + 1, NULL, 10);
+}
+
+/* Waits until the frozen server has unread input from that port. */
+static bool receives_request(server *frozen, int client_port)
+{
+    return succeeds_soon("grep -qE ':%04X [0-9A-F]+:%04X 01 [0-9A-F]+:0*[1-9A-F]' /proc/net/tcp",
+                         server_port(frozen), client_port);
+}
+
 /* rule K2: a replaced master discards what it accepted, so its reply is not enough. */
 static void test_replaced_master_does_not_acknowledge_a_push(void **state)
 {
     const char *directory = jobq_test_tmpdir();
     server *first = server_start("redis", /* shiftable_clock */ false),
-           *second = server_start("redis", /* shiftable_clock */ false);
+           *second = start_replica(first);
     jobq_push item = job_item("b", "q");
-    int port = server_free_port(), status;
+    int port = server_free_port(), client_port, status;
     char text[300];
     pid_t pid;
 
     (void)state;
     jobq__store_free(store);
-    store_admin(first, STORE_REDIS, "config set repl-diskless-sync-delay 0");
-    snprintf(text, sizeof(text), "replicaof 127.0.0.1 %d", server_port(first));
-    store_admin(second, STORE_REDIS, text);
-    wait_until(strstr(store_admin(second, STORE_REDIS, "info replication"),
-                      "master_link_status:up") != NULL,
-               30);
     start_sentinel(directory, port, server_port(first));
     snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2?read_timeout=40", port);
     store = contract_open(text);
     wait_until(push_works("a"), 20);
     wait_until(is_replicated(second, port), 30);
-    snprintf(text, sizeof(text),
-             "redis-cli -p %d sentinel get-master-addr-by-name jobs | grep -qx %d", port,
-             server_port(second));
+    client_port = driver_port(first);
     server_freeze(first);
     pid = fork();
     if (pid == 0) {
-        for (int i = 0; i < 300 && system(text) != 0; i++)
-            poll(NULL, 0, 100);
+        const bool is_replaced =
+            receives_request(first, client_port) && start_failover(port) &&
+            succeeds_soon("redis-cli -p %d sentinel get-master-addr-by-name jobs | grep -qx %d",
+                          port, server_port(second));
+
         server_thaw(first);
-        _exit(0);
+        _exit(!is_replaced);
     }
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
     assert_error_contains("replaced the master");
     assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
     wait_until(push_works("b"), 30);
     assert_non_null(find_job("b"));
     kill_sentinel(directory);
@@ -1706,20 +1756,6 @@ static void test_a_lost_wakeup_only_delays_the_job(void **state)
 
 /* ---- replication ----------------------------------------------------------------------------- */
 
-static server *start_replica(const server *master)
-{
-    char arguments[64];
-    server *replica;
-
-    store_admin(master, STORE_REDIS, "config set repl-diskless-sync-delay 0");
-    snprintf(arguments, sizeof(arguments), "--replicaof 127.0.0.1 %d", server_port(master));
-    replica = server_start_with("redis", /* shiftable_clock */ false, arguments);
-    wait_until(strstr(store_admin(replica, STORE_REDIS, "info replication"), "link_status:up") !=
-                   NULL,
-               30);
-    return replica;
-}
-
 /* The old master stays writable during a planned failover, but must receive no further push. Rule
  * K2. */
 static void test_planned_sentinel_failover(void **state)
@@ -1737,8 +1773,7 @@ static void test_planned_sentinel_failover(void **state)
     store = contract_open(text);
     wait_until(push_works("a"), 20);
     wait_until(is_replicated(replica, port), 30);
-    snprintf(text, sizeof(text), "redis-cli -p %d sentinel failover jobs | grep -qx OK", port);
-    wait_until(system(text) == 0, 30);
+    assert_true(start_failover(port));
     /* The promotion disconnects the replica's clients, so a poll may fail. */
     snprintf(text, sizeof(text), "redis-cli -p %d role | grep -qx master", server_port(replica));
     wait_until(system(text) == 0, 30);
