@@ -99,7 +99,7 @@ def _format_exception(error: BaseException) -> str:
     # The hint "Did you mean" of these two errors depends on the frames.
     is_special = isinstance(error, (BaseExceptionGroup, NameError, AttributeError))
     if trace and not is_special and error.__cause__ is None and error.__context__ is None:
-        summary = "".join(traceback.format_exception_only(error))
+        summary = "".join(traceback.format_exception_only(type(error), error))
         return f"Traceback (most recent call last):\n{_format_stack(trace)}{summary}"
     return "".join(traceback.format_exception(type(error), error, trace, limit=-_FRAMES_MAX))
 

@@ -15,7 +15,7 @@ from . import _core
 from ._reporting import log_exception
 
 # SIGURG interrupts jobs, so the code that runs them manages its handler.
-_SIGNALS = sorted(signal.valid_signals() - {signal.SIGURG})
+_SIGNALS: list[int] = sorted(signal.valid_signals() - {signal.SIGURG})
 _getsignal = sys.modules["_signal"].getsignal  # signal.getsignal() is 20 times slower
 
 
