@@ -115,7 +115,8 @@ void jobq__hooks_set_policy(jobq__policy *policy)
                              .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
 }
 
-static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook)
+/* Adds the memory that the dead job takes to `*bytes`. */
+static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook, size_t *bytes)
 {
     jobq_info *dead = NULL;
     jobq_slice packed;
@@ -127,20 +128,26 @@ static int load_dead_job(jobq__scheduler *scheduler, jobq__inflight *hook)
         return rc;
     packed = jobq__info_pack(dead, &hook->fetch->batch.arena);
     jobq_info_free(dead);
+    *bytes += packed.n;
     if (hook->record->body.n + packed.n <= scheduler->worker->shared.body_buffer_size)
         hook->dead_job = packed;
     return 0;
 }
 
 /* A failure ends the loop, so that an outage costs one timeout. The children then load the
- * remaining jobs themselves and report the error. */
+ * remaining jobs themselves and report the error. They also load the jobs that exceed the limit on
+ * prefetched bytes, which the fetch applied only to the small bodies of the hooks. */
 void jobq__hooks_load_dead_jobs(jobq__scheduler *scheduler)
 {
+    size_t bytes = 0;
+
     for (jobq__inflight *hook = scheduler->jobs->prefetched.first; hook && scheduler->children;
          hook = hook->next) {
-        if (!hook->delivery->is_hook_job || !hook->record || hook->dead_job.p)
+        bytes += hook->dead_job.n;
+        if (!hook->delivery->is_hook_job || !hook->record || hook->dead_job.p ||
+            bytes >= JOBQ__PREFETCH_BYTES)
             continue;
-        if (load_dead_job(scheduler, hook) < 0) {
+        if (load_dead_job(scheduler, hook, &bytes) < 0) {
             jobq__error_clear();
             return;
         }

@@ -7,22 +7,24 @@
 
 #include "util/alloc.h"
 
+void jobq__inflight_list_insert_before(jobq__inflight_list *list, jobq__inflight *next,
+                                       jobq__inflight *inflight)
+{
+    inflight->next = next;
+    inflight->prev = next ? next->prev : list->last;
+    *(inflight->prev ? &inflight->prev->next : &list->first) = inflight;
+    *(next ? &next->prev : &list->last) = inflight;
+    list->count++;
+}
+
 void jobq__inflight_list_append(jobq__inflight_list *list, jobq__inflight *inflight)
 {
-    inflight->next = NULL;
-    inflight->prev = list->last;
-    *(list->last ? &list->last->next : &list->first) = inflight;
-    list->last = inflight;
-    list->count++;
+    jobq__inflight_list_insert_before(list, /* next */ NULL, inflight);
 }
 
 void jobq__inflight_list_prepend(jobq__inflight_list *list, jobq__inflight *inflight)
 {
-    inflight->prev = NULL;
-    inflight->next = list->first;
-    *(list->first ? &list->first->prev : &list->last) = inflight;
-    list->first = inflight;
-    list->count++;
+    jobq__inflight_list_insert_before(list, list->first, inflight);
 }
 
 void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight)

@@ -74,6 +74,9 @@ typedef struct {
 
 void jobq__inflight_list_append(jobq__inflight_list *list, jobq__inflight *inflight);
 void jobq__inflight_list_prepend(jobq__inflight_list *list, jobq__inflight *inflight);
+/* Appends the job if `next` is NULL. */
+void jobq__inflight_list_insert_before(jobq__inflight_list *list, jobq__inflight *next,
+                                       jobq__inflight *inflight);
 void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight);
 
 /* These functions copy their argument. They store nothing if memory runs out. */

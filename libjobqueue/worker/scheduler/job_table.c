@@ -87,13 +87,23 @@ jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
     return inflight;
 }
 
+/* Failure hooks run before other jobs, in the order in which they were fetched. */
+static void insert_hook(jobq__inflight_list *prefetched, jobq__inflight *hook)
+{
+    jobq__inflight *next = prefetched->first;
+
+    while (next && next->delivery->is_hook_job)
+        next = next->next;
+    jobq__inflight_list_insert_before(prefetched, next, hook);
+}
+
 void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     scheduler->jobs->hooks += inflight->delivery->is_hook_job;
     scheduler->input.hooks.unfinished += inflight->delivery->is_hook_job;
-    if (inflight->delivery->is_hook_job) /* hooks are rare and run first */
-        jobq__inflight_list_prepend(&scheduler->jobs->prefetched, inflight);
+    if (inflight->delivery->is_hook_job)
+        insert_hook(&scheduler->jobs->prefetched, inflight);
     else
         jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
     atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);

@@ -635,6 +635,43 @@ static void test_short_hooks_raise_the_allowance(void **state)
                      1);
 }
 
+/* Lets `count` jobs die, one per millisecond, and then fetches their hooks. */
+static void fetch_hooks(fixture *f, size_t count, size_t payload_bytes)
+{
+    jobq_worker_set_failure_hooks(f->worker, /* runs_hooks */ true);
+    for (size_t i = 0; i < count; i++) {
+        advance_clock(1);
+        push(f, "one_try", 1, payload_bytes, NULL);
+        fetch_jobs(f, 1);
+        jobq__jobs_end(f->scheduler, f->scheduler->jobs->prefetched.first, JOBQ_OUTCOME_FAILED);
+        settle(f);
+    }
+    while (f->scheduler->jobs->prefetched.count < count)
+        poll_hooks(f);
+}
+
+static void test_hooks_start_in_the_order_of_the_deaths(void **state)
+{
+    fixture *f = *state;
+
+    fetch_hooks(f, 15, /* payload_bytes */ 0);
+    for (const jobq__inflight *hook = f->scheduler->jobs->prefetched.first; hook->next;
+         hook = hook->next)
+        assert_true(hook->record->enqueued_at_ms < hook->next->record->enqueued_at_ms);
+}
+
+/* The children read the other dead jobs themselves. Rule C13. */
+static void test_large_dead_jobs_are_not_all_loaded_with_their_hooks(void **state)
+{
+    fixture *f = *state;
+    size_t bytes = 0;
+
+    fetch_hooks(f, 32, LARGE_BODY);
+    for (const jobq__inflight *hook = f->scheduler->jobs->prefetched.first; hook; hook = hook->next)
+        bytes += hook->dead_job.n;
+    assert_in_range(bytes, LARGE_BODY, JOBQ__PREFETCH_BYTES + 2 * LARGE_BODY);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -660,6 +697,8 @@ int main(void)
         TEST(test_deaths_in_a_busy_worker_share_a_poll),
         TEST(test_fetch_of_hooks_records_no_start),
         TEST(test_short_hooks_raise_the_allowance),
+        TEST(test_hooks_start_in_the_order_of_the_deaths),
+        TEST(test_large_dead_jobs_are_not_all_loaded_with_their_hooks),
     };
 
     return cmocka_run_group_tests_name("worker/scheduling", tests, NULL, NULL);
