@@ -9,14 +9,14 @@
 #if JOBQ__HAVE_LIBEVENT
 
 #include <dlfcn.h>
+#include <limits.h>
 #include <string.h>
+
+#include "util/bundled.h"
 
 jobq__libevent jobq__ev;
 
 static const char *const file_names[] = {
-#ifdef JOBQ_BUNDLED_CLIENTS
-    "$ORIGIN/_libevent/libevent-2.1.so.7", /* the copy in the self-contained wheel */
-#endif
 #ifdef __APPLE__
     "libevent-2.1.7.dylib",
 #else
@@ -33,8 +33,11 @@ static const struct {
 
 int jobq__libevent_load(const jobq__server *server)
 {
+    char bundled[PATH_MAX];
     void *library = NULL;
 
+    if (jobq__bundled_path("_libevent/libevent-2.1.so.7", bundled, sizeof(bundled)))
+        library = dlopen(bundled, RTLD_NOW | RTLD_LOCAL);
     for (size_t i = 0; !library && i < JOBQ_ARRAY_LENGTH(file_names); i++)
         library = dlopen(file_names[i], RTLD_NOW | RTLD_LOCAL);
     if (!library)

@@ -6,8 +6,8 @@
 #include <limits.h>
 #include <strings.h>
 
-#include "driver/bundled.h"
 #include "driver/mysql/mysql.h"
+#include "util/bundled.h"
 
 const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 
@@ -77,7 +77,7 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     char plugins[PATH_MAX];
     int failed = mysql_options(db, MYSQL_OPT_NONBLOCK, 0);
 
-    if (jobq__bundled_mysql_plugins(plugins, sizeof(plugins)))
+    if (jobq__bundled_path("_mariadb_plugins", plugins, sizeof(plugins)))
         failed |= mysql_options(db, MYSQL_PLUGIN_DIR, plugins);
     failed |= mysql_options(db, MYSQL_SET_CHARSET_NAME, "utf8mb4");
     failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &disabled);

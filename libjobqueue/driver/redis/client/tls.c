@@ -11,9 +11,9 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "driver/bundled.h"
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
+#include "util/bundled.h"
 #include "util/clock.h"
 #include "util/error.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the CA certificates and authentication plugins for bundled client libraries.
+ * Finds the CA certificates and the other files of bundled libraries.
  */
-#include "driver/bundled.h"
+#include "util/bundled.h"
 
 #ifdef JOBQ_BUNDLED_CLIENTS
 
@@ -30,8 +30,8 @@ const char *jobq__bundled_ca_file(void)
     return NULL;
 }
 
-/* tools/package-wheel puts the plugins beside the extension module that contains this code. */
-const char *jobq__bundled_mysql_plugins(char *path, size_t size)
+/* musl does not expand $ORIGIN in the argument of dlopen, so the path must be complete. */
+const char *jobq__bundled_path(const char *name, char *path, size_t size)
 {
     Dl_info module;
     const char *slash = dladdr(ca_files, &module) ? strrchr(module.dli_fname, '/') : NULL;
@@ -39,8 +39,8 @@ const char *jobq__bundled_mysql_plugins(char *path, size_t size)
 
     if (!slash)
         return NULL;
-    length = snprintf(path, size, "%.*s/_mariadb_plugins", (int)(slash - module.dli_fname),
-                      module.dli_fname);
+    length =
+        snprintf(path, size, "%.*s/%s", (int)(slash - module.dli_fname), module.dli_fname, name);
     return length > 0 && (size_t)length < size ? path : NULL;
 }
 
@@ -51,8 +51,9 @@ const char *jobq__bundled_ca_file(void)
     return NULL;
 }
 
-const char *jobq__bundled_mysql_plugins(char *path, size_t size)
+const char *jobq__bundled_path(const char *name, char *path, size_t size)
 {
+    (void)name;
     (void)path;
     (void)size;
     return NULL;

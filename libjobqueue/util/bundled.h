@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds files for bundled libraries. The self-contained Python wheel has its own copies of
+ * libevent, OpenSSL and libmariadb, whose built-in paths are those of the machine that built them.
+ * That build defines JOBQ_BUNDLED_CLIENTS. In other builds, both functions return NULL.
+ */
+#ifndef JOBQ_UTIL_BUNDLED_H
+#define JOBQ_UTIL_BUNDLED_H
+
+#include <stddef.h>
+
+/* Returns the system's file of trusted CA certificates. Returns NULL if OpenSSL's defaults apply,
+ * which is also the case when SSL_CERT_FILE or SSL_CERT_DIR is set. */
+const char *jobq__bundled_ca_file(void);
+
+/* Writes the path of `name`, which tools/package-wheel puts beside the extension module, to `path`
+ * and returns it. Returns NULL if the system's files apply. */
+const char *jobq__bundled_path(const char *name, char *path, size_t size);
+
+#endif
