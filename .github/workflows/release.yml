@@ -1,5 +1,5 @@
-# Builds the release files. For a tag such as v1.2.3, it also attaches them to a draft release on GitHub.
-# PIE needs no file of its own: it builds the tagged source, as composer.json describes.
+# Builds and tests the release files. For a tag such as v1.2.3, it also publishes them on GitHub and PyPI.
+# CONTRIBUTING.md describes the release procedure. A manual run on a branch publishes nothing.
 name: Release
 
 on:
@@ -11,80 +11,156 @@ permissions:
   contents: read
 
 jobs:
-  build:
-    name: Build on ${{ matrix.runner }}
-    runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+  sources:
+    name: Build the source archives
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
     container: debian:12
-    strategy:
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     steps:
-      - name: Install git, auditwheel and patchelf
+      - name: Install git, which the checkout needs
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends git ca-certificates python3-venv
+          apt-get install -y --no-install-recommends git ca-certificates
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          python3 -m venv /opt/auditwheel
-          /opt/auditwheel/bin/pip install auditwheel patchelf
-          ln -s /opt/auditwheel/bin/auditwheel /opt/auditwheel/bin/patchelf /usr/local/bin/
       - uses: actions/checkout@v4
       - name: Check that the tag matches the version
         if: github.ref_type == 'tag'
-        run: grep -F "JOBQ_VERSION \"${GITHUB_REF_NAME#v}\"" libjobqueue/include/jobqueue/version.h
+        run: |
+          grep -F "JOBQ_VERSION \"${GITHUB_REF_NAME#v}\"" libjobqueue/include/jobqueue/version.h
+          tools/check-version
       - run: ./dev package
-      - run: tools/package-wheel wheels
       - uses: actions/upload-artifact@v4
         with:
-          name: wheel-${{ matrix.runner }}
-          path: wheels/*.whl
-      # dist/python/ has the source distribution for PyPI, which has the same file name as the source archive.
-      - if: matrix.runner == 'ubuntu-24.04'
-        uses: actions/upload-artifact@v4
-        with:
-          name: sources
+          name: release-sources
           path: |
             dist/*.tar.gz
             dist/*.tgz
-            dist/python/*.tar.gz
+            dist/*.zip
+      # The source distribution has the same file name as the source release, so it goes only to PyPI.
+      - uses: actions/upload-artifact@v4
+        with:
+          name: sdist
+          path: dist/python/*.tar.gz
 
-  test-wheel:
-    name: Test the wheel with Python ${{ matrix.python }} on ${{ matrix.runner }}
-    needs: build
+  # These steps call docker themselves, because actions do not run in Alpine containers on ARM64.
+  wheels:
+    name: Build and test the wheels on ${{ matrix.runner }}
+    needs: sources
     runs-on: ${{ matrix.runner }}
-    # These images have no compiler and no client libraries for Redis, PostgreSQL or MariaDB.
-    container: python:${{ matrix.python }}-slim
+    timeout-minutes: 60
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        python: ["3.11", "3.14"]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: sdist
+          path: sdist
+      - name: Build the manylinux wheel
+        run: |
+          docker run --rm -v "$PWD:/src" -w /src debian:12 sh -euc '
+            apt-get update
+            apt-get install -y --no-install-recommends ca-certificates build-essential pkg-config python3-dev python3-venv \
+              libmsgpack-dev libsqlite3-dev libhiredis-dev libssl-dev libpq-dev libmariadb-dev libevent-dev
+            python3 -m venv /opt/venv
+            /opt/venv/bin/pip install setuptools wheel auditwheel patchelf
+            PATH=/opt/venv/bin:$PATH PYTHON=/opt/venv/bin/python tools/package-wheel wheels sdist/*.tar.gz
+          '
+      - name: Build the musllinux wheel
+        run: |
+          docker run --rm -v "$PWD:/src" -w /src python:3.11-alpine sh -euc '
+            apk add bash coreutils tar build-base linux-headers pkgconf \
+              msgpack-c-dev sqlite-dev hiredis-dev openssl-dev libpq-dev mariadb-connector-c-dev libevent-dev
+            pip install setuptools wheel auditwheel patchelf
+            PYTHON=python3 tools/package-wheel wheels sdist/*.tar.gz
+          '
+      - name: Run a job and serve the dashboard in images that have no compiler and no client libraries
+        run: |
+          for image in 3.11-slim 3.14-slim 3.11-alpine 3.14-alpine; do
+            docker run --rm -v "$PWD:/src:ro" -w /tmp --user 1000 "python:$image" /src/tests/package/check-wheel /src/wheels
+          done
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-wheels-${{ matrix.runner }}
+          path: wheels/*.whl
+
+  debian:
+    name: Build and test the packages for Debian ${{ matrix.debian }} on ${{ matrix.runner }}
+    needs: sources
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    container: debian:${{ matrix.debian }}
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        debian: [12, 13]
+    env:
+      DEBIAN_FRONTEND: noninteractive
     steps:
       - uses: actions/download-artifact@v4
         with:
-          name: wheel-${{ matrix.runner }}
-      - run: |
-          pip install --no-index ./*.whl
-          jobqueue version
-          python -c 'import jobqueue; jobqueue.Queue("sqlite:queue.db").push("example")'
-          jobqueue stats --dsn=sqlite:queue.db
+          name: release-sources
+      # The suffix gives the packages of each Debian release their own file names.
+      - name: Build the packages
+        run: |
+          mkdir source && tar xzf libjobqueue-*.tar.gz --strip-components=1 -C source && cd source
+          sed -i '1s/)/+deb${{ matrix.debian }})/' debian/changelog
+          apt-get update
+          apt-get build-dep -y ./
+          DEB_BUILD_OPTIONS=noautodbgsym dpkg-buildpackage -b -us -uc
+      - name: Install them, run a job and serve the dashboard
+        run: |
+          apt-get install -y ./*.deb
+          php --ri jobqueue
+          python3 -m jobqueue push --dsn=sqlite:queue.db example
+          jobqueue work --dsn=sqlite:queue.db --exec=cat --stop-when-empty 2>&1 | grep 'Processed: example'
+          source/tests/package/check-serve jobqueue serve --dsn=sqlite:queue.db
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-debian-${{ matrix.debian }}-${{ matrix.runner }}
+          path: "*.deb"
 
-  draft:
-    name: Create the draft release
-    if: github.ref_type == 'tag'
-    needs: test-wheel
-    runs-on: ubuntu-latest
+  github:
+    name: Publish the release on GitHub
+    needs: [wheels, debian]
+    runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with:
+          pattern: release-*
           path: dist
           merge-multiple: true
-      - name: Attach the files and their bill of materials
+      - name: Write the bill of materials and the checksums
         run: |
-          rm -r dist/python
           tools/gen-sbom dist
-          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes "See CHANGELOG.md." dist/*
+          (cd dist && sha256sum -- *) >SHA256SUMS
+      - name: Create the release
+        if: github.ref_type == 'tag'
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes "See CHANGELOG.md." dist/* SHA256SUMS
         env:
           GH_TOKEN: ${{ github.token }}
+
+  # This is the last job, because PyPI never accepts a version a second time.
+  pypi:
+    name: Publish the wheels and the source distribution on PyPI
+    if: github.ref_type == 'tag'
+    needs: github
+    runs-on: ubuntu-24.04
+    environment: pypi
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: release-wheels-*
+          path: dist
+          merge-multiple: true
+      - uses: actions/download-artifact@v4
+        with:
+          name: sdist
+          path: dist
+      - uses: pypa/gh-action-pypi-publish@release/v1

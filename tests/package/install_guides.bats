@@ -12,6 +12,7 @@ load helpers
     write_script "$SHARED/bin/php" \
         "[ ! -f '$SHARED/ext/jobqueue.so' ] || set -- -d 'extension=$SHARED/ext/jobqueue.so' \"\$@\"" \
         "exec '$PHP' -n \"\$@\""
+    write_script "$SHARED/bin/sudo" 'exec env "$@"'
     write_script "$SHARED/bin/python3" "exec '$PYTHON' \"\$@\""
 
     CFLAGS=-O0 JOBQUEUE_PACKAGES=$SHARED/packages JOBQUEUE_INSTALL_BIN=$SHARED/bin \

@@ -7,6 +7,7 @@
 #
 # "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
 # described in tools/dev/matrix_servers.sh.
+# "routes" is described in tools/dev/matrix_routes.sh.
 # "interpreters" is described in tools/dev/matrix_interpreters.sh.
 # "posix", "musl" and "cross" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
@@ -14,8 +15,9 @@
 . "$ROOT/tools/dev/matrix_servers.sh"
 . "$ROOT/tools/dev/matrix_interpreters.sh"
 . "$ROOT/tools/dev/matrix_platforms.sh"
+. "$ROOT/tools/dev/matrix_routes.sh"
 
-MATRIX=(bookworm trixie zts spaces servers interpreters posix musl cross)
+MATRIX=(routes bookworm trixie zts spaces servers interpreters posix musl cross)
 
 # "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
@@ -65,11 +67,16 @@ matrix_tree() {
     (cd "$ROOT" && git ls-files -co --exclude-standard -z | tar --null -T - --ignore-failed-read -cf -) | tar xf - -C "$1"
 }
 
+# minimal_root RELEASE DIRECTORY: creates a root file system that has only the essential packages and apt
+minimal_root() {
+    debootstrap --variant=minbase "$1" "$2" "$(mirror)" && cp /etc/resolv.conf "$2/etc/" &&
+        cp /etc/apt/apt.conf.d/* "$2/etc/apt/apt.conf.d/" || return
+    [ -z "$(security_mirror)" ] || echo "deb $(security_mirror) $1-security main" >>"$2/etc/apt/sources.list"
+}
+
 # matrix_root RELEASE DIRECTORY: prepares a root file system with a clean source tree and the release archives
 matrix_root() {
-    debootstrap --variant=minbase "$1" "$2" "$(mirror)" && cp /etc/resolv.conf "$2/etc/" &&
-        cp /etc/apt/apt.conf.d/* "$2/etc/apt/apt.conf.d/" && mkdir -p "$2/src/jobqueue" "$2/src/libraries" || return
-    [ -z "$(security_mirror)" ] || echo "deb $(security_mirror) $1-security main" >>"$2/etc/apt/sources.list"
+    minimal_root "$1" "$2" && mkdir -p "$2/src/jobqueue" "$2/src/libraries" || return
     matrix_tree "$2/src/jobqueue" && cp -R "$ROOT/dashboard/dist" "$2/src/jobqueue/dashboard/" &&
         cp -R "$ROOT/dist" "$2/src/" && wheel_libraries "$2/src/libraries"
 }
@@ -147,9 +154,11 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = @(servers|interpreters|posix|musl|cross) || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        [[ $environment = @(servers|interpreters|posix|musl|cross) || $environment = !(route)-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
         case $environment in
             zts | spaces | servers | interpreters | posix | musl | cross) ("matrix_$environment") || failed=1 ;;
+            routes) (matrix_routes "${ROUTES[@]}") || failed=1 ;;
+            route-*) (matrix_routes "$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;
             *-*) (matrix_server "$environment") || failed=1 ;;
             *)
