@@ -8,7 +8,7 @@ PHP=${PHP:-$(command -v php8.2 || command -v php || echo php8.2)}
 export PHP_CONFIG=${PHP_CONFIG:-$(command -v php-config8.2 || command -v php-config || echo php-config8.2)}
 export PHPIZE=${PHPIZE:-$(command -v phpize8.2 || command -v phpize || echo phpize8.2)}
 CONFIGURE_OPTIONS=(--enable-werror)
-EXTENSION_CFLAGS=${CFLAGS:-}
+EXTENSION_CFLAGS=${CFLAGS:--g -O2}   # an empty value would turn off optimization
 export PYTHON=${PYTHON:-/usr/bin/python3}   # Debian's Python has the test dependencies; the first one on PATH may not
 
 library_path() { echo "$BUILD/.libs${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"; }
