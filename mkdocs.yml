@@ -76,6 +76,7 @@ nav:
       - Making a job take effect once: guides/exactly-once.md
   - Operations:
       - Deployment: operations/deployment.md
+      - Upgrading: operations/upgrading.md
       - Capacity planning: operations/capacity.md
       - Troubleshooting: operations/troubleshooting.md
       - Worker output: operations/logging.md
@@ -103,6 +104,7 @@ nav:
       - Architecture: internals/architecture.md
       - Mechanisms: internals/mechanisms.md
       - Writing a driver: internals/driver-contract.md
+      - Changing stored formats: internals/migrations.md
       - Coordination: internals/coordination.md
       - Flows: internals/flows.md
       - Steps: internals/steps.md
