@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: MIT
+"""`create.py VERSION [STORE...]` writes the stores of a release with this build; see README.md."""
+from __future__ import annotations
+
+import sys
+
+from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store
+
+# Workers store the host's name, so they run in a namespace that has a neutral one.
+NEUTRAL_HOST = ["unshare", "--map-root-user", "--uts", "sh", "-ec", 'hostname example; "$@"', "sh"]
+# Later migrations must be added here when they are released.
+MIGRATIONS = [
+    "driver/mysql/sql/schema.sql",
+    "driver/pgsql/sql/schema.sql",
+    "driver/sqlite/sql/schema.sql",
+    "driver/sqlite/sql/views.sql",
+]
+
+
+def create(version: str, kinds: list[str]) -> None:
+    release = HERE / version
+    release.mkdir(exist_ok=True)
+    for kind in kinds:
+        with empty_store(kind) as store:
+            store.run_script("fixture_app.py", *NEUTRAL_HOST)
+            text = store.dump()
+        for path in str(ROOT), str(store.directory):
+            assert path not in text and path.encode().hex() not in text.lower(), f"{kind}: {path}"
+        (release / FILES[kind]).write_text(text, encoding="utf-8")
+    with empty_store(kinds[0]) as store:
+        store.load(release)
+        (release / "expected.txt").write_text(store.run_script("drain.py"), encoding="utf-8")
+    lines = [f"{checksum_of_migration(name)} {name}\n" for name in MIGRATIONS]
+    (release / "migrations.txt").write_text("".join(lines))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    create(sys.argv[1], sys.argv[2:] or list(FILES))
