@@ -70,8 +70,7 @@ RECORD_EDITS = [
         "payload/header.c",
         r"(int jobq__header_write\(.*\)\n\{)",
         r"\1 jobq__header next = *h; h = &next; next.unknown_count = 1;"
-        rf' next.unknown = (jobq_slice){{"\\x{0xA0 + len(FIELD):x}" "{FIELD}" "\\xc3",'
-        rf" {len(FIELD) + 2}}};",
+        r' next.unknown = (jobq_slice){"\\xa4next\\xc3", 6};',
     ),
     (  # every history entry: its list gets a nil, which may be the seventh value, and a number
         "core/job/job_error.c",
