@@ -45,7 +45,7 @@ final class Kernel extends Symfony\Component\HttpKernel\Kernel
 
     protected function configureContainer(ContainerConfigurator $container): void
     {
-        $container->services()->set(Example::class)->autowire()->autoconfigure();
+        $container->services()->set(Example::class, Example::class)->autowire()->autoconfigure();
         $container->extension('framework', ['messenger' => [
             'transports' => ['async' => 'jobqueue:sqlite:%kernel.project_dir%/queue.db'],
             'routing' => [Message::class => 'async'],
