@@ -154,7 +154,7 @@ final class Job
      *
      * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the next
      * attempt calls it again, unless the handler catches the exception and begins another step. Later runs then throw an
-     * exception with the same class and message and no other properties, or StepFailed if the class no longer exists.
+     * exception with the same class, message and code and no other properties, or StepFailed if the class is gone.
      *
      * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
      * \LogicException inside another step or an open database transaction, and LeaseLost if this run no longer owns the job.

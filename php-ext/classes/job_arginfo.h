@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: ca81f7e7b7e5d3f019f54c103425219344b90026 */
+ * Stub hash: 1e484895296eac1585e6b331265922a655e45c46 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

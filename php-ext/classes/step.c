@@ -89,13 +89,23 @@ static zend_class_entry *replayable_class(const char *name)
                : NULL;
 }
 
+/* PDOException has a string as its code. */
+static bool is_code(const zval *code)
+{
+    return code && (Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING);
+}
+
 static void throw_stored_failure(const jobq_step *step)
 {
     const char *class_name = step->error_class ? step->error_class : "";
     zend_class_entry *ce = replayable_class(class_name);
-    if (EG(exception)) {
+    zval properties;
+    if (EG(exception) || decode(NULL, step->value, &properties) == FAILURE) {
         return;
     }
+    zval *code = Z_TYPE(properties) == IS_ARRAY
+                     ? zend_hash_find(Z_ARRVAL(properties), ZSTR_KNOWN(ZEND_STR_CODE))
+                     : NULL;
     php_jobq_throw(ce ? ce : php_jobq_ce_step_failed, "%s",
                    step->error_message ? step->error_message : "");
     if (!ce) {
@@ -103,6 +113,11 @@ static void throw_stored_failure(const jobq_step *step)
         zend_update_property_string(php_jobq_ce_step_failed, EG(exception), ZEND_STRL("className"),
                                     class_name);
     }
+    if (is_code(code)) {
+        zend_update_property_ex(zend_get_exception_base(EG(exception)), EG(exception),
+                                ZSTR_KNOWN(ZEND_STR_CODE), code);
+    }
+    zval_ptr_dtor(&properties);
 }
 
 /* ---- preconditions --------------------------------------------------------------------------- */
@@ -220,6 +235,30 @@ static zend_result store(step_object *self, zval *value,
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
+/* Encodes {"code": ...} unless the code is 0. It must not throw, because an exception is pending.
+ * Returns the writer that owns the value, or NULL. */
+static jobq_writer *encode_properties(zend_object *thrown, jobq_step_value *out)
+{
+    zval rv;
+    const zval *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
+    if (!is_code(code) || (Z_TYPE_P(code) == IS_LONG && Z_LVAL_P(code) == 0)) {
+        return NULL;
+    }
+    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
+    if (!w) {
+        return NULL;
+    }
+    jobq_writer_map(w, 1);
+    jobq_writer_str(w, ZEND_STRL("code"));
+    if (Z_TYPE_P(code) == IS_LONG) {
+        jobq_writer_int(w, Z_LVAL_P(code));
+    } else {
+        jobq_writer_str(w, Z_STRVAL_P(code), Z_STRLEN_P(code));
+    }
+    jobq_writer_finish(w, &out->body, &out->n); /* after an error, there is no value */
+    return w;
+}
+
 /* exit() and the destruction of a fiber unwind with objects that are not Throwable. */
 static void report_failure(step_object *self)
 {
@@ -228,8 +267,11 @@ static void report_failure(step_object *self)
     jobq_job *job = self->job->job;
     if (job && !jobq_job_is_suspended(job) && instanceof_function(thrown->ce, zend_ce_throwable)) {
         zval *message = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
+        jobq_step_value properties = {.format = JOBQ_FORMAT_MSGPACK};
+        jobq_writer *w = encode_properties(thrown, &properties);
         jobq_job_step_failed(job, &self->step, ZSTR_VAL(thrown->ce->name),
-                             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "");
+                             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "", properties);
+        jobq_writer_free(w);
     }
 }
 

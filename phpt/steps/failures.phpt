@@ -15,6 +15,14 @@ final class Declined extends DomainException
     }
 }
 
+final class Conflict extends Exception
+{
+    public function __construct()
+    {
+        $this->code = '23000';
+    }
+}
+
 $queue = new Queue('memory:');
 $worker = new Worker($queue, processes: 0);
 $worker->handle('caught', function (Job $job) {
@@ -23,6 +31,14 @@ $worker->handle('caught', function (Job $job) {
         $job->step('anonymous', fn () => throw new class ('no name') extends Exception {});
     } catch (Exception $e) {
         show('class of an anonymous exception', $e instanceof StepFailed ? "StepFailed for $e->className" : 'original');
+    }
+    // Rule S3: the code is replayed too. That of a PDOException is a string.
+    foreach ([new RuntimeException('busy', 429), new Conflict(), new Error()] as $thrown) {
+        try {
+            $job->step('code', fn () => throw $thrown);
+        } catch (Throwable $e) {
+            show('code of ' . $e::class, $e->getCode());
+        }
     }
     $job->sleep('pause', 1);
 });
@@ -53,9 +69,15 @@ print_exception(fn () => $queue->steps('unknown'));
 --EXPECTF--
 Declined: declined 1
 class of an anonymous exception: "original"
+code of RuntimeException: 429
+code of Conflict: "23000"
+code of Error: 0
 -- replay
 Declined: declined 1
 class of an anonymous exception: "StepFailed for Exception@anonymous"
+code of RuntimeException: 429
+code of Conflict: "23000"
+code of Error: 0
 -- misuse
 LogicException: step "inner" cannot begin inside step "outer"; steps cannot be nested
 JobQueue\InvalidStepValue: step "closure" ran, but its value cannot be stored: payload.f: cannot serialize a Closure

@@ -49,6 +49,11 @@ class Declined(Exception):
         return f"{self.bank} answered {self.code}"
 
 
+def with_attributes(error: Exception, **attributes: object) -> Exception:
+    vars(error).update(attributes)
+    return error
+
+
 @task("price", tries=1)
 def price(cents: int) -> Decimal:
     return Decimal(cents) / 100 if cents >= 0 else {}["negative"]
@@ -189,6 +194,8 @@ def test_an_exception_that_a_suspension_overrides_is_a_warning(tester, caplog):
         (KeyError("card"), KeyError),
         (FileNotFoundError(2, "missing"), FileNotFoundError),
         (Declined(51, "bank"), Declined),
+        (Declined("expired_card", "bank"), Declined),
+        (with_attributes(OSError("busy"), status_code=429, too_large=1 << 70), OSError),
         (type("Local", (Exception,), {})("no class"), StepFailed),
     ],
 )
@@ -208,6 +215,9 @@ def test_a_handled_failure_is_raised_again_in_later_runs(tester, error, replayed
     tester.run_pending()
     assert caught[0] is error and isinstance(caught[1], replayed)
     assert str(caught[1]).endswith(str(error))
+    for name in "code", "errno", "status_code":  # rule S3
+        assert getattr(caught[1], name, None) == getattr(error, name, None)
+    assert not hasattr(caught[1], "bank")
 
 
 def test_retry_keeps_steps_unless_it_is_fresh(tester):

@@ -3,6 +3,7 @@
  * The steps that a handler can take without child jobs: functions, sleeps and waits for a signal.
  */
 #include <jobqueue/steps.h>
+#include <string.h>
 
 #include "core/steps/run.h"
 #include "util/error.h"
@@ -77,7 +78,7 @@ int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result)
 }
 
 int jobq_job_step_failed(jobq_job *job, jobq_step *step, const char *error_class,
-                         const char *error_message)
+                         const char *error_message, jobq_step_value properties)
 {
     jobq__begun_step *begun;
     int rc;
@@ -87,7 +88,16 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const char *error_class
         return 0;
     if (!(begun = find_running(job, step)))
         return JOBQ_EINVAL;
-    begun->record.value = (jobq_step_value){0};
+    if ((rc = jobq__step_check_value("step", begun->name, properties, JOBQ__STEPS_MAX_BYTES)) < 0)
+        return rc;
+    if (properties.body) { /* the failure is written later, when another step begins */
+        void *copy = jobq__arena_alloc(&job->arena, properties.n);
+
+        if (!copy)
+            return jobq__error_nomem();
+        properties.body = memcpy(copy, properties.body, properties.n);
+    }
+    begun->record.value = properties;
     if ((rc = jobq__steps_fail(job, begun, error_class, error_message)) == 0)
         show_record(begun, step);
     return rc;

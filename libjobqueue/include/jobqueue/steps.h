@@ -33,7 +33,7 @@ typedef struct {
 typedef enum {
     JOBQ_STEP_RUNNING,   /* run the function; `value` is its last checkpoint, if it has one */
     JOBQ_STEP_DONE,      /* `value` is the result */
-    JOBQ_STEP_FAILED,    /* see `error_class` and `error_message` */
+    JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` has its properties */
     JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
     JOBQ_STEP_SUSPENDED  /* the job waits; the handler should return */
 } jobq_step_state;
@@ -58,9 +58,10 @@ JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_
 /* Stores the result of a RUNNING step, which becomes DONE with a copy of it. @since 0.1 */
 JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result);
 /* Reports that the function of a RUNNING step threw. The failure becomes the step's outcome only if
- * this run begins another step; otherwise the next attempt runs the function again. @since 0.1 */
+ * this run begins another step; otherwise the next attempt runs the function again. `properties` is
+ * no value, or a map of what else a handler may branch on, such as "code". @since 0.1 */
 JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const char *error_class,
-                                  const char *error_message);
+                                  const char *error_message, jobq_step_value properties);
 
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
 JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms,

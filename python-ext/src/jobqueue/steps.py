@@ -30,7 +30,7 @@ from ._annotations import Scope, function_scope, signature
 from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import await_result, check_result, is_awaitable
-from ._core import Job
+from ._core import Job, decode, encode
 from ._reporting import class_name, message_of
 from ._transactions import current_scope
 from .errors import (
@@ -77,6 +77,7 @@ class _Failure(NamedTuple):
     handle: int
     error_class: bytes
     message: bytes
+    codes: dict[str, Any] | None
     actor: object
     began: int
 
@@ -134,7 +135,7 @@ def _prepare(job: Job, name: str, begin: Callable[..., R], *args: Any) -> Callab
 
     def call() -> R:
         for failure in failures:
-            job._step_failed(failure.handle, failure.error_class, failure.message)
+            job._step_failed(failure.handle, failure.error_class, failure.message, failure.codes)
         return begin(name, *args)
 
     return call
@@ -202,7 +203,27 @@ def _loaded_class(name: str) -> Any:
     return None
 
 
+def _codes_of(error: Exception) -> dict[str, Any]:
+    """Returns `code` and the integer attributes. Other attributes may be large or confidential."""
+    codes: dict[str, Any] = {}
+    for name in "code", "errno", *vars(error):
+        with suppress(Exception):  # a missing attribute, or a value that cannot be stored
+            value = getattr(error, name)
+            if not name.startswith("_") and isinstance(value, int | str if name == "code" else int):
+                codes |= decode(encode({name: value}))
+    return codes
+
+
 def _stored_error(name: str, outcome: _Outcome) -> Exception:
+    error = _new_error(name, outcome)
+    for attribute, value in outcome.value.items() if isinstance(outcome.value, dict) else ():
+        with suppress(Exception):  # for example, a read-only property
+            if not attribute.startswith("_"):
+                setattr(error, attribute, value)
+    return error
+
+
+def _new_error(name: str, outcome: _Outcome) -> Exception:
     """Rebuilds an exception from its class and message, without running its __init__()."""
     cls, message = _loaded_class(outcome.error_class), outcome.error_message
     if isinstance(cls, type) and issubclass(cls, Exception):
@@ -296,7 +317,7 @@ class Step(Generic[C]):
             yield functools.partial(self._function, self) if self._cursor else self._function
         except Exception as error:
             texts = _c_string(class_name(type(error))), _c_string(message_of(error))
-            run.failures.append(_Failure(self._handle, *texts, actor, began))
+            run.failures.append(_Failure(self._handle, *texts, _codes_of(error) or None, actor, began))
             raise
         finally:
             run.last_step_end[actor] = next(run.clock)

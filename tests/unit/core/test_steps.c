@@ -262,7 +262,7 @@ static void test_retry_continues_from_the_checkpoint(void **state)
     assert_null(step.value.body);
     assert_ok(jobq_job_step_checkpoint(job, &step, json("1")));
     assert_ok(jobq_job_step_checkpoint(job, &step, json("2")));
-    assert_ok(jobq_job_step_failed(job, &step, "Error", "no"));
+    assert_ok(jobq_job_step_failed(job, &step, "Error", "no", (jobq_step_value){0}));
     run_again();
     assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
     assert_value("2");
@@ -273,7 +273,7 @@ static void test_failure_is_stored_if_the_run_continues(void **state)
     (void)state;
     start(NULL, NULL);
     begin("charge");
-    assert_ok(jobq_job_step_failed(job, &step, "Declined", "no funds"));
+    assert_ok(jobq_job_step_failed(job, &step, "Declined", "no funds", (jobq_step_value){0}));
     begin("notify");
     run_again();
     assert_int_equal(begin("charge"), JOBQ_STEP_FAILED);

@@ -112,16 +112,20 @@ PyObject *core_job_step_done(core_job *self, PyObject *args)
     return store_value(self, args, "result", jobq_job_step_done);
 }
 
-/* _step_failed(handle, class, message), with both strings as bytes */
+/* _step_failed(handle, class, message, properties or None), with both strings as bytes */
 PyObject *core_job_step_failed(core_job *self, PyObject *args)
 {
     Py_ssize_t handle;
     const char *class, *message;
-    PyObject *result = NULL;
-    if (PyArg_ParseTuple(args, "nyy", &handle, &class, &message)) {
-        jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
-        STEP_CALL(self, step, result, jobq_job_step_failed(self->job, &step, class, message));
+    PyObject *object, *bytes = NULL, *result = NULL;
+    if (!PyArg_ParseTuple(args, "nyyO", &handle, &class, &message, &object) ||
+        (object != Py_None && !(bytes = core_encode_bytes(self->state, object, "properties")))) {
+        return NULL;
     }
+    jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
+    const jobq_step_value value = bytes ? value_of(bytes) : (jobq_step_value){0};
+    STEP_CALL(self, step, result, jobq_job_step_failed(self->job, &step, class, message, value));
+    Py_XDECREF(bytes);
     return result;
 }
 
