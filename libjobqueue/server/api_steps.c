@@ -98,24 +98,24 @@ static int list_steps(jobq__request *request)
 
 static int send_signal(jobq__request *request)
 {
-    const char *name, *given = jobq__request_string(request, "value");
-    const char *text = given ? given : "null";
-    const jobq_step_value value = {text, strlen(text), JOBQ_FORMAT_JSON};
+    jobq_step_value value = {"null", strlen("null"), JOBQ_FORMAT_JSON};
+    const char *name;
     int rc;
 
+    if (request->body_length > 0)
+        value = (jobq_step_value){request->body, request->body_length, JOBQ_FORMAT_JSON};
     if (jobq__request_required(request, "name", &name) < 0)
         return JOBQ_EINVAL;
     rc = jobq_queue_signal(request->queue, request->segment, name, value);
     if (rc == JOBQ_EPAYLOAD)
         return jobq__request_fail(request, 400, "invalid_argument",
-                                  "parameter \"value\" must be JSON: %s",
+                                  "the signal's value must be JSON: %s",
                                   jobq_error_message(jobq_error_last()));
     return jobq__api_reply_ok(request, rc);
 }
 
 const jobq__route jobq__api_step_routes[] = {
     {"GET", "/api/jobs/{id}/steps", .handle = list_steps},
-    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .changes = true,
-     .parameters = "name, value"},
+    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .changes = true, .parameters = "name"},
     {0},
 };

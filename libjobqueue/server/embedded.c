@@ -61,6 +61,8 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
     const jobq__http_request http = {
         .method = strcmp(request->method, "HEAD") == 0 ? "GET" : request->method,
         .target = target,
+        .body = request->body,
+        .body_length = request->body_length,
     };
     jobq__http_reply reply = {0};
     bool complete = server.sampler && target;

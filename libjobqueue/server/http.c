@@ -16,8 +16,8 @@
 
 #if JOBQ__HAVE_LIBEVENT
 
-/* No route reads the body. A small one is tolerated, because some clients send "{}". */
-enum { MAX_HEADER_BYTES = 32 * 1024, MAX_BODY_BYTES = 1024 };
+/* Both are buffered before the token is checked, so they are small. */
+enum { MAX_HEADER_BYTES = 32 * 1024, MAX_BODY_BYTES = 32 * 1024 };
 
 /* SIGPIPE is handled so that a client that disconnects does not end the process. */
 static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
@@ -36,6 +36,7 @@ static jobq__http_request read_request(struct evhttp_request *request)
     const struct evkeyvalq *headers = jobq__ev.evhttp_request_get_input_headers(request);
     const enum evhttp_cmd_type method = jobq__ev.evhttp_request_get_command(request);
     const bool is_get = method == EVHTTP_REQ_GET || method == EVHTTP_REQ_HEAD;
+    struct evbuffer *body = jobq__ev.evhttp_request_get_input_buffer(request);
     char *client = NULL;
     ev_uint16_t port;
 
@@ -48,6 +49,8 @@ static jobq__http_request read_request(struct evhttp_request *request)
         .host = jobq__ev.evhttp_find_header(headers, "Host"),
         .origin = jobq__ev.evhttp_find_header(headers, "Origin"),
         .authorization = jobq__ev.evhttp_find_header(headers, "Authorization"),
+        .body = jobq__ev.evbuffer_pullup(body, -1),
+        .body_length = jobq__ev.evbuffer_get_length(body),
     };
 }
 
@@ -78,11 +81,12 @@ static void on_request(struct evhttp_request *request, void *user_data)
     event_loop *loop = user_data;
     const jobq__http_request http = read_request(request);
     struct evhttp_connection *connection = jobq__ev.evhttp_request_get_connection(request);
-    jobq__http_reply reply;
+    jobq__http_reply reply = {0};
 
     jobq__connections_renew(&loop->connections,
                             jobq__ev.evhttp_connection_get_bufferevent(connection));
-    if (!jobq__router_handle(loop->server, &http, &reply) || !send_reply(request, &reply))
+    if ((http.body_length > 0 && !http.body) || !jobq__router_handle(loop->server, &http, &reply) ||
+        !send_reply(request, &reply))
         jobq__ev.evhttp_send_error(request, HTTP_INTERNAL, "Out of memory");
     free(reply.body);
 }

@@ -26,6 +26,7 @@
     X(evbuffer_add)                      \
     X(evbuffer_add_cb)                   \
     X(evbuffer_get_length)               \
+    X(evbuffer_pullup)                   \
     X(event_add)                         \
     X(event_base_dispatch)               \
     X(event_base_free)                   \
@@ -42,6 +43,7 @@
     X(evhttp_new)                        \
     X(evhttp_request_get_command)        \
     X(evhttp_request_get_connection)     \
+    X(evhttp_request_get_input_buffer)   \
     X(evhttp_request_get_input_headers)  \
     X(evhttp_request_get_output_buffer)  \
     X(evhttp_request_get_output_headers) \

@@ -2,7 +2,8 @@
  *
  * The interface between the router and the handlers. A module exports a table of routes, which
  * routes.c lists. The router has checked the token, the origin and read-only mode before it calls a
- * handler, and it logs every change. All parameters are in the query string, also for POST.
+ * handler, and it logs every change. Parameters are in the query string, also for POST. An
+ * application's data belongs in the body, because URLs are logged.
  */
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
@@ -18,6 +19,8 @@ typedef struct {
     /* The path segment that matched "{...}" in the route, or NULL. Like the values of parameters,
      * it is percent-decoded, not empty and contains no NUL byte, but may be invalid UTF-8. */
     const char *segment;
+    const void *body; /* may be NULL if the length is 0 */
+    size_t body_length;
 
     /* The reply. The router opens the outermost JSON object before the handler runs and closes it
      * afterwards. If the route has a `content_type`, the handler writes to `out` instead. */

@@ -12,6 +12,8 @@ typedef struct {
     const char *target; /* the path and the query string, as received */
     const char *client; /* the peer's address */
     const char *host, *origin, *authorization; /* headers; NULL if missing */
+    const void *body;
+    size_t body_length;
 } jobq__http_request;
 
 typedef struct {

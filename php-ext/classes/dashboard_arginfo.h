@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 478402d1853fa03e0fef65c5b614453989b04739 */
+ * Stub hash: ea759a1164d87d3177ee5e377839b50ef6e175ed */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Dashboard___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO(0, queue, JobQueue\\Queue, 0)
@@ -7,12 +7,13 @@ ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Dashboard___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, hidePayloads, _IS_BOOL, 0, "false")
 ZEND_END_ARG_INFO()
 
-ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Dashboard_handle, 0, 5, IS_ARRAY, 0)
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Dashboard_handle, 0, 6, IS_ARRAY, 0)
 	ZEND_ARG_TYPE_INFO(0, method, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, pathAndQuery, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, basePath, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, csrfHeader, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, csrfToken, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO(0, body, IS_STRING, 0)
 ZEND_END_ARG_INFO()
 
 

@@ -139,9 +139,10 @@ final class Dashboard
      * @param string $pathAndQuery the percent-encoded path below $basePath, and the query string, as in "/api/jobs?limit=5"
      * @param string $basePath the URL path of the dashboard's page, such as "/admin/jobs"
      * @param string $csrfHeader the header in which the page sends $csrfToken with each POST request
+     * @param string $body the request's body, which has the value of a signal
      * @phpstan-return array{int, array<string, string>, string}
      */
-    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken): array {}
+    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body): array {}
 }
 
 /**

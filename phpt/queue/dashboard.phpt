@@ -7,9 +7,9 @@ jobqueue
 
 use JobQueue\{Dashboard, Queue};
 
-function call(Dashboard $dashboard, string $method, string $target): array
+function call(Dashboard $dashboard, string $method, string $target, string $sent = ''): array
 {
-    [$status, $headers, $body] = $dashboard->handle($method, $target, '/jobs', 'X-CSRF-TOKEN', 'secret');
+    [$status, $headers, $body] = $dashboard->handle($method, $target, '/jobs', 'X-CSRF-TOKEN', 'secret', $sent);
     return ['status' => $status, 'frames' => $headers['X-Frame-Options']] + json_decode($body, true);
 }
 
@@ -25,6 +25,8 @@ echo 'payload: ', json_encode(call($full, 'GET', "/api/jobs/$id")['payload']), "
 echo 'hidden payload: ', json_encode(call($limited, 'GET', "/api/jobs/$id")['payload']), "\n";
 echo 'read-only pause: ', call($limited, 'POST', '/api/queues/default/pause')['status'], "\n";
 echo 'pause: ', call($full, 'POST', '/api/queues/default/pause')['status'], "\n";
+call($full, 'POST', "/api/jobs/$id/signal?name=go", '"from the body"');
+echo 'signal: ', $queue->steps($id)[0]['value'], "\n";
 ?>
 --EXPECT--
 ready: 1
@@ -34,3 +36,4 @@ payload: "private"
 hidden payload: null
 read-only pause: 403
 pause: 200
+signal: from the body

@@ -12,7 +12,7 @@ from jobqueue import Dashboard, Queue
 
 
 def call(dashboard: Dashboard, method: str, target: str) -> tuple[int, Any]:
-    status, headers, body = dashboard.handle(method, target, "/jobs", "X-CSRF", "secret")
+    status, headers, body = dashboard.handle(method, target, "/jobs", "X-CSRF", "secret", b"")
     assert "default-src 'none'" in headers["Content-Security-Policy"]
     return status, json.loads(body)
 
@@ -63,7 +63,7 @@ def test_an_unavailable_store_is_an_error_reply() -> None:
 @pytest.mark.parametrize("base", ["", "/", "/app/jobs", "/app/jobs/"])
 def test_the_page_loads_its_files_from_the_base_path(base: str) -> None:
     dashboard = Dashboard(Queue("memory:"))
-    page = dashboard.handle("GET", "", base, "X-CSRF", '"><script>')[2].decode()
+    page = dashboard.handle("GET", "", base, "X-CSRF", '"><script>', b"")[2].decode()
     if "does not include the dashboard" in page:
         pytest.skip("this build has no pages")
     assert 'name="csrf-token" content="&#34;&#62;&#60;script&#62;"' in page
@@ -71,4 +71,4 @@ def test_the_page_loads_its_files_from_the_base_path(base: str) -> None:
     urls = re.findall(r'(?:href|src)="([^"]*)"', page)
     assert urls == [f"{prefix}/assets/{name}" for name in ("favicon-svg", "app-css", "app-js")]
     for url in urls:
-        assert dashboard.handle("GET", url.removeprefix(prefix), base, "", "")[0] == 200
+        assert dashboard.handle("GET", url.removeprefix(prefix), base, "", "", b"")[0] == 200

@@ -67,7 +67,7 @@ def show_dashboard(queue: Queue) -> None:
     dashboard = Dashboard(queue)
 
     def get(path: str) -> Any:
-        status, _, body = dashboard.handle("GET", f"/api/{path}", "/", "", "")
+        status, _, body = dashboard.handle("GET", f"/api/{path}", "/", "", "", b"")
         assert status == 200, f"{path}: {body!r}"
         return json.loads(body)
 

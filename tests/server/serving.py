@@ -70,7 +70,12 @@ class Server:
             self.process.kill()
 
     def request(
-        self, method: str, path: str, headers: dict[str, str | None] | None = None, **query: Any
+        self,
+        method: str,
+        path: str,
+        headers: dict[str, str | None] | None = None,
+        body: bytes | None = None,
+        **query: Any,
     ) -> Reply:
         """Sends a request with the token. A header with the value None is omitted."""
         fields = {"Authorization": f"Bearer {self.token}", **(headers or {})}
@@ -79,6 +84,7 @@ class Server:
             connection.request(
                 method,
                 f"{path}?{urlencode(query)}" if query else path,
+                body,
                 headers={name: value for name, value in fields.items() if value is not None},
             )
             response = connection.getresponse()

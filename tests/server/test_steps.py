@@ -45,19 +45,30 @@ def test_steps_are_listed_in_pages(server: Server, waiting: str) -> None:
 
 def test_a_signal_ends_the_wait(server: Server, queue: Queue, waiting: str) -> None:
     api = Api(server)
-    for query in ({}, {"name": "approved", "value": "{by"}, {"name": "a\n"}):
+    for query in ({}, {"name": "approved", "body": b"{by"}, {"name": "a\n"}):
         assert api.request("POST", SIGNAL, waiting, **query).status == 400, query
     assert api.request("POST", SIGNAL, "unknown", name="approved").error == (404, "not_found")
     api.post(SIGNAL, waiting, name="other")
     assert api.get(STEPS, waiting)["steps"][-1]["kind"] == "signal"
     assert queue.reserve() is None
 
-    api.post(SIGNAL, waiting, name="approved", value='{"by": "é & ü"}')
+    api.post(SIGNAL, waiting, name="approved", body='{"by": "é & ü"}'.encode())
     job = queue.reserve()
     assert job is not None
     assert job.wait_for("approved") == {"by": "é & ü"}
     assert job.wait_for("other") is None
     job.release()
+
+
+def test_the_value_of_a_signal_is_not_in_the_url_or_the_log(
+    server: Server, queue: Queue, waiting: str
+) -> None:
+    api, value = Api(server), "secret" * 5000
+    assert api.request("POST", SIGNAL, waiting, name="approved", value="1").status == 400
+    api.post(SIGNAL, waiting, name="approved", body=json.dumps(value).encode())
+    assert queue.steps(waiting)[-1].value == value
+    assert "signal?name=approved" in server.output()
+    assert "secret" not in server.output()
 
 
 @pytest.mark.parametrize("fresh, total", [(None, 3), ("true", 0)])
@@ -83,11 +94,8 @@ def test_an_embedded_dashboard_sends_signals_unless_it_is_read_only(
     queue: Queue, waiting: str, read_only: bool, status: int, total: int
 ) -> None:
     dashboard = Dashboard(queue, read_only=read_only)
-    assert (
-        dashboard.handle("POST", f"/api/jobs/{waiting}/signal?name=a", "/jobs", "X-CSRF", "token")[
-            0
-        ]
-        == status
-    )
-    body = dashboard.handle("GET", f"/api/jobs/{waiting}/steps", "/jobs", "X-CSRF", "token")[2]
-    assert json.loads(body)["total"] == total
+    site = "/jobs", "X-CSRF", "token"
+    assert dashboard.handle("POST", f"/api/jobs/{waiting}/signal?name=a", *site, b"7")[0] == status
+    listed = json.loads(dashboard.handle("GET", f"/api/jobs/{waiting}/steps", *site, b"")[2])
+    assert listed["total"] == total
+    assert listed["steps"][-1]["value"] == (None if read_only else 7)

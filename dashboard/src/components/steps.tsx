@@ -95,7 +95,7 @@ export function StepsCard({ list, job }: { list: StepList; job: Job }) {
 
 export function SignalDialog({ job, waiting }: { job: Job; waiting?: Waiting | null }) {
     async function send({ name, value }: Record<string, string>) {
-        await post(path`jobs/${job.id}/signal`, { name, value: value?.trim() });
+        await post(path`jobs/${job.id}/signal`, { name }, value?.trim());
         return "Sent the signal.";
     }
     return (

@@ -54,14 +54,15 @@ function headersFor(method: string): Record<string, string> {
 const isDenied = (response: Response) =>
     response.type === "opaqueredirect" || [401, 403, 419].includes(response.status);
 
-async function request<T>(method: string, url: string): Promise<T> {
+async function request<T>(method: string, url: string, json?: string): Promise<T> {
     const sentToken = token.peek();
     let response: Response;
     try {
         // The URL is relative, so that the dashboard works under a path prefix.
         response = await fetch(`${application ? application.base : "."}/api/${url}`, {
             method,
-            headers: headersFor(method),
+            headers: { ...headersFor(method), ...(json && { "Content-Type": "application/json" }) },
+            body: json,
             redirect: application ? "manual" : "follow",
             cache: "no-store",
             signal: AbortSignal.timeout(TIMEOUT_MS),
@@ -92,5 +93,6 @@ async function request<T>(method: string, url: string): Promise<T> {
 export const get = <T>(path: string, params: Params = {}) =>
     request<T>("GET", withQuery(path, params));
 
-export const post = <T>(path: string, params: Params = {}) =>
-    request<T>("POST", withQuery(path, params));
+/** `params` go into the URL, which servers log. `json` is sent as the body. */
+export const post = <T>(path: string, params: Params = {}, json?: string) =>
+    request<T>("POST", withQuery(path, params), json);

@@ -42,7 +42,7 @@ final class DashboardController
         $depth = substr_count($request->route()->uri(), '/') + 1;
         $basePath = $request->getBaseUrl() . implode('/', array_slice($segments, 0, $depth));
         $target = rtrim('/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'), '?');
-        [$status, $headers, $body] = $dashboard->handle($request->getRealMethod(), $target, $basePath, self::CSRF_HEADER, $token);
+        [$status, $headers, $body] = $dashboard->handle($request->getRealMethod(), $target, $basePath, self::CSRF_HEADER, $token, $request->getContent());
         $request->headers->set('X-Requested-With', 'XMLHttpRequest'); // Otherwise back() in another tab would lead to the API.
         if ($isChange) {
             $this->app['log']->channel($settings['log_channel'] ?? null)->notice("jobqueue dashboard: POST $target", [

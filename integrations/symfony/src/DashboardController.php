@@ -54,7 +54,7 @@ final class DashboardController
         $transport = $this->config['transport'] === null ? $this->transports->first() : $this->transports->get($this->config['transport']);
         $dashboard = new Dashboard($transport->store, readOnly: ! $this->isGranted($this->config['change_role']), hidePayloads: $this->config['hide_payloads']);
         [$basePath, $path] = self::split($request);
-        [$status, $headers, $body] = $dashboard->handle($request->getMethod(), $path, $basePath, self::CSRF_HEADER, $csrf->getToken(self::CSRF_ID)->getValue());
+        [$status, $headers, $body] = $dashboard->handle($request->getMethod(), $path, $basePath, self::CSRF_HEADER, $csrf->getToken(self::CSRF_ID)->getValue(), $request->getContent());
         if ($changes) {
             $user = $this->tokens?->getToken()?->getUserIdentifier() ?? 'anonymous';
             $this->auditLog->notice('jobqueue dashboard: {user} requested {method} {path} (status {status})', compact('user', 'path', 'status') + ['method' => $request->getMethod()]);

@@ -164,6 +164,7 @@ class Queue:
         base_path: str,
         csrf_header: str,
         csrf_token: str,
+        body: bytes,
         read_only: bool,
         hide_payloads: bool,
         /,

@@ -26,17 +26,24 @@ class Dashboard:
         self._flags = (read_only, hide_payloads)
 
     def handle(
-        self, method: str, path_and_query: str, base_path: str, csrf_header: str, csrf_token: str
+        self,
+        method: str,
+        path_and_query: str,
+        base_path: str,
+        csrf_header: str,
+        csrf_token: str,
+        body: bytes,
     ) -> tuple[int, dict[str, str], bytes]:
         """Returns the status, headers and body of the reply to a request. It blocks meanwhile.
 
         base_path is the URL path of the dashboard's page, such as "/admin/jobs". path_and_query is
         the percent-encoded path below it and the query string, as in "/api/jobs?limit=5". The page
-        sends csrf_token in the header csrf_header with each POST request.
+        sends csrf_token in the header csrf_header with each POST request. body is the request's
+        body, which has the value of a signal.
 
         An invalid request or an unavailable store results in an error reply, not in an exception.
         """
-        arguments = (method, path_and_query, base_path, csrf_header, csrf_token, *self._flags)
+        arguments = (method, path_and_query, base_path, csrf_header, csrf_token, body, *self._flags)
         if self._queue.driver == "memory":  # it has only one handle
             return self._queue._dashboard(*arguments)
         if (handle := _handles.get(self._queue)) is None:

@@ -317,7 +317,9 @@ class Step(Generic[C]):
             yield functools.partial(self._function, self) if self._cursor else self._function
         except Exception as error:
             texts = _c_string(class_name(type(error))), _c_string(message_of(error))
-            run.failures.append(_Failure(self._handle, *texts, _codes_of(error) or None, actor, began))
+            run.failures.append(
+                _Failure(self._handle, *texts, _codes_of(error) or None, actor, began)
+            )
             raise
         finally:
             run.last_step_end[actor] = next(run.clock)

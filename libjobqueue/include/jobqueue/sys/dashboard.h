@@ -21,6 +21,8 @@ typedef struct {
     /* The page sends this header with each POST request, unless the name is empty. */
     const char *csrf_header, *csrf_token;
     bool read_only, hide_payloads; /* as in jobq_server_options */
+    const void *body;              /* of the request; may be NULL if the length is 0 */
+    size_t body_length;
 } jobq_dashboard_request;
 
 #define JOBQ_DASHBOARD_MAX_HEADERS 12

@@ -23,12 +23,16 @@ PyObject *core_queue_dashboard(core_queue *self, PyObject *args)
 {
     jobq_dashboard_request request = {0};
     jobq_dashboard_reply reply = {0};
+    const char *body;
+    Py_ssize_t body_length;
     int read_only, hide_payloads, rc = 0;
-    if (!PyArg_ParseTuple(args, "ssssspp:handle", &request.method, &request.target,
-                          &request.base_path, &request.csrf_header, &request.csrf_token, &read_only,
-                          &hide_payloads)) {
+    if (!PyArg_ParseTuple(args, "sssssy#pp:handle", &request.method, &request.target,
+                          &request.base_path, &request.csrf_header, &request.csrf_token, &body,
+                          &body_length, &read_only, &hide_payloads)) {
         return NULL;
     }
+    request.body = body;
+    request.body_length = (size_t)body_length;
     request.read_only = read_only;
     request.hide_payloads = hide_payloads;
     CORE_CALL(self, rc, jobq_dashboard_handle(self->queue, &request, &reply));

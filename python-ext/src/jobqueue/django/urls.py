@@ -61,6 +61,8 @@ def _serve(
         quote(request.path.removesuffix(subpath)),
         settings.CSRF_HEADER_NAME.removeprefix("HTTP_").replace("_", "-"),
         get_token(request),
+        # The CSRF check has consumed a multipart body.
+        b"" if request.content_type == "multipart/form-data" else request.body,
     )
     if request.method == "POST":
         name = user.get_username() if user and user.is_authenticated else None
