@@ -18,6 +18,7 @@ declare -A PACKAGES=(
     [musl]='musl-tools'
     [lint]='black python3-mypy python3-pytest clang-format clang-tidy cppcheck shellcheck composer php-cli php-mbstring unzip'
     [valgrind]='valgrind'
+    [coverage]='gcovr'
     [bench]='strace sqlite3'
     [plot]='gnuplot-nox'
     [node]='nodejs npm'
