@@ -174,7 +174,10 @@ static bool run_round(struct jobq__inline *state)
     jobq__scheduler_execute(state->scheduler, &actions, /* want_rescued */ 1);
     if (actions.finished)
         return true;
-    if (state->scheduler->jobs->prefetched.count == 0 && !state->scheduler->events->first)
+    /* A prefetched job cannot start during the backoff after a failed store call. */
+    if ((state->scheduler->jobs->prefetched.count == 0 ||
+         jobq__outage_is_backing_off(state->scheduler)) &&
+        !state->scheduler->events->first)
         wait_for_events(state, &actions);
     return false;
 }
