@@ -142,6 +142,17 @@ static int sanitize_new_jobs(int rc, jobq_batch *out, const jobq_record *last, u
     return JOBQ_ENOMEM;
 }
 
+/* Takes the result of a write. With a server, memory can also run out after the commit, while the
+ * driver reads the reply. JOBQ_ENOMEM would then wrongly promise that nothing has changed. */
+static int check_write(const jobq__store *store, int rc)
+{
+    if (rc != JOBQ_ENOMEM || store->is_view || store->driver->features & JOBQ_FEATURE_HOST_CLOCK)
+        return rc;
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, store->driver->name, 0,
+                                  "%s: out of memory; the write may or may not have been committed",
+                                  store->driver->name);
+}
+
 /* Explicit migration. Clearing `migrate` tells the driver that this is not the automatic migration
  * at first use, so the driver also recreates missing schema objects. */
 int jobq__store_schema(jobq__store *store)
@@ -220,7 +231,7 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     while (rc == 0 && done < n) {
         const size_t part = n - done < max ? n - done : max;
 
-        rc = store->driver->push(store->handle, items + done, part);
+        rc = check_write(store, store->driver->push(store->handle, items + done, part));
         rc = rc ? rc : jobq__reply_check_pushes(store->driver, items + done, part);
         done += rc == 0 ? part : 0;
     }
@@ -286,6 +297,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     part.running_count = is_last ? x->running_count : 0;
     part.exhausted = part.skipped_locked = part.running_stored = false;
     rc = store->driver->exchange(store->handle, &part);
+    rc = n > 0 ? check_write(store, rc) : rc;
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
     rc = sanitize_new_jobs(rc, x->out, last, JOBQ_RESERVED);
     sanitize_due_times(&part);
@@ -421,7 +433,7 @@ int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
     rc = rc ? rc : check_count("admitted jobs", admitted, JOBQ_KV_MAX_ITEMS);
     for (size_t i = 0; i < c->push_count && rc == 0; i++)
         rc = check_push(store->driver, &c->pushes[i]);
-    return rc ? rc : CALL_DRIVER(store, kv_commit, c);
+    return rc ? rc : check_write(store, CALL_DRIVER(store, kv_commit, c));
 }
 
 /* ---- attachments ----------------------------------------------------------------------------- */
@@ -602,7 +614,7 @@ int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m)
         part.ids += done;
         part.results += done;
         part.count = m->count - done < max ? m->count - done : max;
-        rc = store->driver->update_dead(store->handle, &part);
+        rc = check_write(store, store->driver->update_dead(store->handle, &part));
     }
     return rc;
 }

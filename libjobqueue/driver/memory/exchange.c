@@ -219,12 +219,14 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
     int64_t now_ms = jobq__memory_now_ms(store);
     int rc = 0;
 
-    x->settled = false;
-    for (size_t i = 0; i < x->settle_count && rc == 0; i++)
-        rc = settle_one(store, worker, &x->settle[i], now_ms);
-    if (rc < 0)
-        return rc;
+    /* Nothing is rolled back, so the results of the settlements before a failed one are valid. */
     x->settled = true;
+    for (size_t i = 0; i < x->settle_count; i++) {
+        if ((rc = settle_one(store, worker, &x->settle[i], now_ms)) < 0) {
+            x->settle[i].result = JOBQ__UNCONFIRMED;
+            return rc;
+        }
+    }
     x->running_stored = x->running_count > 0 && worker && !worker->lost_jobs;
     if (x->running_stored && !jobq__memory_set_running(worker, x->running, x->running_count))
         return jobq__error_nomem();
