@@ -176,13 +176,22 @@ static bool reserve_bytes(jobq__flow_summary *summary, size_t n)
     return true;
 }
 
+/* A lack of memory fails the round. Otherwise the parent would be told that the result is lost. */
+static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *out)
+{
+    const int rc = jobq__stored_result_decode(stored, &txn->batch.arena, out);
+
+    if (rc == JOBQ_ENOMEM)
+        jobq__txn_fail(txn, jobq__error_nomem());
+    return rc == 0;
+}
+
 jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored)
 {
     jobq__stored_result result;
     char error[128];
 
-    if (!jobq__stored_result_read(stored, &txn->batch.arena, &result) ||
-        reserve_bytes(summary, result.body.n))
+    if (!read_result(txn, stored, &result) || reserve_bytes(summary, result.body.n))
         return stored;
     jobq__format(error, sizeof(error),
                  "the results of one call must not exceed %d bytes in total; "
@@ -261,7 +270,7 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
         return jobq__flow_is_stopped(summary) && !summary->is_withdrawn
                    ? failure("cancelled", "the flow of the call was cancelled")
                    : (jobq_step){.state = JOBQ_STEP_RUNNING};
-    if (!jobq__stored_result_read(stored, &txn->batch.arena, &result))
+    if (!read_result(txn, stored, &result))
         return failure(JOBQ__RESULT_LOST,
                        "the job is done, but its result was not recorded or is damaged");
     if (result.error.p)

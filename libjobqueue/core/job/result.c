@@ -5,6 +5,7 @@
  */
 #include "core/job/result.h"
 
+#include <jobqueue/error.h>
 #include <jobqueue/payload.h>
 #include <string.h>
 
@@ -63,12 +64,26 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+/* Where the strings are copied. */
+typedef struct {
+    jobq__arena *arena;
+    bool is_full; /* memory ran out */
+} string_store;
+
+static jobq_slice copy_text(string_store *strings, const jobq_token *token)
+{
+    const jobq_slice copy = jobq__arena_slice(strings->arena, token->as.text.p, token->as.text.n);
+
+    strings->is_full |= !copy.p;
+    return copy;
+}
+
 static bool read_value(jobq_reader *r, jobq_kind kind, jobq_token *token)
 {
     return jobq_reader_next(r, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
 }
 
-static bool read_slice(jobq_reader *r, jobq_kind kind, jobq__arena *arena, jobq_slice *out)
+static bool read_slice(jobq_reader *r, jobq_kind kind, string_store *strings, jobq_slice *out)
 {
     jobq_token token;
 
@@ -76,25 +91,25 @@ static bool read_slice(jobq_reader *r, jobq_kind kind, jobq__arena *arena, jobq_
         return false;
     if (token.kind == JOBQ_NIL)
         return true;
-    *out = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
+    *out = copy_text(strings, &token);
     return out->p != NULL;
 }
 
 /* Reads the remaining values, and ignores those that it does not know. */
-static bool read_appended(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
+static bool read_appended(jobq_reader *r, string_store *strings, jobq__stored_result *out)
 {
     jobq_token token;
     int rc;
 
     for (size_t i = 0; (rc = jobq_reader_next(r, &token)) == 1; i++)
         if (i == 0 && token.kind == JOBQ_STR)
-            out->name = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
+            out->name = copy_text(strings, &token);
         else if (i == 1 && token.kind == JOBQ_INT && out->name.p)
             out->run_ms = token.as.integer;
     return rc == 0;
 }
 
-static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
+static bool read_fields(jobq_reader *r, string_store *strings, jobq__stored_result *out)
 {
     jobq_token token;
 
@@ -104,27 +119,35 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result 
         return false;
     out->has_percent = token.kind == JOBQ_DOUBLE;
     out->percent = out->has_percent ? token.as.number : 0;
-    if (!read_slice(r, JOBQ_STR, arena, &out->note) || jobq_reader_next(r, &token) != 1 ||
+    if (!read_slice(r, JOBQ_STR, strings, &out->note) || jobq_reader_next(r, &token) != 1 ||
         token.kind != JOBQ_INT || token.as.integer < JOBQ_FORMAT_MSGPACK ||
         token.as.integer > JOBQ_FORMAT_JSON)
         return false;
     out->format = (int)token.as.integer;
-    if (!read_slice(r, JOBQ_BYTES, arena, &out->body) ||
-        !read_slice(r, JOBQ_STR, arena, &out->error))
+    if (!read_slice(r, JOBQ_BYTES, strings, &out->body) ||
+        !read_slice(r, JOBQ_STR, strings, &out->error))
         return false;
-    return read_appended(r, arena, out);
+    return read_appended(r, strings, out);
 }
 
-bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
+int jobq__stored_result_decode(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
+    string_store strings = {.arena = arena, .is_full = bytes.p && !r};
     jobq__stored_result result = {0};
     bool ok;
 
     if (r)
         jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    ok = r && read_fields(r, arena, &result);
+    ok = r && read_fields(r, &strings, &result);
+    if (r && !ok) /* a reader repeats its error */
+        strings.is_full |= jobq_reader_next(r, &(jobq_token){0}) == JOBQ_ENOMEM;
     jobq_reader_free(r);
     *out = ok ? result : (jobq__stored_result){0};
-    return ok;
+    return strings.is_full ? JOBQ_ENOMEM : ok ? 0 : JOBQ_EPAYLOAD;
+}
+
+bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
+{
+    return jobq__stored_result_decode(bytes, arena, out) == 0;
 }

@@ -36,6 +36,8 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
 /* Decodes into NUL-terminated strings in the arena. For malformed input, clears *out and returns
  * false. */
 bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out);
+/* The same, but returns 0, JOBQ_EPAYLOAD or JOBQ_ENOMEM. It sets no error message. */
+int jobq__stored_result_decode(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out);
 
 /* Takes the place of the result of a member that was deleted because its flow was stopped. It is
  * not a valid encoding, so no handler can produce it. */

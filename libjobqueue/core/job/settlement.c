@@ -23,6 +23,8 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
     *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
     if (cancelled) {
         out->outcome = JOBQ_OUTCOME_STOPPED;
+    } else if (decode_error == JOBQ_ENOMEM) {
+        return false; /* the job is not at fault, so it is requeued */
     } else if (decode_error == JOBQ_EUNSUPPORTED) {
         out->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
     } else if (decode_error != 0) {
