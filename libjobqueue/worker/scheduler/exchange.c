@@ -45,6 +45,10 @@ static size_t build_settlements(jobq__scheduler *scheduler)
         if (n > 0 && bytes > SETTLE_BYTES)
             break;
         jobq__settlement_prepare(scheduler, inflight, &scheduler->settlements->items[n]);
+        /* Without memory for its failure hook, the job waits for a later exchange. */
+        if (jobq__hooks_is_needed(scheduler, inflight) &&
+            !scheduler->settlements->items[n].failure_hook)
+            break;
         scheduler->settlements->jobs[n++] = inflight;
     }
     return n;
