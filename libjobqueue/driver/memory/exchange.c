@@ -110,7 +110,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (!job || job->state != JOBQ_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
-    if (!store_details(job, s) || !prepare_entries(job, s) ||
+    if (!prepare_entries(job, s) || !store_details(job, s) ||
         !jobq__memory_add_failure_hook(store, s->failure_hook))
         return jobq__error_nomem();
     s->result = 0;
