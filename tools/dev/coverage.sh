@@ -59,9 +59,10 @@ run_coverage() {
     [ $keep = yes ] || find "$BUILD" -name '*.gcda' -delete
     TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 2))}   # instrumented tests use more CPU time
     export JOBQUEUE_TEST_SLOW=1
-    # A failed test does not prevent the report. `wait` keeps set -e in effect for the build, unlike `run_suites ||`.
-    run_suites "${suites[@]}" &
-    wait $! || status=$?
+    # A failed build ends the command here. A failed test does not prevent the report.
+    locked configure_tree
+    build_for_suites "${suites[@]}"
+    run_suites "${suites[@]}" || status=$?
     report_coverage
     return $status
 }
