@@ -95,14 +95,14 @@ END
 }
 
 @test "jobqueue/symfony finishes the job of its README in a new Symfony application" {
-    as_user mkdir -p "$ACCOUNT"/symfony/{bin,config/packages,src}
+    as_user mkdir -p "$ACCOUNT"/symfony/{config/packages,src}
     cd "$ACCOUNT/symfony"
     as_user tee composer.json <<<'{"require": {"symfony/yaml": "*"}, "autoload": {"psr-4": {"App\\": "src/"}}}'
     require_archive symfony
     # Symfony Flex would create these three files, from recipes that are not on Packagist.
-    cat >bin/console <<'END'
+    cat >console.php <<'END'
 <?php
-require __DIR__ . '/../vendor/autoload.php';
+require __DIR__ . '/vendor/autoload.php';
 class Kernel extends Symfony\Component\HttpKernel\Kernel
 {
     use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
@@ -121,8 +121,8 @@ END
     readme_block $readme '# config/packages/messenger.yaml' >config/packages/messenger.yaml
     readme_block $readme '<?php // src/SendInvoice.php' >src/SendInvoice.php
     readme_block $readme '<?php // src/Invoices.php' >src/Invoices.php
-    as_user php bin/console app:invoice
-    run -0 as_user php bin/console jobqueue:work async --stop-when-empty
+    as_user php console.php app:invoice
+    run -0 as_user php console.php jobqueue:work async --stop-when-empty
     output_matches 'sending invoice 7'
 }
 
