@@ -8,7 +8,7 @@
 # "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
 # described in tools/dev/matrix_servers.sh.
 # "routes" is described in tools/dev/matrix_routes.sh.
-# "interpreters" is described in tools/dev/matrix_interpreters.sh.
+# "interpreters" and "symfony" are described in tools/dev/matrix_interpreters.sh.
 # "posix", "musl" and "cross" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
@@ -17,7 +17,7 @@
 . "$ROOT/tools/dev/matrix_platforms.sh"
 . "$ROOT/tools/dev/matrix_routes.sh"
 
-MATRIX=(routes bookworm trixie zts spaces servers interpreters posix musl cross)
+MATRIX=(routes bookworm trixie zts spaces servers interpreters symfony posix musl cross)
 
 # "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
@@ -154,9 +154,9 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = @(servers|interpreters|posix|musl|cross) || $environment = !(route)-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        [[ $environment = @(servers|interpreters|symfony|posix|musl|cross) || $environment = !(route)-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
         case $environment in
-            zts | spaces | servers | interpreters | posix | musl | cross) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | servers | interpreters | symfony | posix | musl | cross) ("matrix_$environment") || failed=1 ;;
             routes) (matrix_routes "${ROUTES[@]}") || failed=1 ;;
             route-*) (matrix_routes "$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;

@@ -2,6 +2,7 @@
 # ./dev matrix interpreters: the PHP and Python suites on versions that are newer than those of Debian 12.
 # ./dev matrix php-8.5 runs one of them. micromamba installs the interpreters from conda-forge into build/interpreters/.
 # ./dev matrix trixie tests PHP 8.4.
+# ./dev matrix symfony runs the Symfony suite on Symfony 8, which needs PHP 8.4 or later.
 # shellcheck shell=bash disable=SC1091,SC2034
 
 INTERPRETER_VERSIONS=(python-3.12 python-3.13 python-3.14 php-8.5)
@@ -15,16 +16,30 @@ matrix_python() {
     TEST_PYTHON=$prefix/bin/python matrix_step "$1: the Python suite passes" "$BUILD/logs/matrix-$1.log" run_suites python
 }
 
-# The extension is compiled for each version and linked with the library in build/.
-matrix_php() {
-    local prefix=$BUILD/interpreters/$1 log=$BUILD/logs/matrix-$1.log
+# use_php php-VERSION LOG: compiles the extension for that PHP, links it with the library in build/, and selects both for the tests
+use_php() {
+    local prefix=$BUILD/interpreters/$1
     conda_environment "$prefix" "php=${1#*-}"
     build_library
     ln -sfn "$BUILD/.libs" "$prefix/.libs"
-    export PHP_CONFIG=$prefix/bin/php-config PHPIZE=$prefix/bin/phpize LD_LIBRARY_PATH=$BUILD/.libs
-    matrix_step "$1: the extension compiles" "$log" "$ROOT/tools/build-php-ext" "$prefix" &&
-        TEST_PHP_EXECUTABLE=$prefix/bin/php JOBQUEUE_EXTENSION=$prefix/php-ext/modules/jobqueue.so \
-            matrix_step "$1: the phpt tests pass" "$log" "$ROOT/phpt/run" sqlite
+    export PHP_CONFIG=$prefix/bin/php-config PHPIZE=$prefix/bin/phpize LD_LIBRARY_PATH=$BUILD/.libs \
+        TEST_PHP_EXECUTABLE=$prefix/bin/php JOBQUEUE_EXTENSION=$prefix/php-ext/modules/jobqueue.so
+    matrix_step "$1: the extension compiles" "$2" "$ROOT/tools/build-php-ext" "$prefix"
+}
+
+matrix_php() {
+    local log=$BUILD/logs/matrix-$1.log
+    use_php "$1" "$log" && matrix_step "$1: the phpt tests pass" "$log" "$ROOT/phpt/run" sqlite
+}
+
+# Without the servers' addresses, the suite runs on SQLite. PHPStan checks the bundle against Symfony 7.4 only.
+matrix_symfony() {
+    local log=$BUILD/logs/matrix-symfony.log
+    need_packages test
+    use_php php-8.5 "$log" || return
+    unset JOBQUEUE_TEST_REDIS JOBQUEUE_TEST_POSTGRES JOBQUEUE_TEST_MARIADB
+    SYMFONY_VERSION=8 JOBQUEUE_BUILD=$BUILD matrix_step "symfony: the suite passes on Symfony 8" "$log" \
+        "$PYTHON" -B -m pytest -q -p no:cacheprovider "$ROOT/integrations/symfony/tests" -k 'not phpstan'
 }
 
 matrix_interpreters() {

@@ -42,7 +42,7 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
     }
 
     /** @return list<Envelope> at most one. A dead job is not reserved: OutcomeListener requeues it. */
-    public function get(): array
+    public function get(int $fetchSize = 1): array
     {
         if ($envelopes = $this->own->get()) {
             return $envelopes;

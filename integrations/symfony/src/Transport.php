@@ -178,8 +178,11 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         return $error instanceof HandlerFailedException ? $error->getPrevious() ?? $error : $error;
     }
 
-    /** @return list<Envelope> at most one. It stays reserved until it is acknowledged or rejected, or the envelope is destroyed. */
-    public function get(): array
+    /**
+     * @param int $fetchSize a hint of Symfony 8.1, which is ignored
+     * @return list<Envelope> at most one. It stays reserved until it is acknowledged or rejected, or the envelope is destroyed.
+     */
+    public function get(int $fetchSize = 1): array
     {
         return $this->call(function (): array {
             while ($job = $this->store->reserve($this->queue, $this->redeliverTimeout)) {
@@ -403,7 +406,13 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         }
 
         /** @var array{body: string, headers?: array<string, string>} $payload */
-        return $this->serializer->decode($payload)->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));
+        $envelope = $this->serializer->decode($payload);
+        // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what Messenger has sent here.
+        if (($error = $envelope->getMessage()) instanceof MessageDecodingFailedException && ! $envelope->last(RedeliveryStamp::class)) {
+            throw $error;
+        }
+
+        return $envelope->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));
     }
 
     /** Waits for a store that is down for as long as the lease lasts, because giving up would run the message again. */

@@ -21,7 +21,7 @@ final class Inbox implements ReceiverInterface
 
     public function __construct(private readonly ReceiverInterface $transport, private readonly IsolatingDispatcher $events) {}
 
-    public function get(): iterable
+    public function get(int $fetchSize = 1): iterable
     {
         $source = $this->source ?? throw new EndOfTurn();
         $this->source = null;
@@ -29,14 +29,17 @@ final class Inbox implements ReceiverInterface
         return $source($this->transport);
     }
 
+    /** Symfony 8.1 also acknowledges a failed message that is due for a retry. Earlier versions reject it. */
     public function ack(Envelope $envelope): void
     {
-        $this->transport->ack($envelope);
+        if ($envelope->getMessage() !== $this->events->unsentMessage) {
+            $this->transport->ack($envelope);
+        }
     }
 
     public function reject(Envelope $envelope): void
     {
-        if (! $this->events->retryError) {
+        if ($envelope->getMessage() !== $this->events->unsentMessage) {
             $this->transport->reject($envelope);
         }
     }

@@ -25,6 +25,9 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     /** Why Messenger could not send the current message for its retry. */
     public ?\Throwable $retryError = null;
 
+    /** The message that $retryError concerns, which its transport must keep. */
+    public ?object $unsentMessage = null;
+
     private bool $started = false;
 
     public function __construct(private readonly Listeners $events, private readonly SingleMessageBus $bus, private readonly LoggerInterface $logger) {}
@@ -62,9 +65,19 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         if ($stamp && $listener instanceof SendFailedMessageToFailureTransportListener) {
             $stamp->failure = $event->getThrowable();
         } elseif ($stamp && ! $stamp->settled && $listener instanceof SendFailedMessageForRetryListener) {
-            $event->willRetry() ? $this->retryError = $e : $stamp->failure = $event->getThrowable();
+            if ($event->willRetry()) {
+                $this->keep($event, $e);
+            } else {
+                $stamp->failure = $event->getThrowable();
+            }
         } elseif (! $stamp && ($listener instanceof SendFailedMessageForRetryListener || $listener instanceof SendFailedMessageToFailureTransportListener)) {
-            $this->retryError = $e; // A transport of another kind has no dead jobs, so it must keep the message.
+            $this->keep($event, $e); // A transport of another kind has no dead jobs.
         }
+    }
+
+    private function keep(WorkerMessageFailedEvent $event, \Throwable $e): void
+    {
+        $this->retryError = $e;
+        $this->unsentMessage = $event->getEnvelope()->getMessage();
     }
 }

@@ -109,6 +109,7 @@ final class SteppedWorker
         } catch (EndOfTurn) {
         } finally {
             [$error, $this->events->retryError] = [$this->events->retryError, null];
+            $this->events->unsentMessage = null;
         }
         if ($error) {
             throw $error;
