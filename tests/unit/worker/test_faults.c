@@ -142,16 +142,30 @@ static void install_faulty_driver(jobq_queue *queue)
 
 /* ---- the workload ---------------------------------------------------------------------------- */
 
-#define WORK(X)                                                                                  \
-    X(ABANDONED)                                                                                 \
-    X(PLAIN)                                                                                     \
-    X(FAILS_ONCE)                                                                                \
-    X(DIES) X(HOOK) X(UNIQUE) X(TRACKED) X(ORDERED_1) X(ORDERED_2) X(LIMITED) X(TICK) X(CHAIN_1) \
-        X(CHAIN_2) X(THEN) X(FINALLY) X(PARENT) X(CHILD)
-#define AS_ENUM(name) name,
-#define AS_TEXT(name) #name,
-enum { WORK(AS_ENUM) KINDS };
-static const char *const names[] = {WORK(AS_TEXT)};
+enum {
+    ABANDONED,
+    PLAIN,
+    FAILS_ONCE,
+    DIES,
+    HOOK,
+    UNIQUE,
+    TRACKED,
+    ORDERED_1,
+    ORDERED_2,
+    LIMITED,
+    TICK,
+    CHAIN_1,
+    CHAIN_2,
+    THEN,
+    FINALLY,
+    PARENT,
+    CHILD,
+    KINDS
+};
+static const char *const names[KINDS] = {
+    "ABANDONED", "PLAIN",     "FAILS_ONCE", "DIES",    "HOOK", "UNIQUE",
+    "TRACKED",   "ORDERED_1", "ORDERED_2",  "LIMITED", "TICK", "CHAIN_1",
+    "CHAIN_2",   "THEN",      "FINALLY",    "PARENT",  "CHILD"};
 static const char *const queues[] = {"q", "other"};
 
 static struct {
