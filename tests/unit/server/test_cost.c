@@ -55,7 +55,8 @@ static int count_queues(void *store, jobq_batch *out)
 static int request(const char *method, const char *path, const char *id)
 {
     char target[256];
-    const jobq__http_request http = {method, target, "test", "localhost", NULL, "Bearer token"};
+    const jobq__http_request http = {method, target,         "test", "localhost",
+                                     NULL,   "Bearer token", NULL,   0};
     jobq__http_reply result;
 
     snprintf(target, sizeof(target), "/api/%s%s", path, id);
