@@ -1,4 +1,4 @@
-# Builds and tests the release files. For a tag such as v1.2.3, it also publishes them on GitHub and PyPI.
+# Builds and tests the release files. For a tag such as v1.2.3, it also publishes them on GitHub, Packagist and PyPI.
 # CONTRIBUTING.md describes the release procedure. A manual run on a branch publishes nothing.
 name: Release
 
@@ -144,7 +144,15 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
 
-  # This is the last job, because PyPI never accepts a version a second time.
+  # The registries come last, because a version that they have published cannot be replaced.
+  composer:
+    name: Publish the Composer packages
+    if: github.ref_type == 'tag'
+    needs: github
+    uses: ./.github/workflows/split.yml
+    secrets:
+      SPLIT_TOKEN: ${{ secrets.SPLIT_TOKEN }}
+
   pypi:
     name: Publish the wheels and the source distribution on PyPI
     if: github.ref_type == 'tag'

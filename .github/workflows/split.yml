@@ -1,11 +1,13 @@
 # Copies each Composer package of a release to a repository of its own, from which Packagist reads it.
 # For the repository OWNER/NAME, these are OWNER/composer-jobqueue, OWNER/composer-laravel and OWNER/composer-symfony.
-# The secret SPLIT_TOKEN must allow writing to their contents.
+# The secret SPLIT_TOKEN must allow writing to their contents. release.yml calls this workflow for a tag.
 name: Split the Composer packages
 
 on:
-  push:
-    tags: ["v*"]
+  workflow_call:
+    secrets:
+      SPLIT_TOKEN:
+        required: true
 
 permissions:
   contents: read
