@@ -23,7 +23,7 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
 
 @test "an unknown matrix environment is reported with the allowed ones" {
     run -2 ./dev matrix nope
-    output_matches 'unknown environment "nope" \(allowed: bookworm trixie zts .*mysql-8.4'
+    output_matches 'unknown environment "nope" \(allowed: routes bookworm trixie zts .*mysql-8.4'
 }
 
 @test "an unknown suite is reported with the allowed ones" {
