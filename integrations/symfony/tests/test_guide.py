@@ -265,10 +265,12 @@ def test_switching_drains_the_old_transport_and_its_failed_messages(site):
     )
     site.write(files)
     start, drain = blocks("sh", SWITCHING)
-    start = start.replace(
-        "jobqueue:work", "app:invoice; php bin/console jobqueue:work --stop-when-empty"
-    )
-    assert site.shell(start).count("sending invoice 7") == 2
+    setup, work = start.strip().splitlines()
+    site.shell(f"{setup}; php bin/console app:invoice")
+    # --stop-when-empty could stop early: Doctrine's transport seems empty while SQLite is locked.
+    with site.start(*work.split()[1:]) as log:
+        wait_until(lambda: log().count("sending invoice 7") >= 2)
+    assert log().count("sending invoice 7") == 2
     assert site.shell(drain).count("sending invoice 7") == 1
     with closing(sqlite3.connect(site.directory / "var/app.db")) as database:
         assert database.execute("SELECT * FROM messenger_messages").fetchall() == []
