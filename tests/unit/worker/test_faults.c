@@ -363,6 +363,7 @@ static void start_worker(void)
     int code;
 
     assert_ok(jobq_conf_set_int(conf, "processes", 0));
+    assert_ok(jobq_conf_set_int(conf, "memory", 0)); /* AddressSanitizer keeps freed memory */
     assert_ok(jobq_conf_set_int(conf, "tries", 10));
     assert_ok(jobq_conf_set_int(conf, "backoff", 0));
     assert_ok(jobq_worker_new(run.queue, conf, &run.worker));
