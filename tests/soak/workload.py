@@ -79,10 +79,14 @@ class SingleJobs(Application):
             self.push(queue, name, queue="victim")
         elif name == "paused":
             queue.pause("paused")
-            job_id = self.push(queue, name, queue="paused")
-            return [(time.monotonic() + PAUSE_SECONDS, lambda: self.resume(queue, job_id))]
+            # Workers have a second to notice a pause (rule L1).
+            return [(time.monotonic() + 1, lambda: self.push_to_paused_queue(queue))]
         else:
             self.push(queue, name, priority=random.randrange(3))
+
+    def push_to_paused_queue(self, queue):
+        job_id = self.push(queue, "paused", queue="paused")
+        return [(time.monotonic() + PAUSE_SECONDS, lambda: self.resume(queue, job_id))]
 
     def resume(self, queue, job_id):
         self.log("resume", id=job_id)
