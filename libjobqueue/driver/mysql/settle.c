@@ -271,7 +271,7 @@ static int share(mysql_store *store, settle_batch *batch, const jobq_settlement 
     jobq_slice history = job->history;
     int rc = jobq__mysql_append_history(store, &history, s->history);
     const bool is_large = (int64_t)(s->stored_result.n + s->error.n + history.n) >
-                          jobq__mysql_max_statement_bytes(store) / (2 * MAX_JOBS_WITH_DATA);
+                          jobq__mysql_max_statement_bytes(store) / 2 / MAX_JOBS_WITH_DATA;
     size_t index;
 
     if (rc == 0 && batch->shared.count && (is_large || !can_share(batch->shared.last, s)))
