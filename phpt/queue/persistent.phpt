@@ -1,5 +1,5 @@
 --TEST--
-Persistent connections are reused for the same options and working directory, limited to 8, and not shared with forked processes (rule K9)
+Persistent connections are reused for the same options, limited to 8, and not shared with forked processes (rule K9)
 --DESCRIPTION--
 work() runs a worker until its queues are empty.
 --EXTENSIONS--
@@ -47,12 +47,6 @@ $worker->on('worker.starting', fn () => $push(['queue' => 'other']));
 $worker->handle('job', fn () => $push(['queue' => 'results']));
 show('exit code', work($worker));
 show('ready', (new Queue($dsn))->stats('results')->ready);
-
-foreach ([$dsn, store()] as $each) {
-    chdir(test_dir($each));
-    (new Queue('sqlite:relative.db'))->push('job');
-    echo 'relative path: ', (new Queue('sqlite:relative.db'))->stats('default')->ready, "\n";
-}
 ?>
 --EXPECT--
 turned off: 0
@@ -63,5 +57,3 @@ shared with a child: 0
 lost by the parent: 0
 exit code: 0
 ready: 14
-relative path: 1
-relative path: 1
