@@ -75,7 +75,8 @@ def cluster_unrelated_master():
         used = cluster.masters_with_keys("*")
         next(master for master in cluster.masters if master not in used).control("kill")
 
-    return cluster.dsn, fault
+    # With this prefix, the two queues, the shared keys and the index are on only two masters.
+    return f"{cluster.dsn}?prefix=app", fault
 
 
 def mariadb(action, semisynchronous=False):
