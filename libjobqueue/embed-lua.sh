@@ -1,9 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: MIT
-# Usage: embed-lua.sh OUTPUT_DIRECTORY
+# Usage: embed-lua.sh OUTPUT_DIRECTORY [SCRIPT]
 #
 # Converts the Lua scripts of the Redis driver to the rows of a C array, and writes them to
-# OUTPUT_DIRECTORY/driver/redis/scripts.inc. Comments and indentation are removed.
+# OUTPUT_DIRECTORY/driver/redis/scripts.inc. Comments and indentation are removed. Given the
+# absolute path of a SCRIPT that is not the driver's, it writes only that one, as a string literal.
 #
 # Redis scripts cannot load modules, so shared code is copied into each script. A file names the
 # shared files that it uses:
@@ -22,8 +23,11 @@ mkdir -p "$1/driver/redis"
 output=$(cd "$1/driver/redis" && pwd)/scripts.inc
 cd "$(dirname "$0")/driver/redis/scripts"
 export LC_ALL=C
+is_array=$(($# == 1))
+shift
+[ $# -gt 0 ] || set -- [a-z]*.lua
 
-constants=$constants awk '
+constants=$constants awk -v is_array="$is_array" '
 function fail(message) {
     print "embed-lua.sh: " message | "cat >&2"
     exit 1
@@ -101,12 +105,12 @@ END {
         script = file_of[statement]
         if (script ~ /^includes/)
             continue
-        if (script != file_of[statement - 1])
+        if (is_array && script != file_of[statement - 1])
             print "[RDS_SCRIPT_" toupper(substr(script, 1, length(script) - 4)) "] ="
         emit(statement, script)
-        if (script != file_of[statement + 1])
+        if (is_array && script != file_of[statement + 1])
             print ","
     }
 }
-' includes/*.lua [a-z]*.lua >"$output.tmp"
+' includes/*.lua "$@" >"$output.tmp"
 mv "$output.tmp" "$output"

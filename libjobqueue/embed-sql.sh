@@ -4,7 +4,7 @@
 #
 # Converts SQL files to C. Each FILE is relative to the directory of this script and is written to
 # OUTPUT_DIRECTORY/FILE.inc. The default is every .sql file of every driver. All builds put
-# OUTPUT_DIRECTORY on the include path.
+# OUTPUT_DIRECTORY on the include path. EMBED_DRIVER names the driver of a FILE that is elsewhere.
 #
 # A file outside sql/queries/ becomes one string literal with the same line numbers. It can use
 # constants, and fragments that have no arguments:
@@ -40,8 +40,8 @@
 #   available in every file of that driver.
 # - The arguments of a fragment may contain constants and parameters, but no other fragment.
 # - Inside single quotes, only constants are replaced.
-# - An unknown name is an error. The exceptions are {SCHEMA}, {PREFIX} and {CHANNEL}, which the
-#   PostgreSQL driver replaces at run time.
+# - An unknown name is an error. The exceptions are {SCHEMA} and {CHANNEL}, which the PostgreSQL
+#   driver replaces at run time.
 set -eu
 export LC_ALL=C
 
@@ -98,7 +98,7 @@ function replace_all(s, old, new,    done, at) {
 function expand_call(call,    callee, formal, actual, count, sql, i) {
     callee = call_name(call)
     if (!(callee in definition)) {
-        if (marker == "$" && call ~ /^(SCHEMA|PREFIX|CHANNEL)$/)
+        if (marker == "$" && call ~ /^(SCHEMA|CHANNEL)$/)
             return "{" call "}"
         fail("unknown constant or fragment {" callee "}")
     }
@@ -242,13 +242,14 @@ cd "$(dirname "$0")"
 for file in ${*:-$(find driver -name '*.sql')}; do
     mkdir -p "$output/$(dirname "$file")"
     directory=${file%%/sql/*}
+    [ -z "${EMBED_DRIVER:-}" ] || directory=driver/$EMBED_DRIVER
     if [ "$directory" != "${previous:-}" ]; then
         constants=$(sh ./embed-constants.sh "${directory#driver/}")
         previous=$directory
     fi
     common=$directory/sql/queries/common.sql
     if [ "$common" = "$file" ]; then common=/dev/null; fi
-    case $file in driver/pgsql/*) marker='$' ;; *) marker='?' ;; esac
+    case $directory in driver/pgsql) marker='$' ;; *) marker='?' ;; esac
     constants=$constants awk -v marker="$marker" -v target="$file" "$compile" "$common" "$file" \
         >"$output/$file.tmp"
     mv "$output/$file.tmp" "$output/$file.inc"

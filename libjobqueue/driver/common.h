@@ -11,10 +11,10 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__HISTORY_MAX = 10,         /* history entries retained per job */
-    JOBQ__METRIC_MINUTES = 24 * 60, /* how long metrics are retained */
-    JOBQ__EXPIRED_PER_TRIM = 1000,  /* see trim_activity in interface.h */
-    JOBQ__TOP_PRIORITY = 9          /* listings sort by this minus the priority: highest first */
+    JOBQ__HISTORY_MAX = 10,                 /* history entries retained per job */
+    JOBQ__ACTIVITY_RETENTION_MS = 86400000, /* a day */
+    JOBQ__EXPIRED_PER_TRIM = 1000,          /* see trim_activity in interface.h */
+    JOBQ__TOP_PRIORITY = 9                  /* the lowest is 0 */
 };
 
 /* Each sets the error record and returns its code; `driver` is the driver's name. */

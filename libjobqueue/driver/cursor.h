@@ -57,15 +57,6 @@ static inline int jobq__cursor_read_with_group(const jobq_list_params *l, jobq__
     return rc;
 }
 
-/* Returns -1, 0 or 1 if the key sorts before, at or after the cursor. */
-static inline int jobq__cursor_compare(const int64_t part[3], const jobq__cursor *cursor)
-{
-    for (int i = 0; i < 3; i++)
-        if (part[i] != cursor->part[i])
-            return part[i] < cursor->part[i] ? -1 : 1;
-    return 0;
-}
-
 static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, jobq_slice *text_out)
 {
     char text[80];

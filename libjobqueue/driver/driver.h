@@ -36,9 +36,6 @@ int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **c
 void jobq__store_free(jobq__store *store);
 void jobq__store_disconnect(jobq__store *store);
 bool jobq__store_is_open(const jobq__store *store); /* by this process */
-/* Drops the connection without closing or freeing it. Use this if its descriptors were closed
- * elsewhere, because their numbers may have been reused. */
-void jobq__store_abandon(jobq__store *store);
 const jobq_driver *jobq__store_driver(const jobq__store *store);
 const char *jobq__store_masked_dsn(const jobq__store *store); /* password masked */
 const char *jobq__store_connection(const jobq__store *store); /* its name, such as "default" */
@@ -51,7 +48,8 @@ int jobq__store_schema(jobq__store *store);
  * stored, and the items of this and all later chunks have the error code as their result. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
 /* After a failed exchange, JOBQ__UNCONFIRMED is the result of each settlement that is not known to
- * be committed. x->settled is true if there is no such settlement. */
+ * be committed. x->settled is true if there is no such settlement. If the settlements meet a lock
+ * (skip_locked), the running list is not sent, and x->running_count is set to 0. */
 enum { JOBQ__UNCONFIRMED = 1 };
 int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
 int jobq__store_renew(jobq__store *store, jobq_renewal *r);
@@ -73,16 +71,15 @@ int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l);
-int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *records, size_t n);
-int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m);
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n);
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
-int jobq__store_audit(jobq__store *store, jobq_audit *a);
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
-int jobq__store_is_key_locked(jobq__store *store, jobq_slice queue, jobq_slice key);
+/* Requires a driver whose tx_dialect has `identify`. */
+int jobq__store_identify(jobq__store *store, jobq_database *database);
+int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c);
 int jobq__store_attachments(jobq__store *store, jobq_attachments *a);
@@ -92,8 +89,7 @@ int jobq__store_advance_time(jobq__store *store, int64_t ms);
 /* driver/registry.c */
 /* Returns NULL with the error set if the scheme is unknown. */
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n);
-void jobq__driver_list(char *out, size_t size);    /* the built-in drivers: "sqlite, memory" */
-int jobq__driver_check(const jobq_driver *driver); /* validates the operation table */
+void jobq__driver_list(char *out, size_t size); /* the built-in drivers: "sqlite, memory" */
 
 /* Parses a DSN into `config`, allocating in `arena`, and calls `option` with the name and decoded
  * value of each query parameter. */

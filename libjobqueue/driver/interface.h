@@ -4,7 +4,7 @@
  * guarantees of each operation, and tests/contract/ verifies them.
  *
  * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
- * bytes, except for the retention flags (driver/retention_flags.h). It retries only transient store
+ * bytes, except for the retention flags (doc/reference/payload.md). It retries only transient store
  * errors such as deadlocks. The store layer (driver/store_ops.c) validates arguments and sizes
  * before it calls the driver.
  *
@@ -32,12 +32,9 @@ typedef struct {
     int64_t suspensions; /* runs that ended to wait for a time, a signal or child jobs */
     int64_t stalls;  /* consecutive deliveries lost to an expired lease before the job started */
     int64_t snoozes; /* times postponed because no handler was registered */
-    /* Tracks unknown_handler_timeout. The driver only stores the value, which may be negative:
-     *   0    the job has not been snoozed
-     *   > 0  the store time from which the timeout counts
-     *   < 0  the timeout is suspended because another worker has the handler; the absolute value
-     *        is how much of it has elapsed */
-    int64_t snoozed_since_ms;
+    /* The elapsed part of unknown_handler_timeout is snoozed_for_ms, plus the store time since
+     * snoozed_since_ms. The latter is 0 while the timeout is not running. */
+    int64_t snoozed_since_ms, snoozed_for_ms;
 } jobq_counters;
 
 /* A job in a group runs only after the coordinator has admitted it. These flags record the
@@ -97,9 +94,9 @@ enum {
      * the key atomically when the owner releases it, and then waits for its own due time.
      *
      * A replaced job keeps its deduplication window (how long its id is remembered after it ends).
-     * Its result is retained if either push asked for that (driver/retention_flags.h). */
+     * Its result is retained if either push asked for that (doc/reference/payload.md). */
     JOBQ_DUPLICATE_REPLACE,
-    JOBQ_DUPLICATE_ERROR /* like KEEP, but tx_statement reports "duplicate" instead of "conflict" */
+    JOBQ_DUPLICATE_ERROR /* the same as KEEP for a driver */
 };
 
 typedef struct jobq_push {
@@ -115,8 +112,12 @@ typedef struct jobq_push {
     const jobq_statement *guard;
     /* The id was generated for this push, so the driver may skip the duplicate check. */
     bool fresh_id;
-    /* tx_statement only: report an existing id as "conflict" instead of "duplicate". */
-    bool idempotent;
+    bool idempotent; /* used by the core */
+    /* tx_statement only: if present, the push must lock nothing and report JOBQ_PUSH_STORED with
+     * its own id, whatever the capacity. A server appends this message to the queue's journal
+     * instead of storing the job (see jobq_tx_dialect.message_add), and gets no other push with a
+     * unique key. */
+    jobq_slice deferred;
     jobq_slice group;     /* absent = none. A job in a group is blocked until it is admitted. */
     bool journaled;       /* report the job's end in the queue's journal (jobq_job_event) */
     bool ignore_capacity; /* kv_commit only: store the job even if the queue is full */
@@ -206,7 +207,8 @@ typedef struct {
     uint8_t op, reason;
     bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
     bool awaits;         /* RETRY: the delay applies only while the job awaits an attachment */
-    /* Output: 0, JOBQ_ELEASE (nothing changed) or JOBQ_EINVAL (the store rejected a value). */
+    /* Output: 0, or why nothing changed: JOBQ_ELEASE, JOBQ_EINVAL (the store rejected a value) or
+     * JOBQ_EBUSY (see skip_locked). */
     int result;
 } jobq_settlement;
 
@@ -230,6 +232,10 @@ typedef struct {
     int64_t lease_ms;  /* requested lease duration */
     jobq_settlement *settle;
     size_t settle_count;
+    /* The settlements must not wait for another transaction's row lock. If they meet one, the
+     * driver fails with JOBQ_EBUSY and sets `found_lock`. The store layer then applies all but the
+     * locked settlements, whose result is JOBQ_EBUSY. */
+    bool skip_locked;
     const jobq_slice *queues; /* in priority order; none = settle only */
     size_t queue_count;
     size_t want;              /* maximum number of jobs to reserve */
@@ -255,7 +261,8 @@ typedef struct {
     int64_t next_due_ms; /* store time at which maintenance is next due, 0 = unknown */
     /* changes with each pause, resume, restart and cancel request */
     int64_t control_version;
-    bool settled; /* after an error: whether the settlements were committed anyway */
+    bool settled;    /* after an error: whether the settlements were committed anyway */
+    bool found_lock; /* see skip_locked */
     /* The queues are known to have no more ready jobs, which saves the caller a poll. */
     bool exhausted;
     /* Nothing was reserved because another transaction has locked the ready jobs. The caller must
@@ -274,9 +281,10 @@ typedef struct {
     const jobq_lease_token *running;
     size_t running_count;
     /* Describes the worker. If `host` is absent, the stored description is kept. Each entry in
-     * `queues` and `handlers` (as "name@version") ends with a newline. `handlers` also has lines
-     * that change with every renewal (core/worker_status.h). Drivers do not interpret them. */
-    jobq_slice host, queues, handlers;
+     * `queues`, `handlers` (as "name@version") and `schedules` (as "name@hash") ends with a
+     * newline. `label` is the worker's name and may be absent. `status` changes with every renewal
+     * (core/worker_status.h). */
+    jobq_slice host, queues, handlers, label, status, schedules;
     int64_t pid, processes;
     /* Output: */
     int64_t now_ms;
@@ -286,7 +294,7 @@ typedef struct {
 
 typedef struct jobq_worker_record {
     struct jobq_worker_record *next;
-    jobq_slice id, host, queues, handlers;
+    jobq_slice id, host, queues, handlers, label, status, schedules;
     int64_t pid, processes, started_at_ms, lease_expires_at_ms, lease_ms, running, reserved;
 } jobq_worker_record;
 jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
@@ -356,33 +364,12 @@ typedef struct {
     int64_t capacity;
 } jobq_capacity_params;
 
-/* The metrics of one queue for one minute. add_metrics adds them to the stored values. */
-enum { JOBQ_METRIC_COUNTERS = 9, JOBQ_METRIC_BUCKETS = 48 };
-typedef struct jobq_metrics_record {
-    struct jobq_metrics_record *next;
-    jobq_slice queue;
-    int64_t minute; /* minutes since 1970 by the store's clock */
-    /* In order: pushed, done, failed, retried, crashed, released, timed out, and the sums of the
-     * two histograms. A push is counted at the job's first delivery, under the minute of its
-     * enqueue. */
-    int64_t counts[JOBQ_METRIC_COUNTERS];
-    /* The histogram of run times, then that of wait times (see jobq_metrics). */
-    int64_t buckets[JOBQ_METRIC_BUCKETS];
-} jobq_metrics_record;
-
-/* Reads a queue's metrics, oldest first. Stores retain them for 24 hours. */
-typedef struct {
-    jobq_slice queue;
-    int64_t from_minute;
-    jobq_batch *out;
-    jobq_metrics_record *records; /* output, allocated in the batch */
-    int64_t now_ms;
-} jobq_read_metrics_params;
-
 /* An entry of the activity log, in which workers record what they have done (core/activity.h). It
  * is identified by its kind, queue, time and label. Adding an entry that exists adds the sums,
  * keeps the greater peak and leaves the rest unchanged. No slice is absent. */
 enum { JOBQ_ACTIVITY_SUMS = 4 };
+/* The only kind that a driver knows: `queues` lists a queue for as long as it has such entries. */
+enum { JOBQ_ACTIVITY_METRICS = 3 };
 typedef struct jobq_activity {
     struct jobq_activity *next;
     uint8_t kind;
@@ -432,29 +419,7 @@ typedef struct {
     bool more;
 } jobq_clear_params;
 
-/* An inconsistent job found by an audit. The audit verifies that every job is in exactly one state,
- * also in internal queues. Each call reads one page atomically, so concurrent activity causes no
- * false reports. */
-typedef struct jobq_orphan_record {
-    struct jobq_orphan_record *next;
-    jobq_slice id, queue;
-    unsigned states; /* bit mask (1 << state) of the states that the job is in */
-    /* The job is reserved, but its worker has no record and thus no lease that could expire. */
-    bool ownerless;
-} jobq_orphan_record;
-typedef struct {
-    jobq_slice queue;
-    size_t limit;     /* approximate number of jobs to check, 1 to 1000 */
-    jobq_slice after; /* cursor from the previous page; absent = first page */
-    jobq_batch *out;
-    /* Output, allocated in the batch: */
-    int64_t seen[6]; /* number of consistent jobs per state */
-    jobq_orphan_record *orphans;
-    jobq_slice next; /* absent: this was the last page */
-} jobq_audit;
-
-/* Findings about a store's configuration: durability, eviction, versions, indexes and
- * privileges. */
+/* Findings about a store's configuration: durability, eviction, versions and other settings. */
 enum { JOBQ_DIAGNOSE_OK, JOBQ_DIAGNOSE_NOTE, JOBQ_DIAGNOSE_PROBLEM };
 typedef struct jobq_finding_record {
     struct jobq_finding_record *next;
@@ -484,6 +449,13 @@ typedef struct {
     jobq_param value;
 } jobq_fenced_params;
 
+/* What a view must know about the database of a server's store. */
+typedef struct {
+    int64_t id;             /* differs between databases and servers; 0 if it is not known yet */
+    int64_t version;        /* of the schema */
+    bool has_push_function; /* for the driver's own use */
+} jobq_database;
+
 /* Builds a statement that pushes a job or completes a reserved one. The application executes it in
  * its own transaction. Exactly one of `push`, `done` and `sql` is set. */
 typedef struct {
@@ -491,6 +463,9 @@ typedef struct {
     const jobq_settlement *done;
     const char *sql;   /* text from the jobq_tx_dialect, in which to qualify the table names */
     jobq_slice worker; /* used with `done` */
+    /* Set by views. The driver must then not connect, and on a connection to any other database a
+     * push statement must store nothing and return no row. */
+    const jobq_database *database;
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in the batch */
 } jobq_tx_params;
@@ -500,7 +475,12 @@ typedef struct {
  * that another producer or a worker needs. */
 typedef struct {
     int default_port;
-    bool sends_hex;             /* binary parameters are text of the form \x00ff */
+    bool sends_hex; /* binary parameters are text of the form \x00ff */
+    /* Succeeds in any database. On a server it returns jobq_database's id and version, and a name
+     * for messages. For a file, the third value is the path. */
+    const char *database_get;
+    /* Servers only: reads the same through the store's own connection. */
+    int (*identify)(void *store, jobq_database *database);
     const char *capacity_get;   /* queue; returns its capacity, NULL or no row */
     const char *size_get;       /* queue; returns the number of jobs that occupy capacity */
     const char *key_get;        /* queue, key; returns the value in hexadecimal, or no row */
@@ -508,13 +488,18 @@ typedef struct {
     const char *keys_add;       /* an INSERT, to which a list of keys_add_row is appended */
     const char *keys_add_row;   /* queue, key, value */
     const char *key_swap;       /* queue, key, value, expected; see jobq__view_swap_key */
-    const char *message_add;    /* queue, data; also wakes a worker after the commit */
+    /* queue, id or NULL, data; sets `mark` to the current time, and wakes a worker after the
+     * commit */
+    const char *message_add;
+    /* id, id; returns the queue of a job that is not done, or of a message with that id */
+    const char *job_queue_get;
 
     /* The application's transaction blocks all other writers, including the store's own connection.
      * tx_statement must then work without a handle, and the remaining fields are required. */
     bool has_single_writer;
     const char *savepoint, *undo, *release; /* these also work outside a transaction */
     const char *lock;                       /* waits for the write lock */
+    const char *empty_begin, *empty_commit; /* the first fails if a transaction is open */
     const char *queue_add;                  /* queue; creates it unless it exists */
     const char *capacity_init;              /* capacity, queue; sets it if it was never set */
     const char *has_schema, *version_get;
@@ -583,6 +568,7 @@ typedef struct {
     uint8_t event, reason; /* CHANGE: a jobq_job_event, and the reason of JOBQ_JOB_EVENT_DEAD */
     jobq_slice group;      /* absent for a message, and for a job without a group */
     int64_t count;
+    /* A message from jobq_tx_dialect.message_add also has `mark`, and may have `id`. */
     int64_t mark;          /* SHORTFALL: copied from the admission */
     jobq_slice id, header; /* CHANGE with an event: the job's id and header */
     jobq_slice data;
@@ -649,18 +635,22 @@ typedef struct {
     size_t write_count;
     /* Optional, with a claim: one of the keys in `writes`, and the value that was read (empty if
      * there was none). The claim does not exclude an application's transaction, so a driver with a
-     * tx_dialect waits for that, and reports JOBQ_COMMIT_CLAIM_LOST if it has changed the key. */
+     * tx_dialect locks the key, and reports JOBQ_COMMIT_CLAIM_LOST if it has changed. */
     jobq_kv expected;
     /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
     const jobq_journal_entry *entries, *arrivals;
     size_t entry_count, arrival_count;
     const jobq_slice *messages; /* appended to the journal in this order */
     size_t message_count;
-    /* Jobs for this queue, with fresh ids, no guard and JOBQ_DUPLICATE_KEEP. Each gets its own
-     * result. A rejected job does not fail the commit, except as `must_fit` says. */
+    /* Jobs for this queue, without a guard. Unless the driver has `deferred_queues`, they have
+     * fresh ids and JOBQ_DUPLICATE_KEEP. Each gets its own result. A rejected job does not fail the
+     * commit, except as `must_fit` says. */
     jobq_push *pushes;
     size_t push_count;
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
+    /* Fail with JOBQ_EBUSY if a row that the pushes or `expected` need stays locked for more than
+     * a few milliseconds. */
+    bool no_wait;
     /* The commit advances work that is already stored, so a store that is out of memory should
      * accept it. A claim implies this, unless `must_fit` is set. */
     bool helps_to_drain;
@@ -688,6 +678,7 @@ typedef struct {
     const jobq_kv *writes; /* distinct keys; an absent value deletes the key */
     size_t write_count;
     bool only_new; /* write nothing if one of the keys exists */
+    bool no_wait;  /* as in jobq_kv_commit, for the job's row */
     /* With a lease: the key that the job awaits from now on, unless that key exists. Absent = none.
      * A later write of this key ends the wait; see jobq_settlement.awaits. */
     jobq_slice awaited;
@@ -732,8 +723,7 @@ typedef struct {
 enum {
     JOBQ_FEATURE_SHARED = 1,       /* other processes see the same store */
     JOBQ_FEATURE_ATOMIC_BATCH = 2, /* a batch push is all or nothing */
-    /* The path names a file. It is made absolute and must not be open elsewhere when a pool
-     * forks. */
+    /* The path names a file. It is made absolute. */
     JOBQ_FEATURE_FILE = 4,
     /* Retried jobs are ordered by due time, rather than by when they reentered the queue. */
     JOBQ_FEATURE_DUE_ORDER = 8,
@@ -785,16 +775,12 @@ typedef struct jobq_driver {
     int (*cancel)(void *store, jobq_cancel_params *c);
     int (*clear)(void *store, jobq_clear_params *c);
     int (*capacity)(void *store, jobq_capacity_params *l);
-    /* Writes the metrics, which may be in any order, in one operation. */
-    int (*add_metrics)(void *store, const jobq_metrics_record *records, size_t n);
-    int (*read_metrics)(void *store, jobq_read_metrics_params *m);
     /* The entries are distinct, and sorted by kind, queue, time and label. */
     int (*add_activity)(void *store, const jobq_activity *entries, size_t n);
     int (*read_activity)(void *store, jobq_activity_range *range);
     /* Deletes the queue's entries of the kind that are not in the range, and up to 1000 entries of
      * the kind in any queue that are older than `from_ms`. */
     int (*trim_activity)(void *store, const jobq_activity_range *range);
-    int (*audit)(void *store, jobq_audit *a);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *e);
     int (*kv_read)(void *store, jobq_kv_read *r);
@@ -809,9 +795,9 @@ typedef struct jobq_driver {
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
     int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */
-    /* Returns 1 if an open transaction has pushed a new job with this unique key, so that another
-     * push would wait for it. Otherwise returns 0 or an error. NULL means never. */
-    int (*is_key_locked)(void *store, jobq_slice queue, jobq_slice key);
+    /* Required with tx_statement: lists the queues whose journal has a message with an id. Sets
+     * only `queue`. */
+    int (*deferred_queues)(void *store, jobq_batch *out);
 } jobq_driver;
 
 #endif

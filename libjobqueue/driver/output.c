@@ -1,64 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers with which drivers build their results: inconsistent jobs found by an audit (orphans),
- * per-minute metrics, and statements for the application's own transaction.
+ * Helpers with which drivers build statements for the application's own transaction.
  */
 #include "driver/output.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "util/error.h"
-
-int jobq__orphan_add(jobq_audit *a, jobq_orphan_record ***link, jobq_slice id, int64_t seq,
-                     unsigned states, bool ownerless)
-{
-    jobq_orphan_record *orphan = jobq_batch_alloc(a->out, sizeof(*orphan));
-    char name[32];
-
-    if (!orphan)
-        return jobq__error_nomem();
-    if (!id.p) {
-        snprintf(name, sizeof(name), "#%" PRId64, seq);
-        id = jobq_batch_copy(a->out, name, strlen(name));
-    }
-    orphan->id = id;
-    orphan->queue = jobq_batch_copy(a->out, a->queue.p, a->queue.n);
-    if (!orphan->id.p || !orphan->queue.p)
-        return jobq__error_nomem();
-    orphan->states = states;
-    orphan->ownerless = ownerless;
-    **link = orphan;
-    *link = &orphan->next;
-    return 0;
-}
-
-jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
-                                              jobq_metrics_record ***link, int64_t minute)
-{
-    jobq_metrics_record *entry = jobq_batch_alloc(m->out, sizeof(*entry));
-
-    if (entry)
-        entry->queue = jobq_batch_copy(m->out, m->queue.p, m->queue.n);
-    if (!entry || !entry->queue.p) {
-        jobq__error_nomem();
-        return NULL;
-    }
-    entry->minute = minute;
-    **link = entry;
-    *link = &entry->next;
-    return entry;
-}
-
-void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, int64_t n)
-{
-    if (metric_id >= 0 && metric_id < JOBQ_METRIC_COUNTERS)
-        minute->counts[metric_id] = n;
-    else if (metric_id >= JOBQ__METRIC_BUCKETS_OFFSET &&
-             metric_id < JOBQ__METRIC_BUCKETS_OFFSET + JOBQ_METRIC_BUCKETS)
-        minute->buckets[metric_id - JOBQ__METRIC_BUCKETS_OFFSET] = n;
-}
 
 jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
 {
@@ -76,13 +24,6 @@ jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
         to[i * 2 + 3] = digits[from[i] & 15];
     }
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {to, bytes.n * 2 + 2}};
-}
-
-jobq_param jobq__tx_conflict_id(const jobq_push *item)
-{
-    if (item->on_duplicate != JOBQ_DUPLICATE_ERROR)
-        return (jobq_param){.type = JOBQ_PARAM_NULL};
-    return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = item->id};
 }
 
 int jobq__tx_set_statement(jobq_tx_params *r, const char *text, const jobq_param *params,

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "driver/driver.h"
-#include "driver/memory/memory.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -25,15 +24,16 @@
 #define JOBQ_WITH_MYSQL 0
 #endif
 /* Declared here because the drivers' headers include those of their client libraries. */
-extern const jobq_driver jobq__sqlite_driver, jobq__redis_driver, jobq__redis_cluster_driver,
-    jobq__pgsql_driver, jobq__mysql_driver;
+extern const jobq_driver jobq__sqlite_driver, jobq__sqlite_memory_driver, jobq__redis_driver,
+    jobq__redis_cluster_driver, jobq__pgsql_driver, jobq__mysql_driver;
 
 static const jobq_driver *const drivers[] = {
 #if JOBQ_WITH_SQLITE
     &jobq__sqlite_driver,
 #endif
 #if JOBQ_WITH_REDIS
-    &jobq__redis_driver,  &jobq__redis_cluster_driver,
+    &jobq__redis_driver,
+    &jobq__redis_cluster_driver,
 #endif
 #if JOBQ_WITH_PGSQL
     &jobq__pgsql_driver,
@@ -41,9 +41,11 @@ static const jobq_driver *const drivers[] = {
 #if JOBQ_WITH_MYSQL
     &jobq__mysql_driver,
 #endif
-    &jobq__memory_driver,
+#if JOBQ_WITH_SQLITE
+    &jobq__sqlite_memory_driver,
+#endif
+    NULL,
 };
-enum { DRIVER_COUNT = JOBQ_ARRAY_LENGTH(drivers) };
 
 /* Why a driver was not built. Only builds that use configure record the reason. */
 enum { UNSPECIFIED, NOT_FOUND, DISABLED };
@@ -64,7 +66,7 @@ static const struct {
     const char *name, *schemes, *dependency;
     int reason;
 } optional_drivers[] = {
-    {"sqlite", "sqlite", "SQLite (Debian: libsqlite3-dev)", REASON(1)},
+    {"sqlite", "sqlite memory", "SQLite (Debian: libsqlite3-dev)", REASON(1)},
     {"redis", "redis rediss redis+unix redis-sentinel rediss-sentinel redis-cluster rediss-cluster",
      "hiredis and OpenSSL (Debian: libhiredis-dev libssl-dev)", REASON(2)},
     {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
@@ -74,7 +76,7 @@ enum { OPTIONAL_DRIVER_COUNT = JOBQ_ARRAY_LENGTH(optional_drivers) };
 
 const char *jobq_driver_name(size_t i)
 {
-    return i < DRIVER_COUNT ? drivers[i]->name : NULL;
+    return i < JOBQ_ARRAY_LENGTH(drivers) && drivers[i] ? drivers[i]->name : NULL;
 }
 
 static const char *scheme_at(void *user_data, size_t i)
@@ -92,7 +94,8 @@ void jobq__driver_list(char *out, size_t size)
 {
     size_t used = 0;
 
-    for (size_t i = 0; i < DRIVER_COUNT && used < size; i++)
+    snprintf(out, size, "none");
+    for (size_t i = 0; drivers[i] && used < size; i++)
         used += (size_t)snprintf(out + used, size - used, "%s%s", i ? ", " : "", drivers[i]->name);
 }
 
@@ -120,40 +123,9 @@ static int unknown_scheme_error(const char *scheme, size_t n)
 
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 {
-    for (size_t i = 0; i < DRIVER_COUNT; i++)
+    for (size_t i = 0; drivers[i]; i++)
         if (jobq__str_list_contains(drivers[i]->schemes, scheme, n))
-            return jobq__driver_check(drivers[i]) == 0 ? drivers[i] : NULL;
+            return drivers[i];
     unknown_scheme_error(scheme, n);
     return NULL;
-}
-
-/* Checks that no required operation is NULL. They are the consecutive fields from `open` to
- * `now`, and those that the driver's features imply. */
-static bool has_required_operations(const jobq_driver *d)
-{
-    static const char null_pointer[sizeof(d->now)];
-    const char *end = (const char *)(&d->now + 1);
-
-    for (const char *p = (const char *)&d->open; p < end; p += sizeof(d->now))
-        if (memcmp(p, null_pointer, sizeof(d->now)) == 0)
-            return false;
-    return (d->execute_fenced || !(d->features & JOBQ_FEATURE_USER_STATEMENT)) &&
-           (d->tx_statement || !(d->features & JOBQ_FEATURE_TX_STATEMENT));
-}
-
-int jobq__driver_check(const jobq_driver *driver)
-{
-    const char *name = driver->name ? driver->name : "?";
-
-    if (!driver->name || !driver->name[0] || !driver->schemes || !driver->schemes[0])
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "a driver must have a name and a scheme");
-    if (!driver->options)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver does not declare its options",
-                               name);
-    if (!has_required_operations(driver))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver lacks a required operation", name);
-    if (driver->max_batch < 1 || driver->max_body < 1)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver's max_batch or max_body is 0",
-                               name);
-    return 0;
 }

@@ -144,13 +144,13 @@ static void sanitize_job_numbers(jobq_record *job)
     int64_t *const counts[] = {&c->deliveries, &c->failures, &c->crashes,    &c->releases,
                                &c->stalls,     &c->snoozes,  &c->suspensions};
     int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
-                              &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms};
+                              &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms,
+                              &c->snoozed_since_ms, &c->snoozed_for_ms};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++)
         sanitize_count(counts[i]);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(times); i++)
         jobq__reply_sanitize_time(times[i]);
-    clamp(&c->snoozed_since_ms, -LAST_TIME_MS, LAST_TIME_MS);
     if (job->priority > JOBQ__TOP_PRIORITY)
         job->priority = 0;
     if (job->cancel > JOBQ_CANCEL_HARD)
@@ -186,7 +186,10 @@ int jobq__reply_sanitize_workers(jobq_batch *batch)
         if (!sanitize_name(batch, &w->id, ID_MAX_BYTES) ||
             !sanitize_text(batch, &w->host, SIZE_MAX) ||
             !sanitize_text(batch, &w->queues, SIZE_MAX) ||
-            !sanitize_text(batch, &w->handlers, SIZE_MAX))
+            !sanitize_text(batch, &w->handlers, SIZE_MAX) ||
+            !sanitize_text(batch, &w->label, SIZE_MAX) ||
+            !sanitize_text(batch, &w->status, SIZE_MAX) ||
+            !sanitize_text(batch, &w->schedules, SIZE_MAX))
             return jobq__error_nomem();
     }
     return 0;
@@ -223,25 +226,14 @@ void jobq__reply_sanitize_counts(jobq_counts *counts)
     jobq__reply_sanitize_time(&counts->oldest_ready_at_ms);
 }
 
-/* A day has 1440 records, and their sums must not overflow either. */
-void jobq__reply_sanitize_metrics(jobq_read_metrics_params *params)
-{
-    for (jobq_metrics_record *record = params->records; record; record = record->next) {
-        clamp(&record->minute, 0, LAST_TIME_MS / 60000);
-        for (int i = 0; i < JOBQ_METRIC_COUNTERS; i++)
-            clamp(&record->counts[i], 0, JOBQ__REPLY_NUMBER_LIMIT * 16);
-        for (int i = 0; i < JOBQ_METRIC_BUCKETS; i++)
-            clamp(&record->buckets[i], 0, JOBQ__REPLY_NUMBER_LIMIT / 16);
-    }
-}
-
+/* The metrics of a day are added up, and 1440 sums must not overflow either. */
 void jobq__reply_sanitize_activity(jobq_activity_range *range)
 {
     for (jobq_activity *entry = range->entries; entry; entry = entry->next) {
         clamp(&entry->at_ms, 0, LAST_TIME_MS);
         clamp(&entry->peak, 0, JOBQ__REPLY_NUMBER_LIMIT);
         for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
-            clamp(&entry->sums[i], 0, JOBQ__REPLY_NUMBER_LIMIT);
+            clamp(&entry->sums[i], 0, JOBQ__REPLY_NUMBER_LIMIT * 16);
     }
 }
 

@@ -25,7 +25,6 @@ int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state
 int jobq__reply_sanitize_workers(jobq_batch *batch);
 void jobq__reply_sanitize_journal(jobq_kv_read *read);
 void jobq__reply_sanitize_counts(jobq_counts *counts);
-void jobq__reply_sanitize_metrics(jobq_read_metrics_params *params);
 void jobq__reply_sanitize_activity(jobq_activity_range *range);
 void jobq__reply_sanitize_control(jobq_control *control);
 /* Limits a time to the years 1970 to 9999, which every language can represent. */

@@ -65,11 +65,10 @@ int jobq__schema_diagnose(jobq__schema schema, const char *driver, jobq_diagnose
     if (state == JOBQ__SCHEMA_CURRENT)
         return 1;
     if (state == JOBQ__SCHEMA_NEWER)
-        return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "schema",
-                                 "use the newer library to check or repair the schema",
-                                 "schema version %" PRId64
-                                 " is newer than this library's %d, and compatible with it",
-                                 schema.version, JOBQ__SCHEMA_VERSION);
+        return jobq__add_finding(
+            report, JOBQ_DIAGNOSE_NOTE, "schema", "use the newer library to migrate the schema",
+            "schema version %" PRId64 " is newer than this library's %d, and compatible with it",
+            schema.version, JOBQ__SCHEMA_VERSION);
     rc = jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "schema", advice, "%s",
                            jobq_error_message(jobq_error_last()));
     if (rc == 0)

@@ -20,6 +20,7 @@ struct jobq__store {
     int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
     bool schema_done;        /* this handle has checked the schema */
     bool is_view;            /* only `driver` and `handle` are set (core/client/view.c) */
+    jobq_database database;  /* as views last saw it; outlives the connection */
     struct {
         jobq_slice key;        /* NULL pointer: the store must not be cached */
         int64_t expires_ms;    /* monotonic; 0 until the store is first cached */

@@ -27,7 +27,6 @@ enum {
     NAME_MAX_BYTES = 255,
     UNIQUE_MAX_BYTES = 1024,
     STATEMENT_MAX_BYTES = 65536,
-    AUDIT_MAX_JOBS = 1000,
     PRIORITY_MAX = 9
 };
 
@@ -44,12 +43,6 @@ void jobq__store_disconnect(jobq__store *store)
         store->driver->close(store->handle);
     else
         store->driver->after_fork(store->handle); /* the parent still uses the connection */
-    store->handle = NULL;
-    store->schema_done = false;
-}
-
-void jobq__store_abandon(jobq__store *store)
-{
     store->handle = NULL;
     store->schema_done = false;
 }
@@ -203,7 +196,10 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
     rc = rc ? rc : check_length("name", item->name, 1, NAME_MAX_BYTES);
     rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX_BYTES);
     rc = rc ? rc : check_length("group", item->group, item->group.p ? 1 : 0, JOBQ_GROUP_MAX);
-    rc = rc ? rc : check_feature(driver, item->guard, JOBQ_FEATURE_USER_STATEMENT, "guards");
+    if (rc == 0)
+        rc = check_feature(driver, item->guard, JOBQ_FEATURE_USER_STATEMENT,
+                           "guards, which are Redis scripts; check the condition in your own "
+                           "transaction, and push through its connection");
     if (rc)
         return rc;
     if (item->priority > PRIORITY_MAX)
@@ -295,7 +291,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     if (x->status)
         memset(x->status, 0, x->queue_count * sizeof(*x->status));
     part.running_count = is_last ? x->running_count : 0;
-    part.exhausted = part.skipped_locked = part.running_stored = false;
+    part.exhausted = part.skipped_locked = part.running_stored = part.found_lock = false;
     rc = store->driver->exchange(store->handle, &part);
     rc = n > 0 ? check_write(store, rc) : rc;
     rc = rc ? rc : jobq__reply_check_clock(store->driver, part.now_ms);
@@ -306,6 +302,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     x->next_due_ms = part.next_due_ms;
     x->control_version = part.control_version;
     x->settled = part.settled;
+    x->found_lock = part.found_lock;
     x->exhausted = part.exhausted;
     x->skipped_locked = part.skipped_locked;
     for (size_t i = 0; rc < 0 && !part.settled && i < n; i++)
@@ -329,18 +326,30 @@ static int settle_single(jobq__store *store, jobq_exchange *x, jobq_settlement *
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
+/* After a lock, the settlements are halved until the locked ones stand alone. */
 static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
                        size_t want)
 {
+    const bool is_last = n == 0 || settle + n == x->settle + x->settle_count;
     int rc = exchange_part(store, x, settle, n, want);
 
+    if (x->found_lock) {
+        jobq__error_clear();
+        x->running_count = 0; /* the list omits the locked jobs, which must stay in it */
+        if (n == 1) {
+            settle->result = JOBQ_EBUSY;
+            return is_last ? exchange_part(store, x, NULL, 0, want) : 0;
+        }
+        rc = settle_part(store, x, settle, n / 2, /* want */ 0);
+        return rc ? rc : settle_part(store, x, settle + n / 2, n - n / 2, want);
+    }
     if (rc != JOBQ_EINVAL || n == 0)
         return rc;
     for (size_t i = 0; i < n; i++)
         if ((rc = settle_single(store, x, &settle[i])) != 0)
             return rc;
     jobq__error_clear(); /* rejections are reported per settlement */
-    if ((want || x->running_count || x->status) && settle + n == x->settle + x->settle_count)
+    if ((want || x->running_count || x->status) && is_last)
         rc = exchange_part(store, x, NULL, 0, want);
     return rc;
 }
@@ -653,21 +662,6 @@ int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l)
     return rc ? rc : CALL_DRIVER(store, capacity, l);
 }
 
-int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *records, size_t n)
-{
-    return n ? CALL_DRIVER(store, add_metrics, records, n) : 0;
-}
-
-int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m)
-{
-    int rc = check_length("queue", m->queue, 1, QUEUE_MAX_BYTES);
-
-    rc = rc ? rc : CALL_DRIVER(store, read_metrics, m);
-    if (rc == 0)
-        jobq__reply_sanitize_metrics(m);
-    return rc;
-}
-
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n)
 {
     return n ? CALL_DRIVER(store, add_activity, entries, n) : 0;
@@ -689,16 +683,6 @@ int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *ran
     return CALL_DRIVER(store, trim_activity, range);
 }
 
-int jobq__store_audit(jobq__store *store, jobq_audit *a)
-{
-    int rc = check_queue(a->queue);
-
-    if (rc == 0 && (a->limit < 1 || a->limit > AUDIT_MAX_JOBS))
-        rc = jobq__error_set(JOBQ_EINVAL, "audit limit %zu is out of range (allowed: 1 to %d)",
-                             a->limit, AUDIT_MAX_JOBS);
-    return rc ? rc : CALL_DRIVER(store, audit, a);
-}
-
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
 {
     int rc = open_handle(store); /* a missing schema is a finding, not an error */
@@ -713,7 +697,8 @@ int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 
     if (rc == 0)
         rc = check_feature(store->driver, /* used */ true, JOBQ_FEATURE_USER_STATEMENT,
-                           "fenced statements");
+                           "fenced statements, which are Redis scripts; write in your own "
+                           "transaction, and execute the job's done statement in it");
     return rc ? rc : CALL_DRIVER(store, execute_fenced, e);
 }
 
@@ -727,9 +712,14 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
     return rc ? rc : CALL_DRIVER(store, tx_statement, r);
 }
 
-int jobq__store_is_key_locked(jobq__store *store, jobq_slice queue, jobq_slice key)
+int jobq__store_identify(jobq__store *store, jobq_database *database)
 {
-    return store->driver->is_key_locked ? CALL_DRIVER(store, is_key_locked, queue, key) : 0;
+    return CALL_DRIVER(store, tx_dialect->identify, database);
+}
+
+int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out)
+{
+    return store->driver->deferred_queues ? CALL_DRIVER(store, deferred_queues, out) : 0;
 }
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import subprocess
 import sys
 from datetime import datetime
 from typing import Any
@@ -90,8 +92,9 @@ def show_dashboard(queue: Queue) -> None:
         get(path)
 
 
-def show_doctor(queue: Queue) -> None:
-    problems = [check for check in queue.doctor(audit=True) if check["severity"] == "problem"]
+def show_doctor(queue: Queue, dsn: str) -> None:
+    subprocess.run([f"{os.environ['JOBQUEUE_BUILD']}/tests/audit/audit", dsn], check=True)
+    problems = [check for check in queue.doctor() if check["severity"] == "problem"]
     # The test servers do not sync their writes.
     print("doctor:", sorted({check["check"] for check in problems} - {"durability"}))
 
@@ -116,7 +119,7 @@ def drain(dsn: str) -> None:
     show_store(queue)
     show_job(queue, "done")
     show_dashboard(queue)
-    show_doctor(queue)
+    show_doctor(queue, dsn)
     print("push with a used unique key:", queue.push("note", "duplicate", unique="only"))
     print("push with a used id:", queue.push("note", "again", id="idempotent", idempotent=True))
     try:
@@ -140,7 +143,7 @@ def drain(dsn: str) -> None:
 
     print("\n== what remains")
     show_store(queue)
-    show_doctor(queue)
+    show_doctor(queue, dsn)
 
 
 if __name__ == "__main__":

@@ -220,7 +220,7 @@ def test_old_worker_keeps_the_new_fields_of_records_that_it_updates(
 def test_old_version_neither_downgrades_nor_repairs_a_newer_schema(dsn: str, new: Path) -> None:
     jobqueue(new, dsn, "migrate")
     scheme = urlsplit(dsn).scheme
-    routine = {"postgresql": "FUNCTION jobqueue_audit", "mysql": "PROCEDURE jobqueue_done"}
+    routine = {"postgresql": "FUNCTION jobqueue_deregister", "mysql": "PROCEDURE jobqueue_done"}
     if scheme in routine:  # as if the new version no longer had it
         execute(dsn, f"DROP {routine[scheme]}")
 
@@ -228,9 +228,9 @@ def test_old_version_neither_downgrades_nor_repairs_a_newer_schema(dsn: str, new
 
     report = jobqueue(OLD, dsn, "doctor", succeeds=None)
     assert f"schema version {NEXT} is newer than this library's {CURRENT}, and compatible" in report
-    report = jobqueue(new, with_option(dsn, "migrate=false"), "doctor", succeeds=None)
-    assert ("jobqueue_audit is missing" in report) == (scheme == "postgresql")
-    assert ("jobqueue_done) are missing" in report) == (scheme == "mysql")
+    if scheme in routine:
+        with pytest.raises(subprocess.CalledProcessError):
+            execute(dsn, f"DROP {routine[scheme]}")
 
 
 def test_old_version_pushes_in_an_application_transaction_after_a_migration(

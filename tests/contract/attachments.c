@@ -516,8 +516,8 @@ static void test_attachments_are_deleted_after_the_retention(void **state)
 static void test_attachments_are_deleted_by_a_replacing_push(void **state)
 {
     (void)state;
-    for (int by_statement = 0; by_statement <= contract_has(JOBQ_FEATURE_TX_STATEMENT);
-         by_statement++) {
+    /* A server's statement never replaces a job. */
+    for (int by_statement = 0; by_statement <= contract_has(JOBQ_FEATURE_FILE); by_statement++) {
         jobq_push item = replacing("a");
 
         push_item(&item);

@@ -592,6 +592,7 @@ static void test_retry_with_delay(void **state)
     s.delay_ms = 5000;
     s.counters.failures = 1;
     s.counters.snoozed_since_ms = 12345;
+    s.counters.snoozed_for_ms = 678;
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(find_job("a")->state, JOB_DELAYED);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
@@ -600,6 +601,7 @@ static void test_retry_with_delay(void **state)
     reserve_one("w", "q", "a");
     assert_int_equal(got.first->counters.failures, 1);
     assert_int_equal(got.first->counters.snoozed_since_ms, 12345);
+    assert_int_equal(got.first->counters.snoozed_for_ms, 678);
     assert_int_equal(got.first->counters.deliveries, 2);
 }
 
@@ -795,7 +797,8 @@ static void test_counters_exceed_31_bits(void **state)
                                  .releases = big + 2,
                                  .stalls = big + 3,
                                  .snoozes = big + 5,
-                                 .snoozed_since_ms = big + 6};
+                                 .snoozed_since_ms = big + 6,
+                                 .snoozed_for_ms = big + 7};
     pass_time(5, 0);
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
@@ -1082,6 +1085,9 @@ static void test_worker_is_listed_until_its_lease_expires(void **state)
     assert_non_null(w);
     assert_true(jobq__slice_equal(w->id, TEXT("host:1:abc")));
     assert_true(jobq__slice_equal(w->handlers, TEXT("test@1\n")));
+    assert_true(jobq__slice_equal(w->label, TEXT("label")));
+    assert_true(jobq__slice_equal(w->schedules, TEXT("nightly@1f\n")));
+    assert_true(jobq__slice_equal(w->status, TEXT("memory\t7\n")));
     assert_true(jobq__slice_equal(w->queues, TEXT("q\n")));
     assert_int_equal(w->lease_ms, 10000);
     assert_true(w->lease_expires_at_ms > store_now());
@@ -1507,14 +1513,11 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_tombstone_has_no_body),
     cmocka_unit_test(test_id_is_free_after_retention),
     cmocka_unit_test(test_replace_keeps_retention_flags),
-    cmocka_unit_test(test_added_metrics_accumulate),
+    cmocka_unit_test(test_metrics_keep_a_queue_listed),
     cmocka_unit_test(test_added_activity_accumulates),
     cmocka_unit_test(test_activity_is_read_and_trimmed_by_weight_and_age),
-    cmocka_unit_test(test_false_guard_stores_nothing),
-    cmocka_unit_test(test_fenced_statement_needs_the_current_attempt),
-    cmocka_unit_test(test_audit_counts_each_job_once),
-    cmocka_unit_test(test_audit_after_lease_expiry),
-    cmocka_unit_test(test_audit_of_an_internal_queue),
+    cmocka_unit_test(test_each_job_is_in_one_state),
+    cmocka_unit_test(test_job_is_in_one_state_after_lease_expiry),
     cmocka_unit_test(test_findings_have_a_description_and_advice),
     cmocka_unit_test(test_find_with_a_queue),
     cmocka_unit_test(test_wait),

@@ -120,8 +120,4 @@ void store_one_of_each(jobq_push *json);
  * numbers. `count_rows` counts the view's rows that match a condition. */
 void expect_reason_names(int64_t (*count_rows)(const char *where));
 
-/* rules B3, B7: a guard (an SQL condition of a push) sees the earlier jobs of its batch. `view` is
- * the store's SQL name for jobqueue_jobs. */
-void expect_guard_sees_its_batch(const char *view);
-
 #endif

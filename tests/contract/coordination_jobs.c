@@ -6,6 +6,7 @@
  */
 #include "contract/coordination.h"
 
+#include "contract/guarantees.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -685,8 +686,6 @@ static void test_coordination_successor(void **state)
 static void test_coordination_list_and_audit(void **state)
 {
     static const char *const groups[] = {"b:1.2", "a", "a b", "B"};
-    jobq_audit audit = {.queue = TEXT("q"), .limit = 3, .out = &got};
-    int64_t blocked = 0, others = 0;
 
     (void)state;
     for (int i = 0; i < 8; i++) {
@@ -707,14 +706,7 @@ static void test_coordination_list_and_audit(void **state)
     assert_true(got.first->journaled && jobq__slice_equal(got.first->group, TEXT("a")));
     list_blocked("unknown", 10);
     expect_ids("");
-    do {
-        audit.after = audit.next;
-        assert_ok(jobq__store_audit(store, &audit));
-        assert_null(audit.orphans);
-        blocked += audit.seen[JOB_BLOCKED];
-        others += audit.seen[JOB_READY] + audit.seen[JOB_DELAYED];
-    } while (audit.next.p);
-    assert_true(blocked == 8 && others == 1);
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* ---- statements in the application's transaction --------------------------------------------- */
@@ -752,20 +744,6 @@ static void test_coordination_push_statement(void **state)
     assert_true(find_job("a")->journaled);
     expect_job("later", JOB_DELAYED, "g", 0);
     expect_journal("g:1", "", "");
-    push_by_statement(replacing_item("b", NULL), /* commit */ true);
-    push_by_statement(replacing_item("c", "h"), /* commit */ true);
-    expect_job("b", JOB_BLOCKED, "h", 0);
-    expect_journal("h:1", "", "");
-    admit("h", 1, ADMITTED);
-    push_by_statement(replacing_item("d", "ignored"), /* commit */ true);
-    expect_job("b", JOB_BLOCKED, "h", 0);
-    expect_journal("h:1", "h:1>0", "");
-    push_by_statement(replacing_item("e", NULL), /* commit */ true);
-    assert_int_equal(count_jobs("q").blocked, 2);
-    admit("h", 1, ADMITTED);
-    reserve_one("w", "q", "b");
-    push_by_statement(replacing_item("successor", "i"), /* commit */ true);
-    expect_job("successor", JOB_DELAYED, "i", 0);
     /* pass_time does not affect the clock of an application's SQLite connection. */
     assert_int_equal(cancel_job("a", /* keep_ms */ 1), 0);
     expired_at_ms = store_now() + 5;
@@ -785,11 +763,10 @@ static void test_coordination_statements_keep_the_order_when_the_clock_steps_bac
     push_grouped("a", "g");
     pass_time(-HOUR_MS, -HOUR_MS);
     push_by_statement(grouped_item("b", "g", false), /* commit */ true);
-    push_by_statement(replacing_item("c", "g"), /* commit */ true);
-    push_by_statement(replacing_item("replacement", "g"), /* commit */ true);
+    push_by_statement(grouped_item("c", "g", false), /* commit */ true);
     list_blocked("g", 10);
     expect_ids("a b c");
-    expect_journal("g:4", "", "");
+    expect_journal("g:3", "", "");
     contract_check();
 }
 
@@ -873,32 +850,28 @@ static void test_coordination_round_does_not_wait_for_a_key_owner(void **state)
     assert_int_equal(count_jobs("q").ready, 1);
 }
 
-static void check_locked_key(void)
+/* rule B8: a commit applies deferred pushes like any others, but also to a full queue. */
+static void test_coordination_commit_resolves_duplicates(void **state)
 {
-    jobq_push item = job_item("tick", "q");
-    jobq_kv_commit commit = {.claim = take_claim().claim, .pushes = &item, .push_count = 1};
-
-    item.unique = TEXT("key");
-    assert_int_equal(jobq__store_is_key_locked(store, TEXT("q"), TEXT("key")), 1);
-    assert_int_equal(jobq__store_is_key_locked(store, TEXT("q"), TEXT("other")), 0);
-    assert_int_equal(jobq__store_is_key_locked(store, TEXT("other"), TEXT("key")), 0);
-    /* A round that checked the key too early must not wait for the transaction to end. */
-    commit.queue = TEXT("q");
-    assert_code(jobq__store_kv_commit(store, &commit), JOBQ_EBUSY);
-}
-
-static void test_coordination_uncommitted_push_locks_its_key(void **state)
-{
-    jobq_push item = job_item("a", "q");
+    jobq_push items[] = {replacing_item("b", NULL), replacing_item("c", NULL), job_item("a", "q")};
+    jobq_capacity_params limit = {.queue = TEXT("q"), .value = 1};
+    jobq_kv_commit commit = {.pushes = items, .push_count = 3, .must_fit = true};
+    jobq_push owner = replacing_item("a", NULL);
 
     (void)state;
     need_feature(JOBQ_FEATURE_TX_STATEMENT, "statements for the application's transaction");
     if (contract_has(JOBQ_FEATURE_FILE))
-        skip_because("a database file has one writer at a time");
-    item.unique = TEXT("key");
-    run_statement((jobq_tx_params){.push = &item}, check_locked_key, /* commit */ true);
-    assert_int_equal(jobq__store_is_key_locked(store, TEXT("q"), TEXT("key")), 0);
-    assert_int_equal(count_jobs("q").ready, 1);
+        skip_because("a store with one writer applies a deferred push at once");
+    assert_int_equal(push_item(&owner), 0);
+    reserve_one("w", "q", "a");
+    assert_ok(jobq__store_capacity(store, &limit));
+    for (size_t i = 0; i < 3; i++)
+        items[i].ignore_capacity = true;
+    commit.claim = take_claim().claim;
+    assert_int_equal(run_commit(&commit), 0);
+    assert_string_equal(items[0].key_owner, "b");
+    assert_string_equal(items[1].key_owner, "b");
+    assert_int_equal(items[2].result, JOBQ_EEXISTS);
     contract_check();
 }
 
@@ -933,6 +906,6 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_done_statement),
     cmocka_unit_test(test_coordination_open_transaction_blocks_nothing),
     cmocka_unit_test(test_coordination_round_does_not_wait_for_a_key_owner),
-    cmocka_unit_test(test_coordination_uncommitted_push_locks_its_key),
+    cmocka_unit_test(test_coordination_commit_resolves_duplicates),
     {0},
 };

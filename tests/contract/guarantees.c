@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "audit/audit.h"
+
 static jobq_batch output;
 
 static int64_t set_capacity(const char *queue, int64_t value, bool only_if_none)
@@ -280,6 +282,9 @@ void test_replacement_postpones_by_at_most_max_wait(void **state)
 /* While the key's owner runs, all pushes are merged into one successor. Rule B6. */
 void test_pushes_merge_into_one_successor(void **state)
 {
+    jobq_batch listed = {0};
+    jobq_list_params list = {.queue = TEXT("q"), .state = JOB_DELAYED, .limit = 10, .out = &listed};
+
     (void)state;
     push_keyed("first", "1", 0, 0);
     begin_worker("w", 30000);
@@ -293,6 +298,13 @@ void test_pushes_merge_into_one_successor(void **state)
     maintain_all();
     assert_int_equal(reserve_jobs("v", "q", 10), 0); /* blocked while the owner runs */
     assert_int_equal(find_job("second")->state, JOB_DELAYED);
+    assert_ok(jobq__store_list(store, &list));
+    assert_int_equal(listed.count, 1);
+    list.state = JOB_READY;
+    jobq__batch_reset(&listed);
+    assert_ok(jobq__store_list(store, &list));
+    assert_int_equal(listed.count, 0);
+    jobq__batch_free(&listed);
 }
 
 /* Rule B6. */
@@ -460,46 +472,6 @@ void test_tombstone_has_no_body(void **state)
     assert_int_equal(push_to("a", "q"), JOBQ_EEXISTS);
 }
 
-/* ---- metrics --------------------------------------------------------------------------------- */
-
-static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_params *m)
-{
-    size_t n = 0;
-
-    *m = (jobq_read_metrics_params){.queue = TEXT(queue), .from_minute = from, .out = &output};
-    jobq__batch_reset(&output);
-    assert_ok(jobq__store_read_metrics(store, m));
-    for (const jobq_metrics_record *minute = m->records; minute; minute = minute->next)
-        n++;
-    return n;
-}
-
-/* `counts` is indexed by JOBQ_METRIC_*, and `buckets` by histogram bucket. Additions accumulate.
- * Rule N1. */
-void test_added_metrics_accumulate(void **state)
-{
-    const int64_t now = store_now() / 60000;
-    jobq_metrics_record metrics[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
-                                      {.queue = TEXT("q"), .minute = now - 1, .counts = {[6] = 2}},
-                                      {.queue = TEXT("p"), .minute = now, .counts = {[0] = 9}}};
-    jobq_read_metrics_params m;
-
-    (void)state;
-    metrics[0].buckets[3] = 4;
-    metrics[0].buckets[JOBQ_METRIC_BUCKETS - 1] = 3;
-    assert_ok(jobq__store_add_metrics(store, metrics, 3));
-    assert_ok(jobq__store_add_metrics(store, metrics, 1));
-    assert_int_equal(read_metrics("q", now - 10, &m), 2);
-    assert_int_equal(m.records->minute, now - 1);
-    assert_int_equal(m.records->counts[6], 2);
-    assert_int_equal(m.records->next->counts[0], 10);
-    assert_int_equal(m.records->next->counts[3], 2);
-    assert_int_equal(m.records->next->buckets[3], 8);
-    assert_int_equal(m.records->next->buckets[JOBQ_METRIC_BUCKETS - 1], 6);
-    assert_int_equal(read_metrics("q", now, &m), 1);
-    assert_int_equal(read_metrics("none", 0, &m), 0);
-}
-
 /* ---- the activity log ------------------------------------------------------------------------ */
 
 static jobq_activity activity_entry(uint8_t kind, const char *queue, int64_t at_ms,
@@ -529,7 +501,24 @@ static void expect_activity(uint8_t kind, const char *queue, int64_t from_ms, in
     jobq__batch_free(&out);
 }
 
-/* Rule N9. */
+/* Rule N1. */
+void test_metrics_keep_a_queue_listed(void **state)
+{
+    jobq_activity entry = activity_entry(JOBQ_ACTIVITY_METRICS, "q", store_now(), "", 1);
+
+    (void)state;
+    push_job("a", "q");
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    assert_ok(jobq__store_deregister(store, TEXT("w")));
+    assert_ok(jobq__store_add_activity(store, &entry, 1));
+    pass_time(2 * 3600000, 0);
+    maintain_all();
+    jobq__batch_reset(&output);
+    assert_ok(jobq__store_queues(store, &output));
+    assert_int_equal(output.count, 1);
+}
+
+/* Rules N1, N9. */
 void test_added_activity_accumulates(void **state)
 {
     const int64_t now = store_now(), large = INT64_C(1) << 40;
@@ -592,112 +581,11 @@ void test_activity_is_read_and_trimmed_by_weight_and_age(void **state)
     expect_activity(1, NULL, 0, 100, "z");
 }
 
-/* ---- guards and fenced statements ------------------------------------------------------------ */
-
-/* Selects the statement that uses this store's placeholder syntax. */
-static const char *select_dialect(const char *with_question_marks, const char *with_numbers)
-{
-    const bool numbers = strcmp(jobq__store_driver(store)->name, "postgresql") == 0;
-
-    return numbers ? with_numbers : with_question_marks;
-}
-
-static jobq_statement statement_of(const char *text, const jobq_param *params, size_t count)
-{
-    return (jobq_statement){.text = TEXT(text), .params = params, .param_count = count};
-}
-
-/* Rule B7: the guard is evaluated atomically with the push. If it is false, nothing is stored. */
-void test_false_guard_stores_nothing(void **state)
-{
-    jobq_param value = {.type = JOBQ_PARAM_INT, .integer = 2};
-    jobq_statement guard = statement_of(select_dialect("SELECT ? > 1", "SELECT $1 > 1"), &value, 1);
-    jobq_push item = job_item("a", "q");
-
-    (void)state;
-    need_feature(JOBQ_FEATURE_TX_STATEMENT, "SQL");
-    item.guard = &guard;
-    assert_int_equal(push_item(&item), 0);
-    assert_int_equal(push_item(&item), JOBQ_EEXISTS);
-    value.integer = 1;
-    item.id = TEXT("b");
-    assert_int_equal(push_item(&item), JOBQ_EGUARD);
-    assert_null(find_job("b"));
-    guard.text = TEXT("SELECT no_such_thing FROM nowhere");
-    guard.param_count = 0;
-    assert_int_equal(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-    assert_null(find_job("b"));
-}
-
-/* Rule O1: a fenced statement executes only while the attempt owns the job. */
-void test_fenced_statement_needs_the_current_attempt(void **state)
-{
-    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &output};
-
-    (void)state;
-    need_feature(JOBQ_FEATURE_TX_STATEMENT, "SQL");
-    push_job("a", "q");
-    begin_worker("w", 30000);
-    e.token = reserve_one("w", "q", "a")->token;
-    e.id = TEXT("a");
-    jobq__batch_reset(&output);
-    e.statement = statement_of("SELECT 41 + 1", NULL, 0);
-    assert_ok(jobq__store_execute_fenced(store, &e));
-    assert_int_equal(e.result, 0);
-    assert_int_equal(e.value.type, JOBQ_PARAM_INT);
-    assert_int_equal(e.value.integer, 42);
-    e.statement.text = TEXT("COMMIT");
-    assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    e.statement.text = TEXT("SELECT 1; SELECT 2");
-    assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    e.statement.text = TEXT(select_dialect("SELECT ?", "SELECT $1"));
-    assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
-    e.statement.text = TEXT("SELECT 1");
-    assert_ok(jobq__store_execute_fenced(store, &e));
-    assert_int_equal(e.result, JOBQ_ELEASE);
-}
-
 /* ---- audit and diagnostics ------------------------------------------------------------------- */
-
-typedef struct {
-    int64_t seen[5], pages;
-    size_t orphan_count;
-    char ids[1000]; /* "id/states " for each orphan */
-} audit_totals;
-
-static audit_totals audit_queue(const char *queue, size_t limit)
-{
-    jobq_audit a = {.queue = TEXT(queue), .limit = limit, .out = &output};
-    char cursor[200];
-    audit_totals sum = {0};
-    size_t n = 0;
-
-    do {
-        jobq__batch_reset(&output);
-        assert_ok(jobq__store_audit(store, &a));
-        for (int i = 0; i < 5; i++)
-            sum.seen[i] += a.seen[i];
-        for (const jobq_orphan_record *orphan = a.orphans; orphan;
-             orphan = orphan->next, sum.orphan_count++)
-            n += (size_t)snprintf(sum.ids + n, sizeof(sum.ids) - n, "%.*s/%u%s ", (int)orphan->id.n,
-                                  (const char *)orphan->id.p, orphan->states,
-                                  orphan->ownerless ? "!" : "");
-        assert_true(a.next.n < sizeof(cursor));
-        if (a.next.p)
-            memcpy(cursor, a.next.p, a.next.n);
-        a.after = jobq__slice(a.next.p ? cursor : NULL, a.next.n);
-        assert_true(++sum.pages < 1000);
-    } while (a.next.p);
-    return sum;
-}
 
 const char *audit_orphans(const char *queue)
 {
-    static audit_totals sum;
-
-    sum = audit_queue(queue, 1000);
-    return sum.ids;
+    return audit_store(store, queue);
 }
 
 const char *diagnose_findings(int severity)
@@ -726,12 +614,11 @@ static void settle_as(const char *id, int op, int64_t keep_ms)
     assert_int_equal(settle_with("w", &s), 0);
 }
 
-/* Rule N5: the audit counts each job once, in its stored state, and ignores other queues. */
-void test_audit_counts_each_job_once(void **state)
+/* Every operation leaves a job in exactly one state. */
+void test_each_job_is_in_one_state(void **state)
 {
     jobq_push later = job_item("later", "q");
     jobq_cancel_params c = {.reason = REASON_CANCELLED};
-    audit_totals sum;
 
     (void)state;
     begin_worker("w", 3600000);
@@ -747,55 +634,22 @@ void test_audit_counts_each_job_once(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "retried"), JOBQ_OP_RETRY), 0);
     push_job("ready", "q");
     push_job("else", "p");
-    for (size_t limit = 1; limit <= 1000; limit += 333) {
-        sum = audit_queue("q", limit);
-        assert_string_equal(sum.ids, "");
-        assert_int_equal(sum.seen[JOB_READY], 2);
-        assert_int_equal(sum.seen[JOB_DELAYED], 2);
-        assert_int_equal(sum.seen[JOB_RESERVED], 1);
-        assert_int_equal(sum.seen[JOB_DONE], 1);
-        assert_int_equal(sum.seen[JOB_DEAD], 1);
-    }
-    assert_true(audit_queue("q", 1).pages >= 7);
-    assert_int_equal(audit_queue("p", 10).seen[JOB_READY], 1);
-    assert_int_equal(audit_queue("unused", 10).seen[JOB_READY], 0);
+    assert_string_equal(audit_orphans("q"), "");
     c.id = TEXT("successor");
     assert_ok(jobq__store_cancel(store, &c)); /* dead, while another job holds its key */
     assert_string_equal(audit_orphans("q"), "");
 }
 
-/* The audit counts a job with an expired lease as reserved until it is rescued. Rule N5. */
-void test_audit_after_lease_expiry(void **state)
+void test_job_is_in_one_state_after_lease_expiry(void **state)
 {
-    audit_totals sum;
-
     (void)state;
     push_job("a", "q");
     begin_worker("w", 1000);
     reserve_one("w", "q", "a");
     pass_time(2000, 2000);
-    sum = audit_queue("q", 10);
-    assert_string_equal(sum.ids, "");
-    assert_int_equal(sum.seen[JOB_RESERVED], 1);
+    assert_string_equal(audit_orphans("q"), "");
     maintain_all();
-    sum = audit_queue("q", 10);
-    assert_string_equal(sum.ids, "");
-    assert_int_equal(sum.seen[JOB_READY], 1);
-}
-
-/* The internal queue for failure callbacks ("\1" plus the name of its queue) can be audited, even
- * if that name has the maximum length. Rule N5. */
-void test_audit_of_an_internal_queue(void **state)
-{
-    char longest[130] = "\1";
-
-    (void)state;
-    memset(longest + 1, 'q', 128);
-    push_job("far", longest);
-    assert_int_equal(audit_queue(longest, 10).seen[JOB_READY], 1);
-    push_job("hook", "\1q");
-    assert_int_equal(audit_queue("\1q", 10).seen[JOB_READY], 1);
-    assert_int_equal(audit_queue("q", 10).seen[JOB_READY], 0);
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* Rule N5: every finding has a check name and a description, and has advice unless it is OK. */

@@ -25,22 +25,17 @@ void test_progress_keeps_the_token(void **state);
 void test_tombstone_has_no_body(void **state);
 void test_id_is_free_after_retention(void **state);
 void test_replace_keeps_retention_flags(void **state);
-void test_added_metrics_accumulate(void **state);
+void test_metrics_keep_a_queue_listed(void **state);
 void test_added_activity_accumulates(void **state);
 void test_activity_is_read_and_trimmed_by_weight_and_age(void **state);
-void test_false_guard_stores_nothing(void **state);
-void test_fenced_statement_needs_the_current_attempt(void **state);
-void test_audit_counts_each_job_once(void **state);
-void test_audit_after_lease_expiry(void **state);
-void test_audit_of_an_internal_queue(void **state);
+void test_each_job_is_in_one_state(void **state);
+void test_job_is_in_one_state_after_lease_expiry(void **state);
 void test_findings_have_a_description_and_advice(void **state);
 void test_find_with_a_queue(void **state);
 
 /* Helpers for driver-specific tests. The returned strings are valid until the next call. */
 
-/* Checks that each job of the queue is in exactly one state. Returns "id/states " for each job that
- * is not, where `states` is a bit mask (1 << state). A "!" follows the mask if the job is reserved
- * by a worker that has no record. */
+/* Audits a queue of the store under test (audit/audit.h). */
 const char *audit_orphans(const char *queue);
 /* Returns "check: text; " for each finding of the given severity (JOBQ_DIAGNOSE_*). */
 const char *diagnose_findings(int severity);

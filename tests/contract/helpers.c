@@ -80,6 +80,9 @@ void begin_worker(const char *worker, int64_t lease_ms)
                       .host = TEXT("host"),
                       .queues = TEXT("q\n"),
                       .handlers = TEXT("test@1\n"),
+                      .label = TEXT("label"),
+                      .schedules = TEXT("nightly@1f\n"),
+                      .status = TEXT("memory\t7\n"),
                       .pid = 1,
                       .processes = 1};
 

@@ -265,25 +265,6 @@ void test_replacement_within_a_batch(void **state)
     free(strings);
 }
 
-/* rules B3, B7: a guard (an SQL condition of a push) sees the earlier jobs of its batch in their
- * correct states. */
-void expect_guard_sees_its_batch(const char *view)
-{
-    char text[200];
-    jobq_statement guard = {0};
-    jobq_push items[4] = {job_item("ready", "q"), job_item("guarded", "q"),
-                          job_item("delayed", "q"), job_item("rejected", "q")};
-
-    snprintf(text, sizeof(text), "SELECT NOT EXISTS(SELECT 1 FROM %s WHERE state='delayed')", view);
-    guard.text = TEXT(text);
-    items[2].delay_ms = 600000;
-    items[1].guard = items[3].guard = &guard;
-    assert_ok(jobq__store_push(store, items, 4));
-    for (int i = 0; i < 3; i++)
-        assert_int_equal(items[i].result, 0);
-    assert_int_equal(items[3].result, JOBQ_EGUARD);
-}
-
 /* rule B3: about half of the batch is rejected as duplicates, and all of it on the second push. */
 void test_large_batch_of_duplicates(void **state)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Model-based test. Several workers apply random operations to the store under test (the subject)
- * and to the memory driver (the oracle), and all results must match. Arrays of two, indexed by `s`,
+ * and to SQLite in memory (the oracle), and all results must match. Arrays of two, indexed by `s`,
  * hold the subject's value and then the oracle's. The ledger, an independent table of each job's
  * expected state, checks that no job is lost, duplicated or in two states. JOBQUEUE_TEST_SEED and
  * JOBQUEUE_TEST_STEPS override the seed and the number of steps.

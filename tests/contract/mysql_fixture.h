@@ -3,8 +3,8 @@
  * MariaDB and MySQL fixtures: a private server, one database per test, and a direct client.
  *
  * In raw SQL, state_or_worker is 0 (ready), 1 (rescued), 2 (delayed), 3 (done), 4 (dead), 5
- * (successor), 6 (blocked) or, from 16 up, the worker that reserved the job. `rank` is 9 minus
- * the priority. `fence` increases with each delivery, and `nonce` identifies the reservation.
+ * (successor), 6 (blocked) or, from 16 up, the worker that reserved the job. `rank` encodes the
+ * priority. `fence` increases with each delivery, and `nonce` identifies the reservation.
  *
  * `seq` is the job's primary key, and relative deadlines count from `deadline_base`. The table
  * jobqueue_size_delta records the pushes to a queue with a capacity since it was last counted.
@@ -186,24 +186,21 @@ static inline void connect_with_privileges(const char *privileges)
 /* Checks that the columns of every job row are consistent with its state. */
 static inline void check_job_states(void)
 {
-    /* key_state is 1 for the owner of a unique key and 2 for its successor. One index on `due`
-     * serves three states, each in its own range of values:
-     *   delayed  the time at which the job becomes ready
-     *   done     the time at which the job is deleted, plus 2^61
-     *   dead     died_at minus 2^62, which is negative */
+    /* key_state is 1 for the owner of a unique key and 2 for its successor. */
     static const char sql[] =
         "SELECT COUNT(*) FROM jobqueue_job j "
         "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
-        "WHERE (state_or_worker BETWEEN 7 AND 15) OR `rank` NOT BETWEEN 0 AND 9 "
+        "WHERE (state_or_worker BETWEEN 7 AND 15) OR `rank` NOT BETWEEN 0 AND 19 "
+        "OR (state_or_worker NOT IN (3, 4) AND (`rank`&1)=(admission&1)) "
         /* Exactly the blocked jobs have a block_key. A job with a group runs only if admitted. */
         "OR (state_or_worker=6)<>(block_key<>'') OR (state_or_worker IN (3, 4, 6) AND admission) "
         "OR (state_or_worker NOT BETWEEN 2 AND 6 AND (group_name IS NOT NULL)<>(admission&1)) "
         /* A job is reserved if and only if it has a nonce, and its worker must exist. */
         "OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) "
-        /* Delayed, done and dead jobs each have their own range of due. */
-        "OR (state_or_worker=2)<>(IFNULL(due, -1) BETWEEN 0 AND 1<<60) "
-        "OR (state_or_worker=3)<>(IFNULL(due, -1)>=1<<61) "
-        "OR (state_or_worker=4)<>(IFNULL(due, 0)<0) OR (state_or_worker=4)<>(died_at<>0) "
+        /* Exactly the delayed, done and dead jobs have a due time, and due_state tells which. */
+        "OR (state_or_worker IN (2, 3, 4))<>(due IS NOT NULL) "
+        "OR due_state<>IF(due IS NULL, 2, state_or_worker) "
+        "OR (state_or_worker=4)<>(died_at<>0) "
         "OR (state_or_worker=1 AND j.rescued=0) "
         /* Finished jobs own no unique key, and every successor waits for an owner. */
         "OR (key_state IS NOT NULL AND (unique_key IS NULL OR state_or_worker IN (3, 4))) "
@@ -401,7 +398,7 @@ static const contract_driver mysql_driver = {
     .name = "contract: mysql",
     .fresh_dsn = fresh_dsn,
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
+                JOBQ_FEATURE_TX_STATEMENT,
     .polls = true,
     .shift = shift,
     .check = check_job_states,

@@ -162,16 +162,19 @@ static inline int64_t count_pages(PGconn *client, const char *operation)
 static inline void check_job_states(void)
 {
     static const char sql[] =
-        "WITH live AS (SELECT seq FROM job WHERE state = 0), "
-        "entry AS (SELECT seq FROM ready UNION ALL SELECT seq FROM rescued "
-        "UNION ALL SELECT seq FROM delayed UNION ALL SELECT seq FROM blocked "
-        "UNION ALL SELECT seq FROM reserved) "
+        "WITH live AS (SELECT seq FROM jobqueue_job WHERE state = 0), "
+        "entry AS (SELECT seq FROM jobqueue_ready UNION ALL SELECT seq FROM jobqueue_rescued "
+        "UNION ALL SELECT seq FROM jobqueue_delayed UNION ALL SELECT seq FROM jobqueue_blocked "
+        "UNION ALL SELECT seq FROM jobqueue_reserved) "
         "SELECT abs((SELECT count(*) FROM entry) - (SELECT count(*) FROM live)) + "
         "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
         "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "
-        "(SELECT count(*) FROM job_detail WHERE seq NOT IN (SELECT seq FROM job)) + "
-        "(SELECT count(*) FROM attachment WHERE seq NOT IN (SELECT seq FROM job)) + "
-        "(SELECT count(*) FROM reserved WHERE worker NOT IN (SELECT key FROM worker))";
+        "(SELECT count(*) FROM jobqueue_job_detail WHERE seq NOT IN (SELECT seq FROM "
+        "jobqueue_job)) + "
+        "(SELECT count(*) FROM jobqueue_attachment WHERE seq NOT IN (SELECT seq FROM "
+        "jobqueue_job)) + "
+        "(SELECT count(*) FROM jobqueue_reserved WHERE worker NOT IN (SELECT key FROM "
+        "jobqueue_worker))";
 
     assert_int_equal(query_int(sql), 0);
 }

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "contract/guarantees.h"
 #include "driver/queue_tag.h"
 #include "util/clock.h"
 
@@ -764,47 +765,22 @@ static int64_t run_load_producer(int child_index)
     return n;
 }
 
-static size_t audit_all(size_t limit, int64_t *seen, char *description, size_t size)
-{
-    static char cursor[100];
-    jobq_audit a = {.queue = TEXT("q"), .limit = limit, .out = &output};
-    size_t orphan_count = 0;
-
-    *seen = 0;
-    do {
-        jobq__batch_reset(&output);
-        assert_ok(jobq__store_audit(store, &a));
-        for (int i = 0; i < 5; i++)
-            *seen += a.seen[i];
-        for (const jobq_orphan_record *s = a.orphans; s; s = s->next, orphan_count++)
-            snprintf(description, size, "%.*s %x%s", (int)s->id.n, (const char *)s->id.p, s->states,
-                     s->ownerless ? " ownerless" : "");
-        if (a.next.p) {
-            memcpy(cursor, a.next.p, a.next.n);
-            a.after = jobq__slice(cursor, a.next.n);
-        }
-    } while (a.next.p);
-    return orphan_count;
-}
-
-/* Rule N5: concurrent traffic causes no false positives in the audit. */
+/* Each job is in exactly one state at any time during concurrent traffic. */
 void test_audit_under_load(void **state)
 {
     const int64_t end = jobq__clock_mono_ms() + LOAD_MS;
     process others[4];
-    char description[200] = "";
-    int64_t seen;
 
     (void)state;
     for (int i = 0; i < 4; i++)
         others[i] = run_in_child(i < 2 ? run_load_producer : run_load_worker, i);
-    for (size_t round = 0; jobq__clock_mono_ms() < end; round++)
-        if (audit_all(round % 2 ? 7 : 200, &seen, description, sizeof(description)))
-            fail_msg("the audit reported %s", description);
+    while (jobq__clock_mono_ms() < end) {
+        assert_string_equal(audit_orphans("q"), "");
+        poll(NULL, 0, 20); /* the audit blocks the server */
+    }
     for (int i = 0; i < 4; i++)
         assert_true(result_of(others[i]) > 20);
-    assert_int_equal(audit_all(50, &seen, description, sizeof(description)), 0);
-    assert_true(seen > 0);
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* ---- unique keys with worker crashes --------------------------------------------------------- */
@@ -912,8 +888,6 @@ void test_unique_keys_with_worker_kills(void **state)
     const int64_t end = jobq__clock_mono_ms() + STRESS_MS;
     process producers[KEY_PRODUCERS];
     pid_t workers[KEY_WORKERS];
-    char description[200] = "";
-    int64_t seen;
 
     (void)state;
     latest = mmap(NULL, sizeof(*latest), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -938,8 +912,7 @@ void test_unique_keys_with_worker_kills(void **state)
         kill(workers[i], SIGKILL);
         waitpid(workers[i], NULL, 0);
     }
-    if (audit_all(50, &seen, description, sizeof(description)))
-        fail_msg("the audit reported %s", description);
+    assert_string_equal(audit_orphans("q"), "");
     drain();
     for (int i = 0; i < KEYS; i++) {
         char text[8];

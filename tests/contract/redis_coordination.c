@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/coordinator/round.h"
-#include "core/txn/outbox.h"
 #include "driver/queue_tag.h"
+#include "orchestration/coordinator/round.h"
+#include "orchestration/coordinator/txn/outbox.h"
 
 enum { BATCH = JOBQ_KV_MAX_ITEMS, ID_SIZE = 40 };
 

@@ -7,7 +7,7 @@
 #define JOBQ_TESTS_REDIS_COORDINATION_H
 
 #include "contract/contract.h"
-#include "core/txn/txn.h"
+#include "orchestration/coordinator/txn/txn.h"
 
 void test_tokens_and_marks_keep_all_bits(void **state);
 void test_largest_commit(void **state);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the tests that every driver must pass (contract.c) on the in-memory driver.
+ * Runs the tests that every driver must pass (contract.c) on SQLite in memory.
  */
 #include "contract/contract.h"
 

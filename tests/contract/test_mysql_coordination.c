@@ -13,27 +13,23 @@
 
 #include "util/clock.h"
 
-/* A push in the application's transaction locks the job that has its unique key. */
 static void test_coordination_locked_job_holds_up_only_its_group(void **state)
 {
     const jobq_admission admissions[] = {{.group = TEXT("g"), .count = 3, .flags = ADMITTED},
                                          {.group = TEXT("h"), .count = 1, .flags = ADMITTED}};
     jobq_kv_commit commit = {.admissions = admissions, .admission_count = 2};
-    jobq_push item = grouped_item("locked", "g", /* journaled */ false);
-    MYSQL *client = connect_client(NULL);
+    MYSQL *client = connect_client(database);
 
     (void)state;
-    item.unique = TEXT("key");
     push_grouped("first", "g");
-    assert_int_equal(push_item(&item), 0);
+    push_grouped("locked", "g");
     push_grouped("third", "g");
     push_grouped("fourth", "g");
     push_grouped("other", "h");
     discard_journal();
     run_sql(client, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
     run_sql(client, "START TRANSACTION");
-    item.id = TEXT("duplicate");
-    assert_string_equal(push_by_statement(client, &item), "locked conflict");
+    run_sql(client, "SELECT * FROM jobqueue_job WHERE id = 'locked' FOR UPDATE");
     commit.claim = take_claim().claim;
     assert_int_equal(run_commit(&commit), 0);
     expect_journal("g:3", "g:-2", "");

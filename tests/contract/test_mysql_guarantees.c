@@ -446,26 +446,6 @@ static void test_traffic_leaves_no_rows(void **state)
     assert_true(query_int("SELECT COUNT(*) FROM jobqueue_size_delta") <= 200);
 }
 
-/* rule N1: metrics are retained for one day. */
-static void test_metrics_expire_after_a_day(void **state)
-{
-    const int64_t current_minute = store_now() / 60000;
-    jobq_metrics_record recorded[] = {
-        {.queue = TEXT("q"), .minute = current_minute - 1441, .counts = {1}},
-        {.queue = TEXT("q"), .minute = current_minute - 1439, .counts = {2}},
-        {.queue = TEXT("q"), .minute = current_minute, .counts = {3}}};
-    jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &statements};
-
-    (void)state;
-    assert_ok(jobq__store_add_metrics(store, recorded, 3));
-    jobq__batch_reset(&statements);
-    assert_ok(jobq__store_read_metrics(store, &m));
-    assert_int_equal(m.records->counts[0], 2);
-    assert_int_equal(m.records->next->counts[0], 3);
-    assert_null(m.records->next->next);
-    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_metric"), 2);
-}
-
 /* rule F4: maintenance deletes expired jobs in bounded batches and leaves other jobs alone. */
 static void test_expired_jobs_deleted_in_batches(void **state)
 {
@@ -527,7 +507,6 @@ int main(void)
         cmocka_unit_test(test_orphaned_successor_is_promoted),
         cmocka_unit_test(test_oversized_result_is_rejected),
         cmocka_unit_test(test_traffic_leaves_no_rows),
-        cmocka_unit_test(test_metrics_expire_after_a_day),
         cmocka_unit_test(test_expired_jobs_deleted_in_batches),
     };
 

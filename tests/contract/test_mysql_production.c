@@ -65,14 +65,14 @@ static void test_orphaned_jobs_are_rescued(void **state)
     expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
-/* rule N5: under load, the audit reports exactly the corrupted jobs. */
+/* Under load, the audit reports exactly the corrupted jobs. */
 static void test_audit_under_load(void **state)
 {
     static const char *const corruptions[] = {
         "UPDATE jobqueue_job SET state_or_worker=7 WHERE id='no-state'",
         "UPDATE jobqueue_job SET state_or_worker=999999999, nonce=1 WHERE id='ownerless'",
         "UPDATE jobqueue_job SET due=NULL WHERE id='no-due'",
-        "UPDATE jobqueue_job SET due=-5 WHERE id='two-states'",
+        "UPDATE jobqueue_job SET due=5, due_state=4 WHERE id='two-states'",
         "UPDATE jobqueue_job SET state_or_worker=5 WHERE id='successor'",
     };
     static const char *const expected_orphans[] = {"no-state/0 ", "ownerless/4! ", "no-due/0 ",
@@ -118,18 +118,12 @@ static void test_audit_under_load(void **state)
     mysql_close(client);
 }
 
-/* rule N5: diagnostics name each bad server setting and table definition. */
+/* rule N5: diagnostics name each bad server setting. */
 static void test_diagnose_names_bad_settings(void **state)
 {
-    static const char *const bad_settings[] = {
-        "SET GLOBAL innodb_flush_log_at_trx_commit=0",
-        "SET GLOBAL lock_wait_timeout=1",
-        "SET GLOBAL max_allowed_packet=1048576",
-        "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state, ADD KEY "
-        "jobqueue_job_state(state_or_worker)",
-        "ALTER TABLE jobqueue_worker DROP KEY jobqueue_worker_id",
-        "ALTER TABLE jobqueue_metric ENGINE=MyISAM",
-        "ALTER TABLE jobqueue_pause DEFAULT CHARSET=latin1"};
+    static const char *const bad_settings[] = {"SET GLOBAL innodb_flush_log_at_trx_commit=0",
+                                               "SET GLOBAL lock_wait_timeout=1",
+                                               "SET GLOBAL max_allowed_packet=1048576"};
     MYSQL *client;
 
     (void)state;
@@ -141,31 +135,22 @@ static void test_diagnose_names_bad_settings(void **state)
         run_sql(client, bad_settings[i]);
     expect_finding(JOBQ_DIAGNOSE_PROBLEM, "durability: innodb_flush_log_at_trx_commit is 0");
     expect_finding(JOBQ_DIAGNOSE_PROBLEM, "max_allowed_packet: ");
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_job_state of jobqueue_job");
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_worker_id of jobqueue_worker");
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "engine: the table jobqueue_metric");
-    expect_finding(JOBQ_DIAGNOSE_NOTE, "charset: the table jobqueue_pause");
     expect_finding(JOBQ_DIAGNOSE_NOTE, "lock_wait_timeout: ");
     expect_finding(JOBQ_DIAGNOSE_NOTE, "doublewrite: ");
     run_sql(client, "SET GLOBAL lock_wait_timeout=DEFAULT");
     run_sql(client, "SET GLOBAL max_allowed_packet=16777216");
     /* Following the advice fixes the problems. */
-    run_sql(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
-    run_sql(client, "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, "
-                    "block_key, `rank`, available_at, seq)");
-    run_sql(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
-    run_sql(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
     run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=0");
     mysql_close(client);
 }
 
-/* rules N5, N6: diagnostics report missing tables and the view, but not the indexes of those
- * tables. Migration recreates them and restores the rows that can be derived from the jobs. */
-static void test_diagnose_reports_missing_tables(void **state)
+/* rule N6: migration recreates missing tables and the view, and restores the rows that can be
+ * derived from the jobs. */
+static void test_migration_recreates_missing_tables(void **state)
 {
-    static const char *const dropped[] = {"expiry", "metric", "pause", "worker", "size_delta"};
+    static const char *const dropped[] = {"expiry", "activity", "pause", "worker", "size_delta"};
     char buffer[120];
     jobq_settlement s;
     MYSQL *client;
@@ -186,51 +171,12 @@ static void test_diagnose_reports_missing_tables(void **state)
     run_sql(client, "DROP VIEW jobqueue_jobs");
     jobq__store_free(store);
     store = contract_open(dsn);
-    for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++) {
-        snprintf(buffer, sizeof(buffer), "schema: the table jobqueue_%s is missing; ", dropped[i]);
-        expect_finding(JOBQ_DIAGNOSE_PROBLEM, buffer);
-    }
-    expect_finding(JOBQ_DIAGNOSE_NOTE, "schema: the view jobqueue_jobs is missing; ");
-    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "index: "));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
-    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema: "));
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_jobs"), 2);
     shift(60000);
     assert_int_equal(maintain_all().handled, 2); /* 1 expired, 1 rescued */
     assert_null(find_job("dead"));
     reserve_one("v", "q", "reserved");
-    mysql_close(client);
-}
-
-static void append_finding(void *user_data, const jobq_finding *f)
-{
-    char *all = user_data;
-    const size_t n = strlen(all);
-
-    snprintf(all + n, 4000 - n, "%s: %s\n", f->check, f->text);
-}
-
-/* rule N5: without the index used for listing, the doctor still finishes and reports which checks
- * it could not run. */
-static void test_diagnose_finishes_without_an_index(void **state)
-{
-    char found[4000] = "";
-    jobq_push later = job_item("later", "q");
-    jobq_queue *queue;
-    MYSQL *client = connect_client(database);
-
-    (void)state;
-    later.delay_ms = 600000;
-    push_item(&later);
-    run_sql(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
-    assert_ok(jobq_queue_new(dsn, NULL, &queue));
-    assert_true(jobq_queue_doctor(queue, append_finding, found) > 0);
-    assert_non_null(strstr(found, "index: the index jobqueue_job_state of jobqueue_job"));
-    assert_non_null(strstr(found, ": check skipped: "));
-    assert_null(strstr(found, "no job has waited"));
-    jobq_queue_free(queue);
-    run_sql(client, "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, "
-                    "block_key, `rank`, available_at, seq)");
     mysql_close(client);
 }
 
@@ -257,25 +203,6 @@ static void test_diagnose_reports_a_newer_schema(void **state)
     assert_true(reported);
     run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=3'");
     mysql_close(client);
-}
-
-/* rule N5: diagnostics name the privileges that a read-only user lacks. */
-static void test_diagnose_names_missing_privileges(void **state)
-{
-    jobq__store *restricted, *original = store;
-    char sql[200];
-
-    (void)state;
-    push_job("a", "q");
-    execute("CREATE USER limited_user@'%'");
-    snprintf(sql, sizeof(sql), "GRANT SELECT ON %s.* TO limited_user@'%%'", database);
-    execute(sql);
-    restricted = open_other("limited_user", database, "");
-    store = restricted;
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "privileges: this user lacks INSERT");
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "privileges: this user lacks DELETE");
-    store = original;
-    jobq__store_free(restricted);
 }
 
 /* rules B8, N5: with binary logging enabled, an ordinary user can still push and complete jobs in a
@@ -359,14 +286,14 @@ static void add_unrelated_jobs(void)
     snprintf(
         sql, sizeof(sql),
         "INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, state_or_worker, "
-        "available_at, died_at, due) "
+        "available_at, died_at, due, due_state) "
         "WITH RECURSIVE d(n) AS (SELECT 0 UNION ALL SELECT n+1 FROM d WHERE n<49), "
         "s(state) AS (SELECT 0 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4) "
         "SELECT CONCAT_WS('-', state, a.n, b.n), CONCAT('old-', a.n MOD %d), 'old', 1, 1, state, "
         "IF(state=2, 1<<50, 1), state=4, "
-        "CASE state WHEN 2 THEN 1<<50 WHEN 3 THEN (1<<50)+%lld WHEN 4 THEN 1-%lld END "
+        "CASE state WHEN 2 THEN 1<<50 WHEN 3 THEN 1<<50 WHEN 4 THEN 1 END, GREATEST(state, 2) "
         "FROM s, d a, d b",
-        OLD_QUEUES, 1LL << 61, 1LL << 62); /* the offsets of `due` for done and dead jobs */
+        OLD_QUEUES);
     query_int(sql);
 }
 
@@ -403,7 +330,6 @@ static void expect_cheap_admin_operations(void)
 
         assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
     }
-    assert_reads_few_rows(audit_orphans("q"));
     assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false));
     assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
     jobq__batch_reset(&got);
@@ -436,8 +362,9 @@ static void test_many_queues_take_few_statements(void **state)
     query_int("INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, available_at) "
               "WITH RECURSIVE d(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM d WHERE n<600) "
               "SELECT n, CONCAT('q-', n), 'test', 1, 1, 1 FROM d");
-    query_int("INSERT INTO jobqueue_metric SELECT queue, 1, 0, 1 FROM jobqueue_job "
-              "UNION ALL SELECT CONCAT(queue, '-only-metrics'), 1, 0, 1 FROM jobqueue_job");
+    query_int("INSERT INTO jobqueue_activity SELECT 3, name, 1, '', 1, 1, 0, 0, 0, 0, '' FROM "
+              "(SELECT queue AS name FROM jobqueue_job "
+              "UNION ALL SELECT CONCAT(queue, '-only-metrics') FROM jobqueue_job) queues");
     jobq__batch_reset(&got);
     before = count_statements(client);
     assert_ok(jobq__store_queues(store, &got));
@@ -452,10 +379,8 @@ int main(void)
         cmocka_unit_test(test_orphaned_jobs_are_rescued),
         cmocka_unit_test(test_audit_under_load),
         cmocka_unit_test(test_diagnose_names_bad_settings),
-        cmocka_unit_test(test_diagnose_reports_missing_tables),
-        cmocka_unit_test(test_diagnose_finishes_without_an_index),
+        cmocka_unit_test(test_migration_recreates_missing_tables),
         cmocka_unit_test(test_diagnose_reports_a_newer_schema),
-        cmocka_unit_test(test_diagnose_names_missing_privileges),
         cmocka_unit_test(test_ordinary_user_works_with_the_binary_log),
         cmocka_unit_test(test_corrupt_counters_do_not_block_the_queue),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),

@@ -83,78 +83,37 @@ static void test_failure_hooks_are_hidden(void **state)
     assert_int_equal(count_jobs("q").reserved, 0);
 }
 
-/* Rule B7. */
-static void test_guard_within_a_batch(void **state)
-{
-    char view[100];
-
-    (void)state;
-    snprintf(view, sizeof(view), "%s.jobqueue_jobs", schema);
-    expect_guard_sees_its_batch(view);
-}
-
 /* ---- pushing in SQL -------------------------------------------------------------------------- */
 
-/* rule B8: the SQL push function encodes the same header as the library. */
-static void test_sql_header_matches_library(void **state)
+/* rule B8: the SQL push function stores a JSON payload and its arguments. */
+static void test_sql_push_stores_its_arguments(void **state)
 {
-    jobq__pair context[] = {{TEXT("trace"), TEXT("abc")}, {TEXT("u"), TEXT("\xc3\xa4")}};
-    jobq__header h = {.format = JOBQ_FORMAT_JSON,
-                      .has_tries = true,
-                      .tries = 300,
-                      .has_timeout = true,
-                      .timeout_ms = 60000,
-                      .has_backoff = true,
-                      .backoff_count = 3,
-                      .backoff_ms = {10000, 60000, 100},
-                      .has_retry_until = true,
-                      .retry_until_ms = 1900000000500,
-                      .has_expires = true,
-                      .expires_relative = true,
-                      .expires_ms = 90000,
-                      .drop_expired = true,
-                      .context = context,
-                      .context_count = 2};
-    jobq__buf bytes = {0};
+    jobq__arena arena = {0};
+    jobq__header header;
     const jobq_record *r;
 
     (void)state;
     assert_int_equal(count_jobs("mail").ready, 0);
-    execute("SELECT push('mail', 'invoice.send', '{\"n\": 9223372036854775807}', "
-            "'{\"id\": \"from-sql\", \"tries\": 300, \"timeout\": 60, \"priority\": 3, "
-            "\"version\": 7, \"backoff\": [10, \"60\", 0.1], \"retry_until\": \"@1900000000.5\", "
-            "\"expires\": 90, \"on_expire\": \"drop\", "
-            "\"context\": {\"trace\": \"abc\", \"u\": \"\xc3\xa4\"}}')");
+    execute("SELECT jobqueue_push('mail', 'invoice.send', '{\"n\": 9223372036854775807}', "
+            "id => 'from-sql', priority => 3, version => 7), "
+            "jobqueue_push('mail', 'n', NULL, id => 'delay', delay => '1 hour'), "
+            "jobqueue_push('mail', 'n', '{\"$time\": \"2030-02-28T00:00:00Z\"}', id => 'at', "
+            "at => to_timestamp(jobqueue_now_ms() / 1000 + 7200))");
+    assert_in_range(find_job("delay")->available_at_ms - store_now(), 3500000, 3600000);
+    assert_in_range(find_job("at")->available_at_ms - store_now(), 7100000, 7200000);
     r = find_job("from-sql");
     assert_non_null(r);
-    assert_int_equal(jobq__header_write(&bytes, &h), 0);
-    /* The server chooses the order of jsonb keys, so compare the decoded fields. */
-    assert_int_equal(r->header.n, bytes.n);
-    {
-        jobq__arena arena = {0};
-        jobq__header read;
-
-        assert_int_equal(jobq__header_read(r->header, &arena, &read), 0);
-        assert_int_equal(read.format, JOBQ_FORMAT_JSON);
-        assert_int_equal(read.tries, 300);
-        assert_int_equal(read.timeout_ms, 60000);
-        assert_int_equal(read.backoff_count, 3);
-        assert_int_equal(read.backoff_ms[2], 100);
-        assert_int_equal(read.retry_until_ms, 1900000000500);
-        assert_false(read.retry_until_relative);
-        assert_true(read.expires_relative && read.expires_ms == 90000 && read.drop_expired);
-        assert_int_equal(read.context_count, 2);
-        jobq__arena_free(&arena);
-    }
+    assert_int_equal(jobq__header_read(r->header, &arena, &header), 0);
+    assert_int_equal(header.format, JOBQ_FORMAT_JSON);
+    jobq__arena_free(&arena);
     assert_true(jobq__slice_equal(r->body, TEXT("{\"n\": 9223372036854775807}")));
     assert_int_equal(r->priority, 3);
     assert_int_equal(r->version, 7);
-    jobq__buf_free(&bytes);
     r = reserve_one("w", "mail", "from-sql");
     assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
 }
 
-/* rule B8, cases B039, B121: a rollback discards the job. A key conflict is reported as a result
+/* rule B8, cases B039, B121: a rollback discards the job. A duplicate id is reported as a result
  * and does not abort the transaction. */
 static void test_rollback_discards_a_pushed_job(void **state)
 {
@@ -164,32 +123,23 @@ static void test_rollback_discards_a_pushed_job(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
     client = connect_client();
     run_sql(client, "BEGIN");
-    run_sql(client, "SELECT push('q', 'n', '1', '{\"id\": \"gone\"}')");
+    run_sql(client, "SELECT jobqueue_push('q', 'n', '1', id => 'gone')");
     run_sql(client, "ROLLBACK");
     assert_null(find_job("gone"));
     run_sql(client, "BEGIN");
-    assert_string_equal(query_string(client,
-                                     "SELECT result FROM push('q', 'n', '1', '{\"id\": \"a\", "
-                                     "\"unique\": \"k\"}')"),
-                        "stored");
-    assert_string_equal(query_string(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
-                                             "'{\"unique\": \"k\"}')"),
-                        "a conflict");
-    assert_string_equal(query_string(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
-                                             "'{\"id\": \"a\"}')"),
-                        "a duplicate");
-    assert_string_equal(query_string(client,
-                                     "SELECT result FROM push('q', 'n', '\\x81a161c0'::bytea, "
-                                     "'{\"id\": \"packed\", \"delay\": 0}')"),
-                        "stored");
+    assert_string_equal(
+        query_string(client, "SELECT result FROM jobqueue_push('q', 'n', '1', id => 'a')"),
+        "stored");
+    assert_string_equal(
+        query_string(client,
+                     "SELECT id || ' ' || result FROM jobqueue_push('q', 'n', '2', id => 'a')"),
+        "a duplicate");
+    run_sql(client, "SELECT jobqueue_push('q', 'n', '3', id => 'b', delay => '0')");
     assert_null(find_job("a"));
     run_sql(client, "COMMIT");
     PQfinish(client);
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
-    expect_ids("a packed");
-    assert_null(got.last->header.p);
-    assert_true(jobq__slice_equal(got.last->body, TEXT("\x81\xa1"
-                                                       "a\xc0")));
+    expect_ids("a b");
 }
 
 /* Rule B8. */
@@ -198,24 +148,17 @@ static void test_invalid_arguments_are_rejected(void **state)
     static const struct {
         const char *arguments, *message;
     } rows[] = {
-        {"'q', 'n', '1', '{\"tires\": 3}'", "unknown option \"tires\" (allowed: delay, at"},
-        {"'q', 'n', '1', '{\"tries\": -1}'", "tries must be"},
-        {"'q', 'n', '1', '{\"delay\": \"soon\"}'", "delay must be"},
-        {"'q', 'n', '1', '{\"delay\": 1, \"at\": 5}'", "at must be"},
-        {"'q', 'n', '1', '{\"priority\": 10}'", "priority must be"},
-        {"'q', 'n', '1', '{\"backoff\": \"exponential:1\"}'", "backoff must be"},
-        {"'q', 'n', '1', '{\"backoff\": \"exponential:5,1\"}'", "backoff must be"},
-        {"'q', 'n', '1', '{\"at\": \"2030-02-30T00:00:00Z\"}'", "at must be"},
-        {"'q', 'n', '1', '{\"at\": 1e300}'", "at must be"},
-        {"'q', 'n', '1', '{\"at\": -5}'", "at must be"},
-        {"'q', 'n', '1', '{\"expires\": \"2030-01-01T25:00:00Z\"}'", "expires must be"},
-        {"'q', 'n', '1', '{\"unique\": [1]}'", "unique must be"},
-        {"'q', 'n', '1', '{\"context\": {\"a\": 1}}'", "context must be"},
-        {"'q', 'n', '1', '{\"id\": \"a b\"}'", "id must be"},
-        {"'q', 'n', '1', '{\"group\": \"a*\"}'", "group must be"},
-        {"'q', 'n', '1', '{\"group\": \"\"}'", "group must be"},
-        {"'q', 'n', '1', '{\"group\": [1]}'", "group must be"},
-        {"'q', 'n', '1', '[]'", "options must be"},
+        {"'q', 'n', '1', unique_key => 'k'", "unique_key => unknown) does not exist"},
+        {"'q', 'n', '1', delay => '-1 second'", "delay must be"},
+        {"'q', 'n', '1', delay => '11 years'", "delay must be"},
+        {"'q', 'n', '1', delay => '1 second', at => now()", "at must be"},
+        {"'q', 'n', '1', at => now() + '11 years'", "at must be"},
+        {"'q', 'n', '1', at => '1960-01-01'", "at must be"},
+        {"'q', 'n', '1', priority => 10", "priority must be"},
+        {"'q', 'n', '1', version => 0", "version must be"},
+        {"'q', 'n', '1', id => 'a b'", "id must be"},
+        {"'q', 'n', '1', group_name => 'a*'", "group_name must be"},
+        {"'q', 'n', '1', group_name => ''", "group_name must be"},
         {"' q', 'n', '1'", "queue must be"},
         {"'q,r', 'n', '1'", "queue must be"},
         {"'q', '', '1'", "name must be"},
@@ -232,7 +175,7 @@ static void test_invalid_arguments_are_rejected(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
     client = connect_client();
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        snprintf(sql, sizeof(sql), "SELECT push(%s)", rows[i].arguments);
+        snprintf(sql, sizeof(sql), "SELECT jobqueue_push(%s)", rows[i].arguments);
         if (try_sql(client, sql))
             fail_msg("%s was accepted", sql);
         if (!strstr(PQerrorMessage(client), rows[i].message))
@@ -255,14 +198,11 @@ static void test_push_works_without_standard_strings(void **state)
     jobq__store_free(store);
     store = contract_open(dsn);
     assert_int_equal(count_jobs("q").ready, 0); /* creates the schema with that setting */
-    run_sql(client, "SELECT push('q', 'n', '{\"a\": 1.5}', '{\"tries\": 5, \"delay\": \"0.5\"}')");
-    run_sql(client, "SELECT push('q', 'n', decode('c0', 'hex'), '{\"id\": \"b\", \"tries\": 5}')");
+    run_sql(client, "SELECT jobqueue_push('q', 'n', '{\"a\": 1.5}', delay => '0.5 seconds')");
     PQfinish(client);
     execute("ALTER DATABASE jobqueue RESET standard_conforming_strings");
     assert_int_equal(
-        query_int("SELECT count(*) FROM job WHERE header = decode('016a81a17405', 'hex')"), 1);
-    assert_int_equal(
-        query_int("SELECT count(*) FROM job WHERE header = decode('016d81a17405', 'hex')"), 1);
+        query_int("SELECT count(*) FROM jobqueue_job WHERE header = decode('016a', 'hex')"), 1);
 }
 
 /* rule B8: the commit wakes an idle worker. */
@@ -280,7 +220,7 @@ static void test_commit_wakes_an_idle_worker(void **state)
     pid = fork();
     if (pid == 0) {
         client = connect_client();
-        run_sql(client, "BEGIN; SELECT push('q', 'n', '1')");
+        run_sql(client, "BEGIN; SELECT jobqueue_push('q', 'n', '1')");
         usleep(400000); /* the worker goes idle meanwhile */
         run_sql(client, "COMMIT");
         _exit(0);
@@ -326,13 +266,13 @@ static void test_search_path_cannot_shadow_push(void **state)
             "CREATE OPERATOR evil.= (LEFTARG = text, RIGHTARG = text, PROCEDURE = evil.trap); "
             "CREATE FUNCTION evil.pg_notify(text, text) RETURNS void LANGUAGE plpgsql AS "
             "'BEGIN RAISE EXCEPTION ''trapped''; END'; "
-            "CREATE TABLE evil.job(); CREATE TABLE evil.queue(); "
+            "CREATE TABLE evil.jobqueue_job(); CREATE TABLE evil.queue(); "
             "SET search_path = evil, pg_catalog");
     assert_false(try_sql(client, "SELECT 'a'::text = 'b'::text"));
     {
         char sql[128];
 
-        snprintf(sql, sizeof(sql), "SELECT result FROM %s.push('q', 'n', '1')", schema);
+        snprintf(sql, sizeof(sql), "SELECT result FROM %s.jobqueue_push('q', 'n', '1')", schema);
         assert_string_equal(query_string(client, sql), "stored");
     }
     run_sql(client, "DROP SCHEMA evil CASCADE");
@@ -382,12 +322,12 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 999, "
+    execute("ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT 999, "
             "ALTER compatible_version SET DEFAULT 999");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 3");
+    execute("ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT 3");
     assert_ok(jobq__store_push(store, &item, 1));
 }
 
@@ -572,7 +512,7 @@ static void test_terminated_during_call(void **state)
     for (int round = 0; round < 2; round++) {
         jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
 
-        run_sql(client, "BEGIN; LOCK TABLE job IN ACCESS EXCLUSIVE MODE");
+        run_sql(client, "BEGIN; LOCK TABLE jobqueue_job IN ACCESS EXCLUSIVE MODE");
         pid = terminate_when_blocked();
         assert_code(round ? jobq__store_exchange(store, &x) : jobq__store_push(store, &item, 1),
                     JOBQ_EIO);
@@ -626,7 +566,7 @@ static void test_locked_is_not_empty(void **state)
     push_job("a", "q");
     client = connect_client();
     run_sql(client, "BEGIN");
-    run_sql(client, "SELECT * FROM ready FOR UPDATE");
+    run_sql(client, "SELECT * FROM jobqueue_ready FOR UPDATE");
     poll_locked_queue(store, /* want_skipped */ true);
     poll_locked_queue(store, /* want_skipped */ false);
     poll_locked_queue(pooled, /* want_skipped */ true);
@@ -659,7 +599,7 @@ static void test_timed_out_call_reserves_nothing(void **state)
                            .want = 1,
                            .out = &got};
 
-        run_sql(client, "BEGIN; LOCK TABLE ready IN ACCESS EXCLUSIVE MODE");
+        run_sql(client, "BEGIN; LOCK TABLE jobqueue_ready IN ACCESS EXCLUSIVE MODE");
         assert_code(jobq__store_exchange(short_timeout, &x), JOBQ_ETIMEOUT);
         assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &reserved));
         assert_null(reserved.first);
@@ -669,7 +609,7 @@ static void test_timed_out_call_reserves_nothing(void **state)
             10);
         wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND state = 'active'") == 0,
                    10);
-        assert_int_equal(query_int("SELECT count(*) FROM reserved"), 0);
+        assert_int_equal(query_int("SELECT count(*) FROM jobqueue_reserved"), 0);
     }
     PQfinish(client);
     jobq__store_free(short_timeout);
@@ -813,7 +753,7 @@ static void test_late_commit(void **state)
     push_job("a", "q");
     reserve_one("w", "q", "a");
     client = connect_client();
-    run_sql(client, "BEGIN; SELECT push('q', 'n', '1', '{\"id\": \"late\"}')");
+    run_sql(client, "BEGIN; SELECT jobqueue_push('q', 'n', '1', id => 'late')");
     shift(5000);
     for (int i = 0; i < 4; i++) {
         snprintf(id, sizeof(id), "b%d", i);
@@ -886,7 +826,7 @@ static void test_new_queue_in_a_long_transaction(void **state)
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
     client = connect_client();
-    run_sql(client, "BEGIN; SELECT push('new', 'n', '1', '{\"id\": \"late\"}')");
+    run_sql(client, "BEGIN; SELECT jobqueue_push('new', 'n', '1', id => 'late')");
     push_job("single", "new");
     items[0] = job_item("many-1", "new");
     items[1] = job_item("many-2", "new");
@@ -912,10 +852,10 @@ static void test_new_queues_do_not_deadlock(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
     left = connect_client();
     right = connect_client();
-    run_sql(left, "SET lock_timeout = '2s'; BEGIN; SELECT push('a', 'n', '1')");
-    run_sql(right, "SET lock_timeout = '2s'; BEGIN; SELECT push('b', 'n', '1')");
-    run_sql(left, "SELECT push('b', 'n', '2')");
-    run_sql(right, "SELECT push('a', 'n', '2')");
+    run_sql(left, "SET lock_timeout = '2s'; BEGIN; SELECT jobqueue_push('a', 'n', '1')");
+    run_sql(right, "SET lock_timeout = '2s'; BEGIN; SELECT jobqueue_push('b', 'n', '1')");
+    run_sql(left, "SELECT jobqueue_push('b', 'n', '2')");
+    run_sql(right, "SELECT jobqueue_push('a', 'n', '2')");
     run_sql(right, "COMMIT");
     run_sql(left, "COMMIT");
     PQfinish(left);
@@ -986,11 +926,12 @@ static void test_cancel_race_and_failure_hook(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client();
-    run_sql(client, "BEGIN; WITH t AS (DELETE FROM ready RETURNING seq), "
-                    "w AS (INSERT INTO worker(id, lease_expires_at, lease, started_at) "
-                    "VALUES ('w', 4000000000000, 60000, 0) RETURNING key) "
-                    "INSERT INTO reserved(seq, nonce, worker, queue) SELECT t.seq, 5, w.key, 'q' "
-                    "FROM t, w");
+    run_sql(client,
+            "BEGIN; WITH t AS (DELETE FROM jobqueue_ready RETURNING seq), "
+            "w AS (INSERT INTO jobqueue_worker(id, lease_expires_at, lease, started_at) "
+            "VALUES ('w', 4000000000000, 60000, 0) RETURNING key) "
+            "INSERT INTO jobqueue_reserved(seq, nonce, worker, queue) SELECT t.seq, 5, w.key, 'q' "
+            "FROM t, w");
     pid = fork();
     if (pid == 0) {
         jobq__store *child_store = contract_open(dsn);
@@ -1040,7 +981,8 @@ static void test_wait_skips_poll_after_empty_exchange(void **state)
     assert_true(x.exhausted);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
     assert_int_equal(
-        query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND query LIKE '%exchange(%'"), 1);
+        query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND query LIKE '%jobqueue_exchange(%'"),
+        1);
     push_job("hook", "\x01q"); /* still wakes the worker */
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
 }
@@ -1102,23 +1044,6 @@ static void stop_pooler(pid_t pid)
         print_message("%s failed\n", command);
 }
 
-/* rules B7, O1: guards and fenced statements need multi-statement transactions. */
-static void run_guard_and_fenced_statement(void)
-{
-    const jobq_statement guard = {.text =
-                                      TEXT("SELECT current_setting('search_path') LIKE '%public'")};
-    jobq_push item = job_item("guarded", "statements");
-    jobq_fenced_params e = {
-        .worker = TEXT("w"), .statement = {.text = TEXT("SELECT 5")}, .out = &got};
-
-    item.guard = &guard;
-    assert_int_equal(push_item(&item), 0);
-    e.token = reserve_one("w", "statements", "guarded")->token;
-    assert_ok(jobq__store_execute_fenced(store, &e));
-    assert_int_equal(e.result, 0);
-    assert_int_equal(e.value.integer, 5);
-}
-
 /* Consecutive calls use different handles, so a lock that belonged to a session would show. */
 static void run_rounds(jobq__store **stores, int count)
 {
@@ -1137,7 +1062,7 @@ static void run_rounds(jobq__store **stores, int count)
         assert_int_equal(settle_op("w", reserve_one("w", "q", "grouped"), JOBQ_OP_DONE), 0);
         expect_journal("", "g:1>0", "");
     }
-    assert_int_equal(query_int("SELECT count(*) FROM coordinator"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_coordinator"), 1);
 }
 
 static void work_through_pooler(const char *address)
@@ -1163,7 +1088,6 @@ static void work_through_pooler(const char *address)
     }
     run_rounds(stores, 4);
     store = stores[0];
-    run_guard_and_fenced_statement();
     {
         jobq_slice q = TEXT("q");
         jobq_wait w = {
@@ -1208,7 +1132,7 @@ static void test_listen_false(void **state)
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
-    assert_int_equal(query_int("SELECT count(*) FROM listener"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_listener"), 0);
     jobq__store_free(direct);
 }
 
@@ -1232,7 +1156,7 @@ int main(void)
         .name = "contract: postgresql",
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                    JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
+                    JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
         .check = check_job_states,
         .run_in_transaction = run_in_transaction,
@@ -1241,8 +1165,7 @@ int main(void)
         cmocka_unit_test(test_view_shows_jobs_in_every_state),
         cmocka_unit_test(test_reasons_in_the_view),
         cmocka_unit_test(test_failure_hooks_are_hidden),
-        cmocka_unit_test(test_guard_within_a_batch),
-        cmocka_unit_test(test_sql_header_matches_library),
+        cmocka_unit_test(test_sql_push_stores_its_arguments),
         cmocka_unit_test(test_rollback_discards_a_pushed_job),
         cmocka_unit_test(test_invalid_arguments_are_rejected),
         cmocka_unit_test(test_push_works_without_standard_strings),

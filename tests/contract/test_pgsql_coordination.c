@@ -40,7 +40,7 @@ static void reopen(const char *options)
 static void test_sql_push_takes_a_group(void **state)
 {
     (void)state;
-    execute("SELECT push('q', 'n', '1', '{\"id\": \"a\", \"group\": \"shop:1\"}')");
+    execute("SELECT jobqueue_push('q', 'n', '1', id => 'a', group_name => 'shop:1')");
     assert_string_equal(
         query_string(application, "SELECT state || ' ' || group_name FROM jobqueue_jobs"),
         "blocked shop:1");
@@ -52,7 +52,7 @@ static void test_sql_push_takes_a_group(void **state)
 static void test_late_commit_is_not_missed(void **state)
 {
     (void)state;
-    run_sql(application, "BEGIN; SELECT push('q', 'n', '1', '{\"group\": \"late\"}')");
+    run_sql(application, "BEGIN; SELECT jobqueue_push('q', 'n', '1', group_name => 'late')");
     for (int i = 0; i < 3; i++) {
         append_message("m");
         expect_journal("", "", "m:message");
@@ -74,10 +74,11 @@ static void test_entry_of_an_old_transaction_keeps_its_order(void **state)
         run_sql(application, "BEGIN; SELECT txid_current()");
         append_message("first");
         store_status(0, 0);
-        run_sql(application, "SELECT write_keys_and_journal('q', '{}', '{}', '{}', '{}', '{}', "
-                             "'{second}'); COMMIT");
+        run_sql(application,
+                "SELECT jobqueue_write_keys_and_journal('q', '{}', '{}', '{}', '{}', '{}', "
+                "'{second}'); COMMIT");
         if (is_long)
-            execute("SELECT write_keys_and_journal('q', '{}', '{}', '{}', '{}', '{}', "
+            execute("SELECT jobqueue_write_keys_and_journal('q', '{}', '{}', '{}', '{}', '{}', "
                     "array_fill('x'::bytea, '{2500}'))");
         read = take_claim();
         assert_true(read.entry_count >= 2);
@@ -92,9 +93,9 @@ static void test_many_arrivals_are_read_by_group(void **state)
     jobq_kv_read read = journal_read();
 
     (void)state;
-    run_sql(application, "BEGIN; SELECT push('q', 'n', '1', '{\"group\": \"z\"}')");
+    run_sql(application, "BEGIN; SELECT jobqueue_push('q', 'n', '1', group_name => 'z')");
     store_status(0, 0);
-    execute("INSERT INTO journal (queue, kind, is_arrival, group_name, job_count) "
+    execute("INSERT INTO jobqueue_journal (queue, kind, is_arrival, group_name, job_count) "
             "SELECT 'q', 0, true, 'g', 1 FROM generate_series(1, 2500)");
     run_sql(application, "COMMIT");
     read.arrivals_after = TEXT("g");
@@ -108,7 +109,8 @@ static void test_restored_floor_is_ignored(void **state)
 {
     (void)state;
     store_status(0, 0);
-    execute("UPDATE coordinator SET txid = txid + 1000000, floor_txid = floor_txid + 1000000");
+    execute(
+        "UPDATE jobqueue_coordinator SET txid = txid + 1000000, floor_txid = floor_txid + 1000000");
     push_grouped("a", "g");
     expect_journal("g:1", "", "");
 }
@@ -116,12 +118,12 @@ static void test_restored_floor_is_ignored(void **state)
 static void test_round_does_not_wait_for_a_replacing_push(void **state)
 {
     (void)state;
-    execute("SELECT push('q', 'n', '1', '{\"id\": \"a\", \"group\": \"g\", \"unique\": \"k\"}')");
+    execute("SELECT jobqueue_push_single('a', 'q', 'n', 1, 19, 0, 'k', NULL, '1', NULL, 'g')");
     push_grouped("b", "g");
     push_grouped("c", "g");
     discard_journal();
-    run_sql(application, "BEGIN; SELECT push('q', 'n', '2', "
-                         "'{\"unique\": \"k\", \"on_duplicate\": \"replace\"}')");
+    run_sql(application,
+            "BEGIN; SELECT jobqueue_push_single('x', 'q', 'n', 1, 19, 0, 'k', NULL, '2', 0)");
     admit("g", 1, ADMITTED);
     reserve_one("w", "q", "b");
     admit("g", 1, ADMITTED | ORDERED);
@@ -129,7 +131,7 @@ static void test_round_does_not_wait_for_a_replacing_push(void **state)
     run_sql(application, "ROLLBACK");
 
     /* The shortfall is followed by an arrival, or the group would never be admitted again. */
-    assert_true(query_int("SELECT recount_at FROM coordinator") > 0);
+    assert_true(query_int("SELECT recount_at FROM jobqueue_coordinator") > 0);
     shift(1000);
     expect_journal("g:2", "g:-1", "");
     admit("g", 1, ADMITTED | ORDERED);
@@ -145,7 +147,7 @@ static void test_stuck_round_makes_the_claim_busy(void **state)
     (void)state;
     read.claim = read.claim_ms = 1000;
     read.force = true;
-    run_sql(application, "BEGIN; SELECT lock_coordinator('q')");
+    run_sql(application, "BEGIN; SELECT jobqueue_lock_coordinator('q')");
     assert_ok(jobq__store_kv_read(store, &read));
     assert_true(read.busy);
     run_sql(application, "COMMIT");
@@ -159,7 +161,7 @@ static void test_deleted_job_does_not_stop_an_ordered_group(void **state)
     push_grouped("a", "g");
     push_grouped("b", "g");
     discard_journal();
-    execute("DELETE FROM job WHERE id = 'a'");
+    execute("DELETE FROM jobqueue_job WHERE id = 'a'");
     admit("g", 1, ADMITTED | ORDERED);
     shift(1000);
     expect_journal("g:1", "g:-1", "");
@@ -221,14 +223,16 @@ static const char *first_key(void)
 static void accumulate_deleted_rows(void)
 {
     run_sql(application, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current()");
-    execute("INSERT INTO blocked SELECT now_ms() - 1000, -i, 9, 'q', 'g' "
+    execute("INSERT INTO jobqueue_blocked SELECT jobqueue_now_ms() - 1000, -i, 19, 'q', 'g' "
             "FROM generate_series(1, 30000) i; "
-            "INSERT INTO kv SELECT 'q', 'r5'::bytea || int4send(i), '' "
+            "INSERT INTO jobqueue_kv SELECT 'q', 'r5'::bytea || int4send(i), '' "
             "FROM generate_series(1, 30000) i; "
-            "INSERT INTO journal (queue, kind, is_arrival, group_name) "
+            "INSERT INTO jobqueue_journal (queue, kind, is_arrival, group_name) "
             "SELECT 'q', i % 2, i % 2 = 0, 'g' FROM generate_series(1, 30000) i; "
-            "SELECT count(save_coordinator(lock_coordinator('q'))) FROM generate_series(1, 1000)");
-    execute("DELETE FROM blocked WHERE seq < 0; DELETE FROM kv; DELETE FROM journal");
+            "SELECT count(jobqueue_save_coordinator(jobqueue_lock_coordinator('q'))) FROM "
+            "generate_series(1, 1000)");
+    execute("DELETE FROM jobqueue_blocked WHERE seq < 0; DELETE FROM jobqueue_kv; DELETE "
+            "FROM jobqueue_journal");
 }
 
 static void test_key_in_a_gap_is_found(void **state)
@@ -237,7 +241,7 @@ static void test_key_in_a_gap_is_found(void **state)
     accumulate_deleted_rows();
     assert_string_equal(first_key(), "");
     assert_string_equal(query_string(application, "COMMIT; SELECT encode(gap_ends[1], 'escape') "
-                                                  "FROM coordinator"),
+                                                  "FROM jobqueue_coordinator"),
                         "s");
     write_key(/* claim */ 1, "r7");
     assert_string_equal(first_key(), "r7");
@@ -250,14 +254,14 @@ static void test_job_in_a_gap_is_admitted(void **state)
     PGconn *producer = connect_client();
 
     (void)state;
-    run_sql(producer, "BEGIN; SELECT push('q', 'n', '1', '{\"id\": \"old\", \"group\": \"g\"}')");
+    run_sql(producer, "BEGIN; SELECT jobqueue_push('q', 'n', '1', id => 'old', group_name => 'g')");
     accumulate_deleted_rows();
     push_grouped("a", "g");
     push_grouped("b", "g");
     discard_journal();
     admit("g", 1, ADMITTED);
     reserve_one("w", "q", "a");
-    assert_int_equal(query_int("SELECT count(*) FROM blocked_gap"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_blocked_gap"), 1);
     run_sql(producer, "COMMIT");
     PQfinish(producer);
     discard_journal();
@@ -267,13 +271,14 @@ static void test_job_in_a_gap_is_admitted(void **state)
 
 /* Calls of the driver's stored functions. */
 static const char *const operations[] = {
-    "poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
-    "kv_read('q', 5, 1, true, '{k}', '{r}', '{s}', '{10}', 10, 10, NULL, 1000)",
-    ("kv_commit('q', 0, 0, 0, '{k}', '{v}', '{}', '{}', '{}', '{m}', '{g}', '{1}', '{0}', '{1}', "
+    "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
+    "jobqueue_kv_read('q', 5, 1, true, '{k}', '{r}', '{s}', '{10}', 10, 10, NULL, 1000)",
+    ("jobqueue_kv_commit('q', 0, 0, 0, '{k}', '{v}', '{}', '{}', '{}', '{m}', '{g}', "
+     "'{1}', '{0}', '{1}', "
      "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}')"),
-    "push('q', 'n', '1', '{\"group\": \"g\"}')",
-    "job_info(find_seq('b', 'q'), false, 0)",
-    "cancel('b', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
+    "jobqueue_push('q', 'n', '1', group_name => 'g')",
+    "jobqueue_job_info(jobqueue_find_seq('b', 'q'), false, 0)",
+    "jobqueue_cancel('b', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };
 
@@ -302,19 +307,20 @@ static void test_costs_do_not_grow(void **state)
         baseline[i] = count_pages(client, operations[i]);
 
     accumulate_deleted_rows();
-    execute("DELETE FROM blocked_gap");
+    execute("DELETE FROM jobqueue_blocked_gap");
     first_key();
     store_status(0, 0);
     push_grouped("c", "g");
     admit("g", 1, ADMITTED);
     expect_similar_costs(client, baseline, "deleted rows");
 
-    execute("INSERT INTO blocked SELECT 4000000000000, -i, 9, 'q', "
+    execute("INSERT INTO jobqueue_blocked SELECT 4000000000000, -i, 19, 'q', "
             "CASE WHEN i % 2 = 0 THEN 'g' ELSE int4send(i) END FROM generate_series(1, 30000) i; "
-            "INSERT INTO kv SELECT 'q', 'f'::bytea || int4send(i), '' "
+            "INSERT INTO jobqueue_kv SELECT 'q', 'f'::bytea || int4send(i), '' "
             "FROM generate_series(1, 30000) i");
     expect_similar_costs(client, baseline, "many jobs, groups and keys");
-    run_sql(client, "ANALYZE job, blocked, blocked_gap, kv, journal, coordinator");
+    run_sql(client, "ANALYZE jobqueue_job, jobqueue_blocked, jobqueue_blocked_gap, jobqueue_kv, "
+                    "jobqueue_journal, jobqueue_coordinator");
     expect_similar_costs(client, baseline, "fresh statistics");
     PQfinish(client);
 }

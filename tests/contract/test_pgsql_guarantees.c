@@ -8,7 +8,7 @@
  * clock. The driver tracks the size of a queue with a capacity as the sum of its rows in the table
  * size_delta.
  *
- * In raw SQL, `seq` is the primary key of a job, `rank` is 9 minus its priority, and state 0 means
+ * In raw SQL, `seq` is the primary key of a job, `rank` encodes its priority, and state 0 means
  * ready, delayed or reserved.
  */
 #include "contract/guarantees.h"
@@ -134,7 +134,8 @@ static void test_capacity_with_concurrent_producers(void **state)
     assert_int_equal(counted, stored);
     assert_true(counted >= CAPACITY && counted < CAPACITY + 3 * PUSHERS);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
-    assert_true(query_int("SELECT count(*) FROM size_delta") < 200); /* deltas are compacted */
+    assert_true(query_int("SELECT count(*) FROM jobqueue_size_delta") <
+                200); /* deltas are compacted */
 }
 
 static void push_until(int producer, int64_t until_ms)
@@ -198,7 +199,7 @@ static void test_capacity_with_producers_and_workers(void **state)
             finish_until(worker, until_ms);
     }
     for (int i = 0; jobq__clock_mono_ms() < until_ms; i++) {
-        n = query_int("SELECT count_jobs('q')");
+        n = query_int("SELECT jobqueue_count_jobs('q')");
         max_size = n > max_size ? n : max_size;
         if (i == 20) {
             kill(pids[0], SIGKILL);
@@ -213,7 +214,8 @@ static void test_capacity_with_producers_and_workers(void **state)
     wait_until(
         query_int("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'jobqueue'") == 1,
         10);
-    assert_true(query_int("SELECT sum(delta) - count_jobs('q') FROM size_delta") >= 0);
+    assert_true(
+        query_int("SELECT sum(delta) - jobqueue_count_jobs('q') FROM jobqueue_size_delta") >= 0);
 }
 
 /* An uncommitted push does not block other producers. Rule B4. */
@@ -225,10 +227,12 @@ static void test_pushes_do_not_wait(void **state)
     set_capacity("q", 3);
     client = connect_client();
     run_sql(client, "BEGIN");
-    assert_string_equal(query_string(client, "SELECT result FROM push('q', 'n', '1')"), "stored");
+    assert_string_equal(query_string(client, "SELECT result FROM jobqueue_push('q', 'n', '1')"),
+                        "stored");
     assert_int_equal(push_with_fresh_id("a", "q"), 0); /* while the first push is uncommitted */
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
-    assert_string_equal(query_string(client, "SELECT result FROM push('q', 'n', '1')"), "full");
+    assert_string_equal(query_string(client, "SELECT result FROM jobqueue_push('q', 'n', '1')"),
+                        "full");
     run_sql(client, "COMMIT"); /* a full queue does not abort the transaction */
     PQfinish(client);
     assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
@@ -267,7 +271,7 @@ static void test_capacity_survives_a_crash(void **state)
     server_kill(postgres);
     server_restart(postgres);
     wait_until(jobq__store_now(store, &now_ms) == 0, 20);
-    assert_int_equal(query_int("SELECT count(*) FROM listener"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_listener"), 0);
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
     assert_int_equal(push_with_fresh_id("d", "q"), JOBQ_EFULL);
@@ -312,7 +316,7 @@ static void test_cached_size_tracks_removals(void **state)
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL); /* triggers an exact count */
     /* Add a row that changes the size by 0 but has a valid_until in the far future. The driver then
      * keeps using the cached size instead of counting the jobs again. */
-    execute("INSERT INTO size_delta VALUES ('q', 0, false, 4000000000000)");
+    execute("INSERT INTO jobqueue_size_delta VALUES ('q', 0, false, 4000000000000)");
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_int_equal(push_with_fresh_id("c", "q"), 0);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
@@ -331,272 +335,6 @@ static void test_cached_size_tracks_removals(void **state)
     assert_int_equal(maintain_all().handled, 1);
     assert_int_equal(push_with_fresh_id("f", "q"), 0);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
-}
-
-/* ---- guards (rule B7) ------------------------------------------------------------------------ */
-
-static int push_guarded(const char *id, const char *sql, const jobq_param *params, size_t n)
-{
-    const jobq_statement guard = {.text = TEXT(sql), .params = params, .param_count = n};
-    jobq_push item = job_item(id, "q");
-
-    item.guard = &guard;
-    return jobq__store_push(store, &item, 1) < 0 ? jobq_error_code(jobq_error_last()) : item.result;
-}
-
-/* Rule B7. */
-static void test_guard_parameters_and_results(void **state)
-{
-    const jobq_param params[] = {{.type = JOBQ_PARAM_INT, .integer = 5},
-                                 {.type = JOBQ_PARAM_DOUBLE, .real = 0.5},
-                                 {.type = JOBQ_PARAM_TEXT, .bytes = TEXT("2030-01-02")},
-                                 {.type = JOBQ_PARAM_BYTES, .bytes = {"\0\xff", 2}},
-                                 {.type = JOBQ_PARAM_NULL}};
-    static const struct {
-        const char *sql;
-        int result;
-    } rows[] = {
-        {"SELECT n > 0 FROM stock WHERE n = $1", 0},
-        {"SELECT n = $1 AND half = $2 AND day = $3 AND bytes = $4 AND $5::int IS NULL FROM stock",
-         0},
-        {"SELECT n FROM stock WHERE n > $1", JOBQ_EGUARD}, /* no row */
-        {"SELECT NULL", JOBQ_EGUARD},
-        {"SELECT 0", JOBQ_EGUARD},
-        {"SELECT 0.00", JOBQ_EGUARD},
-        {"SELECT ''", JOBQ_EGUARD},
-        {"SELECT ''::bytea", JOBQ_EGUARD},
-        {"SELECT 'f'", 0},
-        {"SELECT half FROM stock", 0},
-        {"SELECT 0.5::float8", 0},
-        {"UPDATE stock SET n = n WHERE false", JOBQ_EGUARD},
-    };
-
-    (void)state;
-    execute("CREATE TABLE IF NOT EXISTS public.stock(n int, half numeric, day date, bytes bytea); "
-            "TRUNCATE public.stock; "
-            "INSERT INTO public.stock VALUES (5, 0.5, '2030-01-02', '\\x00ff')");
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const int param_count = i == 1 ? 5 : i == 0 || i == 2 ? 1 : 0;
-        char id[16];
-        int rc;
-
-        snprintf(id, sizeof(id), "job-%zu", i);
-        rc = push_guarded(id, rows[i].sql, params, (size_t)param_count);
-        if (rc != rows[i].result)
-            fail_msg("%s: %d %s", rows[i].sql, rc, jobq_error_message(jobq_error_last()));
-    }
-    assert_int_equal(count_jobs("q").ready, 5);
-    execute("DROP TABLE public.stock");
-}
-
-/* rules B7, O1: a locale with a decimal comma does not affect guards or fenced statements. */
-static void test_values_in_a_comma_locale(void **state)
-{
-    jobq_fenced_params e = {.worker = TEXT("w"),
-                            .queue = TEXT("q"),
-                            .statement = {.text = TEXT("SELECT 0.25::float8")},
-                            .out = &output};
-    const jobq_record *job;
-
-    jobq_test_comma_locale();
-    test_guard_parameters_and_results(state);
-    begin_worker("w", 30000);
-    job = reserve_one("w", "q", "job-0");
-    e.id = job->id;
-    e.token = job->token;
-    assert_ok(jobq__store_execute_fenced(store, &e));
-    assert_int_equal(e.value.type, JOBQ_PARAM_DOUBLE);
-    assert_true(e.value.real > 0.24 && e.value.real < 0.26);
-    setlocale(LC_ALL, "C");
-}
-
-/* rule B7: the writes of a guard that returns false are rolled back. The rest of the batch is
- * stored. */
-static void test_writes_of_a_false_guard_are_rolled_back(void **state)
-{
-    const jobq_statement guard = {
-        .text = TEXT("WITH w AS (INSERT INTO public.seen VALUES (1) RETURNING n) "
-                     "SELECT n > 1 FROM w")};
-    jobq_push items[2] = {job_item("a", "q"), job_item("b", "q")};
-
-    (void)state;
-    execute("CREATE TABLE public.seen(n int)");
-    items[1].guard = &guard;
-    assert_ok(jobq__store_push(store, items, 2));
-    assert_int_equal(items[0].result, 0);
-    assert_int_equal(items[1].result, JOBQ_EGUARD);
-    assert_non_null(find_job("a"));
-    assert_int_equal(query_int("SELECT count(*) FROM public.seen"), 0);
-    execute("DROP TABLE public.seen");
-}
-
-/* A guard error stores nothing, leaves no open transaction and does not affect the next push. Rule
- * B7. */
-static void test_guard_error_stores_nothing(void **state)
-{
-    static const char *const bad[] = {"SELECT 1/0",
-                                      "SELEC 1",
-                                      "SELECT nothing",
-                                      "SELECT 1 FROM nowhere",
-                                      "COMMIT",
-                                      "ROLLBACK",
-                                      "",
-                                      "SELECT 1; SELECT 2",
-                                      "COPY job TO STDOUT",
-                                      "COPY job FROM STDIN",
-                                      "SELECT $1"};
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        const int rc = push_guarded("a", bad[i], NULL, 0);
-
-        if (rc != JOBQ_EINVAL)
-            fail_msg("%s: %d %s", bad[i], rc, jobq_error_message(jobq_error_last()));
-        assert_error_contains("guard");
-        assert_int_equal(
-            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND state LIKE 'idle in%'"), 0);
-        assert_null(find_job("a"));
-    }
-    assert_int_equal(push_guarded("a", "SELECT 1", NULL, 0), 0);
-}
-
-/* Session settings changed by a guard are reset after the push. Rule B7. */
-static void test_guard_settings_are_reset(void **state)
-{
-    static const char *const set[] = {
-        "SELECT set_config('statement_timeout', '86400000', false)",
-        "SELECT set_config('default_transaction_read_only', 'on', false)",
-        "SELECT set_config('search_path', 'nowhere', false)",
-    };
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(set) / sizeof(set[0]); i++) {
-        const char id[] = {(char)('a' + i), '\0'};
-
-        assert_int_equal(push_guarded(id, set[i], NULL, 0), 0);
-    }
-    assert_int_equal(
-        push_guarded("d", "SELECT current_setting('statement_timeout') = '0'", NULL, 0), 0);
-    assert_int_equal(push_with_fresh_id("e", "q"), 0);
-}
-
-/* A guard error aborts the whole batch. A guard that returns false rejects only its own job. Rule
- * B7. */
-static void test_guard_error_aborts_its_batch(void **state)
-{
-    const jobq_statement yes = {.text = TEXT("SELECT true")}, no = {.text = TEXT("SELECT false")},
-                         bad = {.text = TEXT("SELECT 1/0")};
-    jobq_push items[3] = {job_item("a", "q"), job_item("b", "q"), job_item("c", "q")};
-
-    (void)state;
-    items[0].guard = &yes;
-    items[1].guard = &bad;
-    assert_code(jobq__store_push(store, items, 3), JOBQ_EINVAL);
-    assert_null(find_job("a"));
-    items[1].guard = &no;
-    assert_ok(jobq__store_push(store, items, 3));
-    assert_int_equal(items[0].result, 0);
-    assert_int_equal(items[1].result, JOBQ_EGUARD);
-    assert_int_equal(items[2].result, 0);
-    assert_int_equal(push_guarded("a", "SELECT false", NULL, 0), JOBQ_EEXISTS);
-}
-
-/* ---- fenced statements (rule O1) ------------------------------------------------------------- */
-
-static int run_fenced(const jobq_record *job, const char *sql, int64_t *value_out)
-{
-    jobq_fenced_params e = {.worker = TEXT("w"),
-                            .queue = TEXT("q"),
-                            .id = job->id,
-                            .token = job->token,
-                            .statement = {.text = TEXT(sql)},
-                            .out = &output};
-    int rc = jobq__store_execute_fenced(store, &e);
-
-    if (value_out)
-        *value_out = e.value.integer;
-    return rc < 0 ? rc : e.result;
-}
-
-#define SESSION_IS_UNCHANGED                                                              \
-    "SELECT (current_setting('statement_timeout') = '0' AND current_user = session_user " \
-    "AND current_setting('default_transaction_read_only') = 'off')::int"
-
-/* Rule O1. */
-static void test_fenced_statement_and_stale_token(void **state)
-{
-    static const char *const settings[] = {
-        "SET search_path = nowhere", "SELECT set_config('statement_timeout', '86400000', false)",
-        "SET ROLE pg_read_all_stats", "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY"};
-    jobq_record *job;
-    int64_t value;
-
-    (void)state;
-    execute("CREATE TABLE IF NOT EXISTS public.ledger(n int PRIMARY KEY); TRUNCATE public.ledger");
-    push_job("a", "q");
-    begin_worker("w", 30000);
-    job = reserve_one("w", "q", "a");
-    assert_int_equal(run_fenced(job, "INSERT INTO ledger VALUES (1), (2)", &value), 0);
-    assert_int_equal(value, 2);
-    assert_int_equal(run_fenced(job, "UPDATE ledger SET n = n + 10 RETURNING n", &value), 0);
-    assert_int_equal(value, 11);
-    /* A failed statement is rolled back. */
-    assert_code(run_fenced(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
-    assert_error_contains("fenced statement failed");
-    assert_int_equal(query_int("SELECT count(*) FROM public.ledger"), 2);
-    /* Session settings changed by a statement are reset. */
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        assert_int_equal(run_fenced(job, settings[i], NULL), 0);
-        value = 0;
-        assert_int_equal(run_fenced(job, SESSION_IS_UNCHANGED, &value), 0);
-        if (value != 1)
-            fail_msg("\"%s\" was not reset", settings[i]);
-    }
-    assert_int_equal(push_with_fresh_id("b", "q"), 0);
-    assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
-    assert_int_equal(run_fenced(job, "INSERT INTO ledger VALUES (7)", NULL), JOBQ_ELEASE);
-    job = reserve_one("w", "q", NULL);
-    assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
-    assert_int_equal(run_fenced(job, "INSERT INTO ledger VALUES (8)", NULL), JOBQ_ELEASE);
-    assert_int_equal(query_int("SELECT count(*) FROM public.ledger"), 2);
-    execute("DROP TABLE public.ledger");
-}
-
-/* A job cannot be rescued while its fenced statement is running. Maintenance skips it without
- * blocking. Rule O1. */
-static void test_fenced_statement_prevents_rescue(void **state)
-{
-    jobq_record *job;
-    pid_t pid;
-
-    (void)state;
-    execute("DROP TABLE IF EXISTS public.ledger; CREATE TABLE public.ledger(n int)");
-    push_job("a", "q");
-    push_job("b", "q");
-    begin_worker("w", 1000);
-    assert_int_equal(reserve_jobs("w", "q", 2), 2);
-    job = got.first;
-    pid = fork();
-    if (pid == 0) {
-        store = contract_open(dsn);
-        _exit(run_fenced(job, "INSERT INTO ledger SELECT 1 FROM pg_sleep(1.5)", NULL) != 0);
-    }
-    wait_until(
-        query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND query LIKE '%pg_sleep%'") == 1, 20);
-    shift(5000);
-    {
-        const int64_t start_ms = jobq__clock_mono_ms();
-
-        assert_int_equal(maintain_all().handled, 1);
-        assert_true(jobq__clock_mono_ms() - start_ms < 1000);
-    }
-    assert_int_equal(reserve_jobs("v", "q", 2), 1);
-    expect_ids("b");
-    reap(&pid, 1);
-    assert_int_equal(query_int("SELECT count(*) FROM public.ledger"), 1);
-    assert_int_equal(maintain_all().handled, 1);
-    reserve_one("v", "q", "a");
-    execute("DROP TABLE public.ledger");
 }
 
 /* ---- statements for the caller's own transaction (rules B8, O1) ------------------------------ */
@@ -620,10 +358,9 @@ static void test_statement_in_a_transaction(void **state)
     (void)state;
     set_capacity("full", 1);
     push_job("first", "full");
-    item.unique = jobq__slice("k\0\xff", 3);
     item.body = jobq__slice("\x93\0\xff\\", 4);
     item.header = jobq__slice("\1m\x81\xa1t\5", 6);
-    item.delay_ms = 60000;
+    item.delay_ms = 90000;
     item.priority = 3;
     client = connect_client();
     run_sql(client, "BEGIN");
@@ -633,18 +370,6 @@ static void test_statement_in_a_transaction(void **state)
     run_sql(client, "BEGIN");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
-    item.idempotent = true;
-    assert_string_equal(push_by_statement(client, &item), "a conflict");
-    item.id = TEXT("b");
-    assert_string_equal(push_by_statement(client, &item), "a conflict");
-    item.on_duplicate = JOBQ_DUPLICATE_ERROR;
-    assert_string_equal(push_by_statement(client, &item), "a duplicate");
-    item.id = TEXT("a");
-    assert_string_equal(push_by_statement(client, &item), "a conflict"); /* same id as the owner */
-    item.id = TEXT("b");
-    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    item.delay_ms = 90000;
-    assert_string_equal(push_by_statement(client, &item), "a replaced");
     item = job_item("c", "full");
     assert_string_equal(push_by_statement(client, &item), "c full");
     run_sql(client, "COMMIT");
@@ -656,11 +381,7 @@ static void test_statement_in_a_transaction(void **state)
     assert_int_equal(job->body.n, 4);
     assert_memory_equal(job->body.p, "\x93\0\xff\\", 4);
     assert_memory_equal(job->header.p, "\1m\x81\xa1t\5", 6);
-    assert_memory_equal(job->unique.p, "k\0\xff", 3);
     assert_null(find_job("c"));
-    item.guard = &(jobq_statement){.text = TEXT("SELECT 1")};
-    assert_code(jobq__store_tx_statement(store, &(jobq_tx_params){.push = &item, .out = &output}),
-                JOBQ_EUNSUPPORTED);
 }
 
 /* The commit wakes a worker that went idle after the statement. Rule B8. */
@@ -775,7 +496,7 @@ static void test_done_under_an_old_snapshot(void **state)
     jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client();
-    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
+    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM jobqueue_job");
     assert_int_equal(push_successor("next", "a"), ITEM_REPLACED);
     assert_null(run_tx_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
@@ -790,15 +511,17 @@ static void test_done_under_an_old_snapshot(void **state)
 
 /* ---- attachments that race with a settlement ------------------------------------------------- */
 
-static const char write_signal[] = "SELECT attachments('q', 'a', NULL, 0, 0, '{signal}', '{x}', "
-                                   "only_new => true, awaited_key => NULL, read_all => false)";
+static const char write_signal[] =
+    "SELECT jobqueue_attachments('q', 'a', NULL, 0, 0, '{signal}', '{x}', "
+    "only_new => true, awaited_key => NULL, read_all => false)";
 
 static void reserve_and_await_signal(void)
 {
     begin_worker("w", 30000);
     reserve_for_completion("a");
-    execute("SELECT attachments('q', 'a', 'w', seq, nonce, '{step}', '{x}', only_new => false, "
-            "awaited_key => 'signal', read_all => false) FROM reserved");
+    execute("SELECT jobqueue_attachments('q', 'a', 'w', seq, nonce, '{step}', '{x}', "
+            "only_new => false, "
+            "awaited_key => 'signal', read_all => false) FROM jobqueue_reserved");
 }
 
 /* Starts `second` while `first` is uncommitted, and commits once it waits for a lock. */
@@ -823,7 +546,8 @@ static void overlap(const char *first, const char *second)
 static void test_write_during_completion_leaves_no_attachment(void **state)
 {
     static const char complete[] =
-        "SELECT complete_many(worker, now_ms(), ARRAY[seq], ARRAY[nonce], NULL) FROM reserved";
+        "SELECT jobqueue_complete_many(worker, jobqueue_now_ms(), ARRAY[seq], "
+        "ARRAY[nonce], NULL) FROM jobqueue_reserved";
 
     (void)state;
     begin_worker("w", 30000);
@@ -833,8 +557,8 @@ static void test_write_during_completion_leaves_no_attachment(void **state)
     overlap(write_signal, complete);
     reserve_and_await_signal();
     overlap(complete, write_signal);
-    assert_int_equal(query_int("SELECT count(*) FROM job"), 0);
-    assert_int_equal(query_int("SELECT count(*) FROM attachment"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_job"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_attachment"), 0);
 }
 
 static void test_write_during_suspension_makes_the_job_ready(void **state)
@@ -843,8 +567,8 @@ static void test_write_during_suspension_makes_the_job_ready(void **state)
 
     (void)state;
     snprintf(suspend, sizeof(suspend),
-             "SELECT settle_series(worker, now_ms(), ARRAY[seq], nonce, %d, "
-             "delays_ms => '{3600000}', awaits => true) FROM reserved",
+             "SELECT jobqueue_settle_series(worker, jobqueue_now_ms(), ARRAY[seq], nonce, %d, "
+             "delays_ms => '{3600000}', awaits => true) FROM jobqueue_reserved",
              JOBQ_OP_RETRY);
     reserve_and_await_signal();
     overlap(write_signal, suspend);
@@ -862,85 +586,22 @@ static void test_done_under_a_snapshot_older_than_an_attachment(void **state)
     (void)state;
     reserve_and_await_signal();
     client = connect_client();
-    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
+    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM jobqueue_job");
     execute(write_signal);
-    assert_false(
-        try_sql(client, "SELECT done('a', 'w', seq, nonce, 0, 0, NULL, NULL) FROM reserved"));
+    assert_false(try_sql(
+        client,
+        "SELECT jobqueue_done('a', 'w', seq, nonce, 0, 0, NULL, NULL) FROM jobqueue_reserved"));
     assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
     PQfinish(client);
 }
 
 static void test_audit_finds_attachments_without_a_job(void **state)
 {
-    jobq_audit audit = {.queue = TEXT("q"), .limit = 100, .out = &output};
-
     (void)state;
     reserve_and_await_signal();
-    execute("INSERT INTO attachment VALUES (999, 'q', 'a', ''), (999, 'q', 'b', '')");
-    assert_ok(jobq__store_audit(store, &audit));
-    assert_non_null(audit.orphans);
-    assert_null(audit.orphans->next);
-    execute("DELETE FROM attachment WHERE seq = 999");
-}
-
-/* ---- the options of the SQL push function ---------------------------------------------------- */
-
-/* Rule B8. */
-static void test_sql_push_accepts_options(void **state)
-{
-    static const char *const invalid[] = {
-        "'{\"on_duplicate\": \"replace\"}'",
-        "'{\"unique\": \"k\", \"on_duplicate\": \"sometimes\"}'",
-        "'{\"unique\": \"k\", \"max_wait\": 5}'",
-        "'{\"unique\": \"k\", \"unique_scope\": \"for_ever\"}'",
-        "'{\"idempotent\": true}'",
-        "'{\"id\": \"x\", \"idempotent_for\": 5}'",
-        "'{\"track\": 1}'",
-        "'{\"tags\": \"a\"}'",
-        "'{\"tags\": [1]}'",
-        "'{\"tags\": [\"\"]}'",
-        "'{\"tags\": [\"a,b\"]}'",
-        "jsonb_build_object('tags', array_fill('a'::text, '{17}'))",
-        "'{\"id\": \"x\", \"idempotent\": true, \"unique\": \"k\", \"on_duplicate\": \"replace\"}'",
-    };
-    jobq__arena arena = {0};
-    jobq__header h;
-    PGconn *client = connect_client();
-    char sql[300];
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
-        snprintf(sql, sizeof(sql), "SELECT push('q', 'n', '1', %s)", invalid[i]);
-        if (try_sql(client, sql))
-            fail_msg("%s was accepted", sql);
-    }
-    run_sql(client, "BEGIN");
-#define PUSH_RESULT(options) \
-    query_string(client, "SELECT id || ' ' || result FROM push('q', 'n', '1', '" options "')")
-    assert_string_equal(
-        PUSH_RESULT("{\"id\": \"a\", \"unique\": \"k\", \"delay\": 60, \"track\": true, "
-                    "\"unique_scope\": \"until_started\", \"idempotent\": true, "
-                    "\"idempotent_for\": 90}"),
-        "a stored");
-    assert_string_equal(PUSH_RESULT("{\"id\": \"a\", \"idempotent\": true}"), "a conflict");
-    assert_string_equal(PUSH_RESULT("{\"id\": \"a\", \"tags\": []}"), "a duplicate");
-    assert_string_equal(PUSH_RESULT("{\"unique\": \"k\"}"), "a conflict");
-    assert_string_equal(PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"error\"}"),
-                        "a duplicate");
-    assert_string_equal(
-        PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"replace\", \"delay\": 90, "
-                    "\"max_wait\": 5, \"track\": true, \"unique_scope\": "
-                    "\"until_started\", \"id\": \"b\", \"tags\": [\"user:7\", \"mail\"]}"),
-        "a replaced");
-#undef PUSH_RESULT
-    run_sql(client, "COMMIT");
-    PQfinish(client);
-    assert_true(find_job("a")->available_at_ms <= store_now() + 5000);
-    assert_int_equal(jobq__header_read(find_job("a")->header, &arena, &h), 0);
-    assert_true(h.track && h.until_started);
-    assert_true(jobq__slice_equal(h.tags, jobq__slice_text("user:7,mail")));
-    assert_int_equal(h.idempotent_for_ms, 90000); /* the value from "a", not "b" */
-    jobq__arena_free(&arena);
+    execute("INSERT INTO jobqueue_attachment VALUES (999, 'q', 'a', ''), (999, 'q', 'b', '')");
+    assert_string_equal(audit_orphans("q"), "#999/0 ");
+    execute("DELETE FROM jobqueue_attachment WHERE seq = 999");
 }
 
 /* ---- successors (rule B6) -------------------------------------------------------------------- */
@@ -976,10 +637,8 @@ static void test_successor_always_inherits_key(void **state)
                : scenario == KEY_RELEASED ? JOBQ_OP_FREE_KEY
                                           : JOBQ_OP_DONE;
         s.keep_ms = scenario == RETAINED ? 1000 : 0;
-        if (scenario == CANCELLED || scenario == CLEARED) {
-            s.op = JOBQ_OP_RETRY;
-            s.delay_ms = scenario == CLEARED ? 60000 : 0;
-        }
+        if (scenario == CANCELLED || scenario == CLEARED)
+            s.op = JOBQ_OP_RETRY; /* ready jobs are cleared before delayed ones */
         if (scenario == STATEMENT) {
             jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
             PGconn *client = connect_client();
@@ -1089,7 +748,7 @@ static void test_concurrent_pushes_orphan_no_successor(void **state)
             assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     }
     assert_int_equal(count_jobs("q").delayed + count_jobs("q").reserved, 0);
-    assert_int_equal(query_int("SELECT count(*) FROM job WHERE state = 0"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_job WHERE state = 0"), 0);
 }
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */
@@ -1124,7 +783,7 @@ static void test_expired_jobs_deleted_in_batches(void **state)
         assert_int_equal(m.more, i < 2);
     }
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(query_int("SELECT count(*) FROM job_detail"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_job_detail"), 0);
     assert_non_null(find_job("forever"));
 }
 
@@ -1135,10 +794,10 @@ static void test_expired_jobs_deleted_in_batches(void **state)
 static void test_duplicate_entry_does_not_block(void **state)
 {
     static const char *const duplicates[] = {
-        "INSERT INTO ready(queue, rank, available_at, seq, size) "
-        "SELECT queue, rank, available_at + 1, seq, 1 FROM job WHERE id = 'a'",
-        "INSERT INTO rescued(queue, rank, available_at, seq, size) "
-        "SELECT queue, rank, available_at, seq, 1 FROM job WHERE id = 'a'"};
+        "INSERT INTO jobqueue_ready(queue, rank, available_at, seq, size) "
+        "SELECT queue, rank, available_at + 1, seq, 1 FROM jobqueue_job WHERE id = 'a'",
+        "INSERT INTO jobqueue_rescued(queue, rank, available_at, seq, size) "
+        "SELECT queue, rank, available_at, seq, 1 FROM jobqueue_job WHERE id = 'a'"};
 
     (void)state;
     begin_worker("w", 3600000);
@@ -1155,7 +814,7 @@ static void test_duplicate_entry_does_not_block(void **state)
 
 static void delete_worker_records(void)
 {
-    execute("DELETE FROM worker");
+    execute("DELETE FROM jobqueue_worker");
 }
 
 static void force_orphan_check(void)
@@ -1170,10 +829,7 @@ static void test_orphaned_jobs_are_rescued(void **state)
     expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
-/* Under load, the audit reports exactly the corrupted jobs. The audit prints "ID/STATES" for each
- * inconsistent job. STATES is the sum of 1 (ready), 2 (delayed), 4 (reserved), 8 (done) and 16
- * (dead). "!" means that its worker has no record, and "#N" is an entry whose job, with primary key
- * N, is missing. Rule N5. */
+/* Under load, the audit reports exactly the corrupted jobs. */
 static void test_audit_finds_inconsistencies(void **state)
 {
     int64_t until_ms;
@@ -1199,14 +855,15 @@ static void test_audit_finds_inconsistencies(void **state)
     later.delay_ms = 3600000;
     assert_int_equal(push_item(&later), 0);
     assert_string_equal(audit_orphans("q"), "");
-    execute("DELETE FROM delayed WHERE seq = (SELECT seq FROM job WHERE id = 'none'); "
-            "INSERT INTO ready(queue, rank, available_at, seq, size) "
-            "SELECT queue, 0, 4000000000000, seq, 1 FROM job WHERE id = 'two'; "
-            "UPDATE reserved SET worker = 999999; "
-            "INSERT INTO delayed(due, seq, queue, rank, size) "
+    execute("DELETE FROM jobqueue_delayed WHERE seq = (SELECT seq FROM jobqueue_job WHERE "
+            "id = 'none'); "
+            "INSERT INTO jobqueue_ready(queue, rank, available_at, seq, size) "
+            "SELECT queue, 1, 4000000000000, seq, 1 FROM jobqueue_job WHERE id = 'two'; "
+            "UPDATE jobqueue_reserved SET worker = 999999; "
+            "INSERT INTO jobqueue_delayed(due, seq, queue, rank, size) "
             "VALUES (4000000000000, 999999999, 'q', 9, 1); "
-            "INSERT INTO ready(queue, rank, available_at, seq, size) "
-            "SELECT queue, 0, 4000000000000, seq, 1 FROM job WHERE id = 'also ready'");
+            "INSERT INTO jobqueue_ready(queue, rank, available_at, seq, size) "
+            "SELECT queue, 1, 4000000000000, seq, 1 FROM jobqueue_job WHERE id = 'also ready'");
     pid = fork();
     until_ms = jobq__clock_mono_ms() + 2000;
     if (pid == 0) {
@@ -1239,69 +896,32 @@ static void test_audit_finds_inconsistencies(void **state)
     }
     kill(pid, SIGKILL);
     waitpid(pid, NULL, 0);
-    execute("TRUNCATE job, ready, rescued, delayed, reserved, job_detail");
+    execute("TRUNCATE jobqueue_job, jobqueue_ready, jobqueue_rescued, jobqueue_delayed, "
+            "jobqueue_reserved, jobqueue_job_detail");
 }
 
-/* Rule N5. */
-static void test_diagnose_indexes(void **state)
+/* rule N6: migration recreates missing functions and the view, with the same grants as the
+ * remaining functions. */
+static void test_migrate_recreates_functions(void **state)
 {
-    const char *problems;
-    char sql[300];
-    const char *start;
-    jobq_diagnose_params e = {.out = &output};
-
-    (void)state;
-    execute("DROP INDEX job_expiry; ALTER TABLE reserved DROP CONSTRAINT reserved_pkey");
-    problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
-    assert_non_null(strstr(problems, "schema: the table job has no valid index on (keep_until)"));
-    assert_non_null(strstr(problems, "schema: the table reserved has no valid index on (seq)"));
-    /* Following the advice fixes the problems. */
-    jobq__batch_reset(&output);
-    assert_ok(jobq__store_diagnose(store, &e));
-    for (const jobq_finding_record *r = e.findings; r; r = r->next) {
-        start = r->advice ? strstr(r->advice, "execute: ") : NULL;
-        if (!start)
-            continue;
-        snprintf(sql, sizeof(sql), "%s", start + strlen("execute: "));
-        execute(sql);
-    }
-    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
-    execute("DROP TABLE metric");
-    assert_non_null(
-        strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
-}
-
-/* rules N5, N6: diagnostics report missing functions and the view. Migration recreates them with
- * the same grants as the remaining functions. */
-static void test_diagnose_functions(void **state)
-{
-    static const char *const dropped[] = {"exchange", "push_plain", "push", "now_ms"};
-    const char *problems;
     jobq_push item = job_item("a", "q");
     char buffer[120];
 
     (void)state;
-    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DO $$ BEGIN CREATE ROLE pusher; EXCEPTION WHEN duplicate_object THEN END $$");
     snprintf(buffer, sizeof(buffer), "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %s TO pusher",
              schema);
     execute(buffer);
-    execute("DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT p.oid FROM pg_proc p WHERE "
-            "p.pronamespace = current_schema()::regnamespace AND p.proname IN ('exchange', "
-            "'push_plain', 'now_ms') LOOP EXECUTE 'DROP FUNCTION ' || f || ' CASCADE'; END LOOP; "
-            "END $$");
-    execute("DROP FUNCTION push(text, text, bytea, jsonb)");
+    execute(
+        "DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT p.oid FROM pg_proc p WHERE "
+        "p.pronamespace = current_schema()::regnamespace AND p.proname IN ('jobqueue_exchange', "
+        "'jobqueue_push_plain', 'jobqueue_now_ms') LOOP EXECUTE 'DROP FUNCTION ' || f "
+        "|| ' CASCADE'; END LOOP; "
+        "END $$");
+    execute("DROP FUNCTION jobqueue_push");
     jobq__store_free(store);
-    store = contract_open(dsn); /* diagnostics must not repair the schema */
-    problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
-    for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++) {
-        snprintf(buffer, sizeof(buffer), "schema: the function %s is missing; ", dropped[i]);
-        assert_non_null(strstr(problems, buffer));
-    }
-    assert_non_null(strstr(problems, "schema: the view jobqueue_jobs is missing; "));
-    assert_null(strstr(problems, "the function push_single"));
+    store = contract_open(dsn);
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
-    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     assert_int_equal(query_int("SELECT count(*) FROM jobqueue_jobs"), 0);
@@ -1312,14 +932,14 @@ static void test_diagnose_functions(void **state)
     execute("DROP OWNED BY pusher");
 }
 
-/* rule N6: migration preserves user objects that depend on the view. Rule N5. */
+/* rule N6: migration preserves user objects that depend on the view. */
 static void test_migrate_keeps_the_view(void **state)
 {
     (void)state;
     execute("CREATE VIEW dependent AS SELECT id FROM jobqueue_jobs; "
-            "DROP FUNCTION deregister(text, bigint)");
+            "DROP FUNCTION jobqueue_deregister(text, bigint)");
     assert_ok(jobq__store_schema(store));
-    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
+    execute("SELECT 'jobqueue_deregister(text, bigint)'::regprocedure");
     assert_int_equal(query_int("SELECT count(*) FROM dependent"), 0);
 }
 
@@ -1356,28 +976,6 @@ static void test_diagnose_settings(void **state)
     store = owner;
 }
 
-/* Rule N5. */
-static void test_diagnose_privileges(void **state)
-{
-    jobq__store *owner = store;
-    char sql[200], url[500];
-
-    (void)state;
-    execute("DO $$ BEGIN CREATE ROLE reader LOGIN; EXCEPTION WHEN duplicate_object THEN END $$");
-    snprintf(
-        sql, sizeof(sql),
-        "GRANT USAGE ON SCHEMA %s TO reader; GRANT SELECT ON ALL TABLES IN SCHEMA %s TO reader",
-        schema, schema);
-    execute(sql);
-    snprintf(url, sizeof(url), "%s&user=reader&migrate=false", dsn);
-    store = contract_open(url);
-    assert_non_null(
-        strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "privileges: this role cannot"));
-    jobq__store_free(store);
-    store = owner;
-    execute("DROP OWNED BY reader");
-}
-
 /* ---- outages --------------------------------------------------------------------------------- */
 
 /* rule K2: a server crash during a read-only call gives JOBQ_EIO rather than JOBQ_EUNKNOWN. */
@@ -1392,7 +990,7 @@ static void test_interrupted_read_is_retryable(void **state)
     push_job("a", "q");
     client = connect_client();
     run_sql(client, "CHECKPOINT");
-    run_sql(client, "BEGIN; LOCK TABLE job IN ACCESS EXCLUSIVE MODE");
+    run_sql(client, "BEGIN; LOCK TABLE jobqueue_job IN ACCESS EXCLUSIVE MODE");
     pid = fork();
     if (pid == 0) {
         wait_until(
@@ -1422,14 +1020,6 @@ int main(void)
         TEST(test_capacity_survives_a_crash),
         TEST(test_removed_jobs_free_capacity),
         TEST(test_cached_size_tracks_removals),
-        TEST(test_guard_parameters_and_results),
-        TEST(test_values_in_a_comma_locale),
-        TEST(test_guard_error_stores_nothing),
-        TEST(test_writes_of_a_false_guard_are_rolled_back),
-        TEST(test_guard_settings_are_reset),
-        TEST(test_guard_error_aborts_its_batch),
-        TEST(test_fenced_statement_and_stale_token),
-        TEST(test_fenced_statement_prevents_rescue),
         TEST(test_statement_in_a_transaction),
         TEST(test_commit_wakes_a_worker_that_went_idle),
         TEST(test_done_in_a_transaction),
@@ -1438,18 +1028,15 @@ int main(void)
         TEST(test_write_during_suspension_makes_the_job_ready),
         TEST(test_done_under_a_snapshot_older_than_an_attachment),
         TEST(test_audit_finds_attachments_without_a_job),
-        TEST(test_sql_push_accepts_options),
         TEST(test_successor_always_inherits_key),
         TEST(test_concurrent_pushes_orphan_no_successor),
         TEST(test_expired_jobs_deleted_in_batches),
         TEST(test_duplicate_entry_does_not_block),
         TEST(test_orphaned_jobs_are_rescued),
         TEST(test_audit_finds_inconsistencies),
-        TEST(test_diagnose_indexes),
-        TEST(test_diagnose_functions),
+        TEST(test_migrate_recreates_functions),
         TEST(test_migrate_keeps_the_view),
         TEST(test_diagnose_settings),
-        TEST(test_diagnose_privileges),
         TEST(test_interrupted_read_is_retryable),
     };
 

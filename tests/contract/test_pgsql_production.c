@@ -3,8 +3,8 @@
  * PostgreSQL under production conditions: shared databases, replication, old data, many workers.
  *
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). In raw
- * SQL, job states are 0 (ready, delayed or reserved), 3 (done) and 4 (dead), and rank is 9 minus
- * the priority. `fence` increases with each delivery.
+ * SQL, job states are 0 (ready, delayed or reserved), 3 (done) and 4 (dead), and rank encodes the
+ * priority. `fence` increases with each delivery.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"
@@ -44,7 +44,6 @@ static void exercise_store(void)
     push_job("a", "q");
     assert_non_null(find_job("a"));
     assert_int_equal(count_jobs("q").ready, 1);
-    assert_string_equal(audit_orphans("q"), "");
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     maintain_all();
@@ -101,7 +100,7 @@ static void test_truncated_and_dropped_tables(void **state)
 static void test_pre_release_schema(void **state)
 {
     (void)state;
-    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 1");
+    execute("ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT 1");
     reopen("read_timeout=20");
     assert_code(jobq__store_schema(store), JOBQ_ECONF);
     assert_error_contains("pre-release");
@@ -160,8 +159,8 @@ static void test_corrupt_rows_do_not_block(void **state)
     (void)state;
     push_job("deleted", "q");
     push_job("corrupt", "q");
-    execute("DELETE FROM job WHERE id = 'deleted'; "
-            "UPDATE job SET fence = 9223372036854775807, rank = 200");
+    execute("DELETE FROM jobqueue_job WHERE id = 'deleted'; "
+            "UPDATE jobqueue_job SET fence = 9223372036854775807, rank = 200");
     assert_int_equal(reserve_jobs("w", "q", 2), 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
     check_job_states();
@@ -173,10 +172,11 @@ static void test_reservation_survives_a_crash(void **state)
     reopen("read_timeout=20&options=-csynchronous_commit=on");
     push_job("a", "q");
     /* An asynchronous commit is only lost sometimes, so also check the setting at commit time. */
-    execute("CREATE FUNCTION check_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
-            "ASSERT current_setting('synchronous_commit') = 'on'; RETURN NULL; END $$; "
-            "CREATE CONSTRAINT TRIGGER durable AFTER INSERT ON reserved INITIALLY DEFERRED "
-            "FOR EACH ROW EXECUTE FUNCTION check_commit()");
+    execute(
+        "CREATE FUNCTION check_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
+        "ASSERT current_setting('synchronous_commit') = 'on'; RETURN NULL; END $$; "
+        "CREATE CONSTRAINT TRIGGER durable AFTER INSERT ON jobqueue_reserved INITIALLY DEFERRED "
+        "FOR EACH ROW EXECUTE FUNCTION check_commit()");
     reserve_one("w", "q", "a");
     server_kill(postgres);
     server_restart(postgres);
@@ -263,17 +263,19 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
     snprintf(listen, sizeof(listen), "LISTEN jobqueue_%s", schema);
     run_sql(observer, listen);
     assert_int_equal(wait_for_jobs(store, 300), JOBQ_WAIT_TIMEOUT);
-    execute("UPDATE listener SET busy = true; "
-            "INSERT INTO listener (key, expires_at, queue) VALUES (7, 4000000000000, 'q')");
+    execute(
+        "UPDATE jobqueue_listener SET busy = true; "
+        "INSERT INTO jobqueue_listener (key, expires_at, queue) VALUES (7, 4000000000000, 'q')");
     /* The producer below pushes once this session's last query is poll(). Run another query first,
      * so that it does not mistake the poll of the previous wait for that of the next. */
     store_now();
     producer = fork();
     if (producer == 0) {
-        wait_until(query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "
-                             "AND query LIKE '%.poll($%' AND application_name = 'jobqueue'") > 0,
-                   20);
-        execute("SELECT push('q', 'n', '1')");
+        wait_until(
+            query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "
+                      "AND query LIKE '%.jobqueue_poll($%' AND application_name = 'jobqueue'") > 0,
+            20);
+        execute("SELECT jobqueue_push('q', 'n', '1')");
         _exit(0);
     }
     assert_int_equal(wait_for_jobs(store, 20000), JOBQ_WAIT_JOBS);
@@ -281,7 +283,7 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
     waitpid(producer, NULL, 0);
     expect_notification(observer, "w7 ");
     expect_notification(observer, "a7 ");
-    assert_true(query_int("SELECT busy::int FROM listener WHERE key = 7"));
+    assert_true(query_int("SELECT busy::int FROM jobqueue_listener WHERE key = 7"));
     PQfinish(observer);
 }
 
@@ -292,40 +294,43 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 /* Fills other queues, whose names sort before and after "q". The job's `version` selects its state:
  * 0 ready, 1 delayed, 2 reserved, 3 done, 4 dead. */
 static const char add_unrelated_jobs[] =
-    "INSERT INTO job (queue, id, name, version, rank, enqueued_at, "
+    "INSERT INTO jobqueue_job (queue, id, name, version, rank, enqueued_at, "
     "available_at, unique_key, state, "
-    "died_at, keep_until) SELECT chr(97 + i % 2 * 25) || i % 2501, i, 'n', s, 9, i, "
+    "died_at, keep_until) SELECT chr(97 + i % 2 * 25) || i % 2501, i, 'n', s, 19, i, "
     "4000000000000 + i, int4send(i), CASE WHEN s > 2 THEN s ELSE 0 END, CASE s WHEN 4 THEN i END, "
     "CASE WHEN s > 2 THEN 4000000000000 + i END "
     "FROM generate_series(1, " AGED_JOBS ") i, mod(i, 5) s; "
-    "INSERT INTO ready SELECT available_at, seq, 0, rank, queue FROM job WHERE version = 0; "
-    "INSERT INTO delayed SELECT available_at, seq, 0, rank, queue FROM job "
+    "INSERT INTO jobqueue_ready SELECT available_at, seq, 0, rank, queue FROM "
+    "jobqueue_job WHERE version = 0; "
+    "INSERT INTO jobqueue_delayed SELECT available_at, seq, 0, rank, queue FROM jobqueue_job "
     "WHERE version = 1 AND queue <> 'q'; "
-    "INSERT INTO reserved SELECT seq, 1, 1, queue FROM job WHERE version = 2; "
-    "INSERT INTO metric SELECT now_ms() / 60000, id, '{}' FROM job WHERE version = 3";
+    "INSERT INTO jobqueue_reserved SELECT seq, 1, 1, queue FROM jobqueue_job WHERE version = 2; "
+    "INSERT INTO jobqueue_activity SELECT 3, 1, 1, 1, 0, 0, 0, 0, id, '', '' FROM "
+    "jobqueue_job WHERE version = 3";
 
-#define LIST(state, queue) \
-    "list_jobs(" state ", " queue ", 1, -1, -5000000000000, -1, NULL, 0, 0, now_ms())"
+#define LIST(state, queue)                 \
+    "jobqueue_list_jobs(" state ", " queue \
+    ", 1, -1, -5000000000000, -1, NULL, 0, 0, jobqueue_now_ms())"
 /* Calls of the driver's stored functions (libjobqueue/driver/pgsql/sql/functions). */
 static const char *const operations[] = {
-    "job_info(find_seq('later', 'q'), false, 0)",
-    "has_ended('later')",
-    "cancel('later', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
-    "retry_or_delete_dead('{dead}', false, false, true)",
-    "attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",
-    "push('q', 'n', '1', '{\"unique\": \"k\", \"on_duplicate\": \"replace\"}')",
-    "clear('q', 100)",
-    "queue_counts('q')",
-    "get_metrics('q', 0)",
-    "worker_reservations('w')",
-    "renew('w', 3600000, '{}', '{}', NULL, 0, NULL, NULL, 0)",
-    "maintain(100, 10, true, NULL, NULL, -1)",
-    "rescue_orphans(100, 0)",
-    "poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
-    ("exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, "
+    "jobqueue_job_info(jobqueue_find_seq('later', 'q'), false, 0)",
+    "jobqueue_has_ended('later')",
+    "jobqueue_cancel('later', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
+    "jobqueue_retry_or_delete_dead('{dead}', false, false, true)",
+    "jobqueue_attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",
+    "jobqueue_push_single('x', 'q', 'n', 1, 19, 0, 'k', NULL, '1', 0)",
+    "jobqueue_clear('q', 100)",
+    "jobqueue_queue_counts('q')",
+    "jobqueue_get_activity(3, 'q', 0, 1000)",
+    "jobqueue_worker_reservations('w')",
+    "jobqueue_renew('w', 3600000, '{}', '{}', NULL, 0, NULL, NULL, 0, NULL, NULL, NULL)",
+    "jobqueue_maintain(100, 10, true, NULL, NULL, -1)",
+    "jobqueue_rescue_orphans(100, 0)",
+    "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
+    ("jobqueue_exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, "
+     "NULL, NULL, "
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
-    "done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
-    "generate_series(0, 6) phase, audit(phase, 'q', 100, -1, -1, -1, NULL)",
+    "jobqueue_done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     LIST("0", "'q'"),
     LIST("1", "'q'"),
     LIST("2", "'q'"),
@@ -368,17 +373,19 @@ static void check_aged_store(bool analyze_while_small)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
     run_sql(
         client,
-        "UPDATE reserved SET nonce = 1; "
-        "SELECT push('q', 'n', '1', '{\"id\": \"later\", \"delay\": 3600, \"unique\": \"k\"}')");
+        "UPDATE jobqueue_reserved SET nonce = 1; "
+        "SELECT jobqueue_push_single('later', 'q', 'n', 1, 19, -3600000, 'k', NULL, '1', NULL)");
     if (analyze_while_small)
-        run_sql(client, "VACUUM ANALYZE job, ready, delayed, reserved, metric");
+        run_sql(client, "VACUUM ANALYZE jobqueue_job, jobqueue_ready, jobqueue_delayed, "
+                        "jobqueue_reserved, jobqueue_activity");
     for (int i = 0; i < OPERATIONS; i++)
         baseline[i] = count_pages(client, operations[i]);
     run_sql(client, add_unrelated_jobs);
     expect_similar_costs(client, baseline, "old plans");
     run_sql(client, "DISCARD PLANS");
     expect_similar_costs(client, baseline, "old statistics");
-    run_sql(client, "ANALYZE job, ready, delayed, reserved, metric");
+    run_sql(client, "ANALYZE jobqueue_job, jobqueue_ready, jobqueue_delayed, jobqueue_reserved, "
+                    "jobqueue_activity");
     expect_similar_costs(client, baseline, "fresh statistics");
     PQfinish(client);
 }
@@ -407,7 +414,7 @@ static void test_like_settlements_share_their_statements(void **state)
 
     (void)state;
     begin_worker("w", 30000);
-    execute("SELECT push('q', 'n', '1', jsonb_build_object('id', i)) "
+    execute("SELECT jobqueue_push('q', 'n', '1', id => i::text) "
             "FROM generate_series(1, 20) i");
     assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
     for (const jobq_record *job = got.first; job; job = job->next) {
@@ -419,19 +426,22 @@ static void test_like_settlements_share_their_statements(void **state)
         item->error = job->id;
     }
     /* A rejected settlement must not shift the details and delays of the others. */
-    execute("DELETE FROM reserved WHERE seq = 2; DELETE FROM job WHERE seq = 2");
+    execute("DELETE FROM jobqueue_reserved WHERE seq = 2; DELETE FROM jobqueue_job WHERE seq = 2");
     items[REPEATED].token = items[REPEATED - 2].token;
     assert_ok(jobq__store_exchange(store, &exchange));
 
     for (int i = 0; i < JOBS; i++)
         assert_int_equal(items[i].result, i == LOST || i == REPEATED ? JOBQ_ELEASE : 0);
-    assert_int_equal(query_int("SELECT count(*) FROM job JOIN job_detail USING (seq) "
-                               "WHERE error = id::bytea"),
-                     JOBS - 2);
-    assert_int_equal(query_int("SELECT count(DISTINCT due - 60000 * seq) FROM delayed"), 1);
-    assert_int_equal(query_int("SELECT count(DISTINCT cmin::text) FROM job WHERE fence > 0"),
+    assert_int_equal(
+        query_int("SELECT count(*) FROM jobqueue_job JOIN jobqueue_job_detail USING (seq) "
+                  "WHERE error = id::bytea"),
+        JOBS - 2);
+    assert_int_equal(query_int("SELECT count(DISTINCT due - 60000 * seq) FROM jobqueue_delayed"),
+                     1);
+    assert_int_equal(
+        query_int("SELECT count(DISTINCT cmin::text) FROM jobqueue_job WHERE fence > 0"), SERIES);
+    assert_int_equal(query_int("SELECT count(DISTINCT cmin::text) FROM jobqueue_job_detail"),
                      SERIES);
-    assert_int_equal(query_int("SELECT count(DISTINCT cmin::text) FROM job_detail"), SERIES);
 }
 
 static void test_empty_queue_costs_one_scan_of_ready_jobs(void **state)
@@ -440,11 +450,13 @@ static void test_empty_queue_costs_one_scan_of_ready_jobs(void **state)
 
     (void)state;
     run_sql(client, "BEGIN");
-    run_sql(client, "SELECT * FROM exchange('w', 3600000, NULL, NULL, NULL, NULL, NULL, NULL, "
-                    "NULL, NULL, NULL, NULL, '{a,b,c}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, "
-                    "NULL, false, '{}', '{}', '{}')");
+    run_sql(client,
+            "SELECT * FROM jobqueue_exchange('w', 3600000, NULL, NULL, NULL, NULL, NULL, NULL, "
+            "NULL, NULL, NULL, NULL, '{a,b,c}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, "
+            "NULL, false, '{}', '{}', '{}')");
     assert_string_equal(
-        query_string(client, "SELECT pg_stat_get_xact_numscans('ready_pkey'::regclass)"), "3");
+        query_string(client, "SELECT pg_stat_get_xact_numscans('jobqueue_ready_pkey'::regclass)"),
+        "3");
     PQfinish(client);
 }
 

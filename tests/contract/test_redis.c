@@ -28,11 +28,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/txn/txn.h"
 #include "driver/redis/redis.h"
 #include "harness/proxy.h"
 #include "harness/server.h"
 #include "harness/stores.h"
+#include "orchestration/coordinator/txn/txn.h"
 #include "util/clock.h"
 
 static server *redis;
@@ -179,16 +179,11 @@ static void test_attachment_keys_of_the_wrong_type_are_set_aside(void **state)
 
 static void test_audit_reports_attachments_without_a_job(void **state)
 {
-    jobq_audit audit = {.queue = TEXT("q"), .limit = 1000, .out = &got};
-
     (void)state;
     push_job("a", "q");
     assert_ok(jobq__store_attachments(store, attachment_write(NULL, "signal")));
     redis_cli("del '{%s:q}:p0' '{%s:q}:ids'", prefix, prefix);
-    assert_ok(jobq__store_audit(store, &audit));
-    assert_non_null(audit.orphans);
-    assert_true(jobq__slice_equal(audit.orphans->id, TEXT("a")));
-    assert_null(audit.orphans->next);
+    assert_string_equal(audit_orphans("q"), "a/0 ");
 }
 
 /* rule K3, case B030: at maxmemory a push stores nothing, and workers continue. */
@@ -923,56 +918,6 @@ static void test_driver_recovers_from_deleted_records(void **state)
     reserve_one("v", "q", "b");
 }
 
-/* case B054: maintenance rebuilds deleted indexes from the remaining jobs. */
-static void test_deleted_indexes_are_rebuilt(void **state)
-{
-    jobq_push item = job_item("later", "q");
-
-    (void)state;
-    item.delay_ms = 60000;
-    assert_int_equal(push_item(&item), 0);
-    push_job("a", "q");
-    push_job("d", "q2");
-    assert_int_equal(settle_op("w", reserve_one("w", "q2", "d"), JOBQ_OP_DEAD), 0);
-    redis_cli("del '{%s:q}:priorities' '{%s:q}:delayed' '{%s:q2}:dead' '{%s:q2}:workers'", prefix,
-              prefix, prefix, prefix);
-    redis_cli("hset '{%s:q}:jobs' foreign bytes", prefix);
-    assert_int_equal(count_jobs("q").ready + count_jobs("q").delayed + count_jobs("q2").dead, 0);
-    assert_int_equal(reserve_jobs("v", "q", 1), 0); /* a handle repairs the queues that it serves */
-    maintain_all();
-    assert_int_equal(count_jobs("q").ready, 1);
-    assert_int_equal(count_jobs("q").delayed, 1);
-    assert_int_equal(count_jobs("q2").dead, 1);
-    assert_int_equal(settle_op("v", reserve_one("v", "q", "a"), JOBQ_OP_DONE), 0);
-    pass_time(61000, 61000);
-    assert_int_equal(maintain_all().handled, 1);
-    reserve_one("v", "q", "later");
-}
-
-/* case B054: the repair scan of a large queue resumes where it stopped. */
-static void test_index_rebuild_resumes(void **state)
-{
-    static char ids[2500][8];
-
-    (void)state;
-    for (int i = 0; i < 2500; i++) {
-        jobq_push item;
-
-        snprintf(ids[i], sizeof(ids[i]), "j%d", i);
-        item = job_item(ids[i], "q");
-        item.delay_ms = 60000;
-        assert_int_equal(push_item(&item), 0);
-    }
-    redis_cli("del '{%s:q}:delayed'", prefix);
-    for (int i = 0; i < 5 && count_jobs("q").delayed < 2500; i++) {
-        reserve_jobs("w", "q", 1);
-        maintain_all();
-        jobq__store_free(store);
-        store = contract_open(dsn); /* a new handle scans immediately */
-    }
-    assert_int_equal(count_jobs("q").delayed, 2500);
-}
-
 /* rule C5: deleted stream entries do not prevent later entries from being rescued. */
 static void test_rescue_skips_deleted_entries(void **state)
 {
@@ -1279,7 +1224,7 @@ static void test_maxmemory_with_keys_and_results(void **state)
 {
     jobq_push item = job_item("more", "q");
     jobq_settlement s;
-    jobq_metrics_record minute = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {1}};
+    const jobq_activity minute = {.kind = JOBQ_ACTIVITY_METRICS, .queue = TEXT("q"), .weight = 1};
 
     (void)state;
     set_capacity(10);
@@ -1301,7 +1246,7 @@ static void test_maxmemory_with_keys_and_results(void **state)
     s = settlement(reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
-    assert_ok(jobq__store_add_metrics(store, &minute, 1));
+    assert_ok(jobq__store_add_activity(store, &minute, 1));
     redis_cli("config set maxmemory 0");
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
     expect_ids("c owner a");
@@ -1313,22 +1258,6 @@ static void test_maxmemory_with_keys_and_results(void **state)
     redis_cli("config set maxmemory 0");
 }
 
-/* case B054: maintenance makes a successor ready if its unique key was deleted. Rule B6. */
-static void test_successor_runs_if_its_key_was_deleted(void **state)
-{
-    (void)state;
-    push_replacing("owner");
-    reserve_one("w", "q", "owner");
-    assert_int_equal(push_replacing("successor"), ITEM_REPLACED);
-    redis_cli("del '{%s:q}:unique'", prefix);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    maintain_all();
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "successor"), JOBQ_OP_DONE), 0);
-    assert_int_equal(atoi(redis_cli("exists '{%s:q}:unique' '{%s:q}:successor'", prefix, prefix)),
-                     0);
-}
-
-/* Rule N5. */
 static void test_audit_reports_an_orphaned_successor(void **state)
 {
     (void)state;
@@ -1395,20 +1324,20 @@ static void test_random_workload_leaves_no_keys(void **state)
 /* rule N1: metrics expire after one day. */
 static void test_metrics_expire_after_a_day(void **state)
 {
-    jobq_metrics_record recorded = {
-        .queue = TEXT("q"), .minute = store_now() / 60000, .counts = {3}};
-    jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &got};
+    const jobq_activity entry = {.kind = JOBQ_ACTIVITY_METRICS, .queue = TEXT("q"), .weight = 1};
+    jobq_activity_range range = {
+        .kind = entry.kind, .queue = entry.queue, .weight = 1, .out = &got};
 
     (void)state;
     jobq__batch_reset(&got);
-    assert_ok(jobq__store_add_metrics(store, &recorded, 1));
+    assert_ok(jobq__store_add_activity(store, &entry, 1));
     pass_time(23 * 3600000, 23 * 3600000);
-    assert_ok(jobq__store_read_metrics(store, &m));
-    assert_int_equal(m.records->counts[0], 3);
+    assert_ok(jobq__store_read_activity(store, &range));
+    assert_non_null(range.entries);
     pass_time(3600000 + 120000, 3600000 + 120000);
-    assert_ok(jobq__store_read_metrics(store, &m));
-    assert_null(m.records);
-    wait_until(strcmp(redis_cli("keys '{%s:q}:metrics:*'", prefix), "\n") == 0, 20);
+    assert_ok(jobq__store_read_activity(store, &range));
+    assert_null(range.entries);
+    wait_until(strcmp(redis_cli("keys '{%s}:activity*'", prefix), "\n") == 0, 20);
 }
 
 /* Given its queue, a job is found by one script, however many queues there are. */
@@ -1522,7 +1451,6 @@ static void test_diagnose_server_settings(void **state)
     assert_int_equal(
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
-    assert_int_equal(severity_of("privileges", ""), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("schema", "3"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);
@@ -1539,45 +1467,12 @@ static void test_diagnose_server_settings(void **state)
     store_admin(dedicated, STORE_REDIS, text);
     assert_int_equal(severity_of("memory", "soon"), JOBQ_DIAGNOSE_NOTE);
     store_admin(dedicated, STORE_REDIS, "config set maxmemory 0");
-    store_admin(dedicated, STORE_REDIS,
-                "acl setuser app reset on nopass '~{*' +@read +@write +@scripting +@connection "
-                "+@pubsub +select +info +time -zpopmax -hscan");
-    snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(dedicated));
-    jobq__store_free(store);
-    store = contract_open(text);
-    assert_int_equal(severity_of("privileges", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
-    assert_int_equal(severity_of("privileges", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(dedicated, STORE_REDIS, "replicaof 127.0.0.1 1");
     assert_int_equal(severity_of("replicas", "replica"), JOBQ_DIAGNOSE_PROBLEM);
     server_remove(dedicated);
 }
 
 /* ---- the audit ------------------------------------------------------------------------------- */
-
-/* Runs a full audit, which checks that each job is in exactly one state. Returns "id states" for
- * each job that is not, where `states` is a hexadecimal bit mask: 1 ready, 2 delayed, 4 reserved, 8
- * done, 10 dead. "ownerless" means that its worker has no record. */
-static const char *audit_queue(const char *queue)
-{
-    static char message[400], cursor[100];
-    static jobq_batch page;
-    jobq_audit a = {.queue = TEXT(queue), .limit = 3, .out = &page};
-
-    message[0] = '\0';
-    do {
-        jobq__batch_reset(&page);
-        assert_ok(jobq__store_audit(store, &a));
-        for (const jobq_orphan_record *s = a.orphans; s; s = s->next)
-            snprintf(message + strlen(message), sizeof(message) - strlen(message), "%s%.*s %x%s",
-                     *message ? ", " : "", (int)s->id.n, (const char *)s->id.p, s->states,
-                     s->ownerless ? " ownerless" : "");
-        if (a.next.p) {
-            memcpy(cursor, a.next.p, a.next.n);
-            a.after = jobq__slice(cursor, a.next.n);
-        }
-    } while (a.next.p);
-    return message;
-}
 
 static void create_audit_fixture(void)
 {
@@ -1596,38 +1491,38 @@ static void create_audit_fixture(void)
         push_job((char[]){(char)('a' + i), '\0'}, "q");
 }
 
-/* rules N5, F1: the audit reports exactly the corrupted jobs. */
+/* The audit reports exactly the corrupted jobs. */
 static void test_audit_finds_inconsistencies(void **state)
 {
     static const struct {
         /* `script` is Lua code that corrupts the queue, and `orphans` is the expected result of
-         * audit_queue(). In the scripts:
+         * audit_orphans(). In the scripts:
          *   c         is redis.call
          *   q         is the prefix of the queue's key names
-         *   sub(117)  removes the 116-byte prefix from a record in "jobs"
+         *   sub(125)  removes the 124-byte prefix from a record in "jobs"
          *   sub(3)    removes the priority ("0:") from a value in "ids", leaving the entry id */
         const char *script, *orphans;
     } rows[] = {
         {"return 1", ""},
         /* jobs with duplicate entries or in two states */
         {"local e = c('XRANGE', q .. 'p0', '-', '+') c('XADD', q .. 'p0', '*', 'j', e[2][2][2])",
-         "a 1"},
-        {"c('ZADD', q .. 'dead', 1, 'later')", "later 12"},
-        {"c('ZADD', q .. 'delayed', 1, 'b')", "b 3"},
-        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(117))", "dead 11"},
+         "a/1 "},
+        {"c('ZADD', q .. 'dead', 1, 'later')", "later/18 "},
+        {"c('ZADD', q .. 'delayed', 1, 'b')", "b/3 "},
+        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(125))", "dead/17 "},
         /* index entries without jobs, and jobs without index entries */
-        {"c('ZREM', q .. 'delayed', 'later')", "later 0"},
-        {"c('HDEL', q .. 'jobs', 'dead')", "dead 10"},
-        {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b 0"},
+        {"c('ZREM', q .. 'delayed', 'later')", "later/0 "},
+        {"c('HDEL', q .. 'jobs', 'dead')", "dead/16 "},
+        {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b/0 "},
         /* a successor without a key owner; a reservation without a worker */
-        {"c('HDEL', q .. 'unique', 'key')", "successor 0"},
-        {"c('DEL', q .. 'workers', q .. 'worker:w')", "owner 4 ownerless"},
+        {"c('HDEL', q .. 'unique', 'key')", "successor/0 "},
+        {"c('DEL', q .. 'workers', q .. 'worker:w')", "owner/4! "},
         /* delivered, but no longer pending for any worker */
         {"local e = c('XPENDING', q .. 'p0', 'workers', '-', '+', 10)[1] "
          "c('XACK', q .. 'p0', 'workers', e[1])",
-         "owner 0"},
+         "owner/0 "},
         {"c('XGROUP', 'SETID', q .. 'p0', 'workers', c('HGET', q .. 'ids', 'b'):sub(3))",
-         "a 0, b 0"},
+         "a/0 b/0 "},
     };
 
     (void)state;
@@ -1635,25 +1530,8 @@ static void test_audit_finds_inconsistencies(void **state)
         create_audit_fixture();
         redis_cli("eval \"local c, q = redis.call, KEYS[1] %s\" 1 '{%s:q}:'", rows[i].script,
                   prefix);
-        assert_string_equal(audit_queue("q"), rows[i].orphans);
+        assert_string_equal(audit_orphans("q"), rows[i].orphans);
     }
-}
-
-/* An audit page reads only the requested number of jobs. Rule N5. */
-static void test_audit_is_bounded(void **state)
-{
-    jobq_audit a = {.queue = TEXT("q"), .limit = 100, .out = &got};
-
-    (void)state;
-    push_many(10000, /* generated_ids */ true, /* at_ms */ 0);
-    jobq__batch_reset(&got);
-    redis_cli("config resetstat");
-    assert_ok(jobq__store_audit(store, &a));
-    assert_int_equal(a.seen[JOB_READY], 100);
-    assert_non_null(a.next.p);
-    assert_true(calls_of("xrange") <= 12);
-    a.after = jobq__slice("0.1-1 x", 7);
-    assert_code(jobq__store_audit(store, &a), JOBQ_EINVAL);
 }
 
 /* ---- cost with many queues and workers ------------------------------------------------------- */
@@ -1855,29 +1733,6 @@ static void test_maxmemory_with_blocked_jobs(void **state)
     redis_cli("config set maxmemory 0");
 }
 
-/* case B054: the audit reports a deleted index of blocked jobs, and maintenance rebuilds it in the
- * same order. The coordinator, which may have found the group empty, is told about the jobs. */
-static void test_blocked_index_is_rebuilt(void **state)
-{
-    jobq_kv_read read;
-
-    (void)state;
-    push_blocked("b");
-    push_blocked("a");
-    redis_run_round(&(jobq_kv_commit){0});
-    redis_cli("zremrangebyrank '{%s:q}:blocked' 0 0", prefix);
-    assert_string_equal(audit_queue("q"), "b 0");
-    redis_cli("del '{%s:q}:blocked'", prefix);
-    assert_int_equal(reserve_jobs("w", "q", 1), 0); /* a handle repairs the queues that it serves */
-    maintain_all();
-    assert_string_equal(audit_queue("q"), "");
-    read = redis_admit("g", 2);
-    assert_int_equal(read.arrival_count, 1);
-    assert_int_equal(read.arrivals[0].count, 2);
-    reserve_jobs("w", "q", 9);
-    expect_ids("b a");
-}
-
 /* An index entry without a job must neither use up an admission nor cause a shortfall. */
 static void test_admission_skips_deleted_jobs(void **state)
 {
@@ -1885,7 +1740,7 @@ static void test_admission_skips_deleted_jobs(void **state)
     push_blocked("a");
     push_blocked("b");
     redis_cli("hdel '{%s:q}:jobs' a", prefix);
-    assert_string_equal(audit_queue("q"), "a 20");
+    assert_string_equal(audit_orphans("q"), "a/32 ");
     redis_admit("g", 1);
     reserve_one("w", "q", "b");
     assert_int_equal(redis_run_round(&(jobq_kv_commit){0}).entry_count, 0);
@@ -1987,8 +1842,6 @@ int main(void)
         cmocka_unit_test(test_keys_stay_within_the_prefix),
         cmocka_unit_test(test_entries_of_other_programs),
         cmocka_unit_test(test_driver_recovers_from_deleted_records),
-        cmocka_unit_test(test_deleted_indexes_are_rebuilt),
-        cmocka_unit_test(test_index_rebuild_resumes),
         cmocka_unit_test(test_rescue_skips_deleted_entries),
         cmocka_unit_test(test_reserving_and_renewing_do_not_list_all_workers),
         cmocka_unit_test(test_custom_ids_of_a_batch_are_checked_together),
@@ -1999,7 +1852,6 @@ int main(void)
         cmocka_unit_test(test_generated_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),
         cmocka_unit_test(test_maxmemory_with_keys_and_results),
-        cmocka_unit_test(test_successor_runs_if_its_key_was_deleted),
         cmocka_unit_test(test_audit_reports_an_orphaned_successor),
         cmocka_unit_test(test_expired_jobs_leave_no_keys),
         cmocka_unit_test(test_random_workload_leaves_no_keys),
@@ -2010,7 +1862,6 @@ int main(void)
         cmocka_unit_test(test_other_schemas_are_rejected),
         cmocka_unit_test(test_diagnose_server_settings),
         cmocka_unit_test(test_audit_finds_inconsistencies),
-        cmocka_unit_test(test_audit_is_bounded),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
         cmocka_unit_test(test_corrupt_delayed_record_loses_no_other_job),
         cmocka_unit_test(test_a_job_wakes_one_worker),
@@ -2018,7 +1869,6 @@ int main(void)
         cmocka_unit_test(test_planned_sentinel_failover),
         cmocka_unit_test(test_wait_replicas),
         cmocka_unit_test(test_maxmemory_with_blocked_jobs),
-        cmocka_unit_test(test_blocked_index_is_rebuilt),
         cmocka_unit_test(test_admission_skips_deleted_jobs),
         cmocka_unit_test(test_malformed_job_can_be_blocked),
         cmocka_unit_test(test_commands_per_grouped_job),

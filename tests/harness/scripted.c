@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Wraps the operations of the memory driver so that they fail on request (see scripted.h).
+ * Wraps the operations of a memory store so that they fail on request (see scripted.h).
  */
 #include "harness/scripted.h"
 
@@ -143,13 +143,13 @@ static int maintain(void *store, jobq_maintenance *m)
                : finish_call(&injected, real_driver->maintain(store, m));
 }
 
-static int add_metrics(void *store, const jobq_metrics_record *records, size_t n)
+static int add_activity(void *store, const jobq_activity *entries, size_t n)
 {
-    const fault injected = next_fault(SCRIPTED_ADD_METRICS);
+    const fault injected = next_fault(SCRIPTED_ADD_ACTIVITY);
 
     return injected.timing == SCRIPTED_BEFORE
                ? inject_error(injected.code)
-               : finish_call(&injected, real_driver->add_metrics(store, records, n));
+               : finish_call(&injected, real_driver->add_activity(store, entries, n));
 }
 
 static int capacity(void *store, jobq_capacity_params *params)
@@ -180,7 +180,7 @@ void scripted_install(jobq_queue *queue)
     scripted.list_reserved = list_reserved;
     scripted.wait = wait_for_jobs;
     scripted.maintain = maintain;
-    scripted.add_metrics = add_metrics;
+    scripted.add_activity = add_activity;
     scripted.capacity = capacity;
     scripted.attachments = attachments;
     memset(faults, 0, sizeof(faults));

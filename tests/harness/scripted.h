@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Fault injection for the memory driver. A call can fail before it executes, or afterwards to
+ * Fault injection for a memory store. A call can fail before it executes, or afterwards to
  * simulate a lost reply. Rules K2, C5, D6.
  */
 #ifndef JOBQ_TESTS_HARNESS_SCRIPTED_H
@@ -15,7 +15,7 @@ typedef enum {
     SCRIPTED_LIST_RESERVED,
     SCRIPTED_WAIT,
     SCRIPTED_MAINTAIN,
-    SCRIPTED_ADD_METRICS,
+    SCRIPTED_ADD_ACTIVITY,
     SCRIPTED_CAPACITY,
     SCRIPTED_ATTACHMENTS,
     SCRIPTED_CALLS

@@ -4,8 +4,10 @@
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/activity.sql.inc"
+#include "util/clock.h"
 
 enum { KIND, QUEUE, AT, LABEL, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA, ROW_SIZE };
+enum { COMPACT_INTERVAL_MS = 60000 };
 
 typedef struct {
     const jobq_activity *entries;
@@ -36,12 +38,20 @@ static int insert_entries(mysql_store *store, void *context)
     return jobq__mysql_insert_rows(store, SQL_ACTIVITY_ADD, args, ROW_SIZE, list->count);
 }
 
+/* Every process that runs jobs calls this regularly. It therefore also compacts the rows that track
+ * the size of limited queues (capacity.c). */
 int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count)
 {
+    mysql_store *store = handle;
     entry_list list = {entries, count};
+    const int rc = jobq__mysql_run_operation(store, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
+                                             insert_entries, &list);
 
-    return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
-                                     insert_entries, &list);
+    if (rc == 0 && jobq__clock_mono_ms() >= store->compact_at_ms) {
+        store->compact_at_ms = jobq__clock_mono_ms() + COMPACT_INTERVAL_MS;
+        jobq__mysql_compact_all_deltas(store);
+    }
+    return rc;
 }
 
 static int select_entries(mysql_store *store, void *context)

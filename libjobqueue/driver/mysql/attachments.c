@@ -315,6 +315,7 @@ static int change_and_read(mysql_store *store, void *context)
     attached_job job = {0};
     int rc = check_sizes(store, a);
 
+    store->no_wait = a->no_wait;
     a->result = 0;
     a->awaited_value = jobq__slice(NULL, 0);
     a->items = NULL;
@@ -332,8 +333,10 @@ static int change_and_read(mysql_store *store, void *context)
 
 int jobq__mysql_attachments(void *handle, jobq_attachments *a)
 {
-    return jobq__mysql_run_operation(
-        handle, a->write_count ? MYSQL_REPORT_UNKNOWN : MYSQL_AUTOCOMMIT, change_and_read, a);
+    const int flags =
+        (a->write_count ? MYSQL_REPORT_UNKNOWN : 0) | (a->no_wait ? MYSQL_FEW_RETRIES : 0);
+
+    return jobq__mysql_run_operation(handle, flags, change_and_read, a);
 }
 
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq)

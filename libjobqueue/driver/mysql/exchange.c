@@ -3,6 +3,10 @@
  * The exchange: one transaction that settles a worker's finished jobs (records their outcomes) and
  * reserves its next jobs. The fast path uses one compound statement (fast_path.c), and the slow
  * path uses separate statements (settle.c, reserve.c).
+ *
+ * With skip_locked, MariaDB runs the statements that settle jobs with a lock timeout of 0. MySQL's
+ * minimum is a second, so there they use NOWAIT (settle.c). Reserving must keep its timeout: with
+ * 0, MariaDB fails the commit of a transaction in which SKIP LOCKED has skipped a row.
  */
 #include "driver/mysql/exchange.h"
 
@@ -15,6 +19,11 @@ typedef struct {
 static bool wants_jobs(const jobq_exchange *x)
 {
     return x->want > 0 && x->queue_count > 0;
+}
+
+static bool must_not_wait(const jobq_exchange *x)
+{
+    return x->skip_locked && x->settle_count > 0;
 }
 
 static bool has_reserved_jobs(const exchange_call *call)
@@ -36,7 +45,9 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
         rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
                              ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(x))));
     x->running_stored = rc == 0 && x->running_count && store->matched_rows > 0;
+    store->no_wait = must_not_wait(x);
     rc = rc ? rc : jobq__mysql_settle(store, x, status, call->one_by_one);
+    store->no_wait = false;
     /* The status was read before the settlements. */
     for (size_t i = 0; x->status && i < x->queue_count && rc == 0; i++)
         if (jobq__mysql_journal_is_pending(store, x->queues[i]))
@@ -97,8 +108,11 @@ static void reserve_more(mysql_store *store, const exchange_call *call, mysql_st
 
 static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *status)
 {
-    const int rc = jobq__mysql_fast_exchange(store, call->x, status);
+    int rc;
 
+    store->no_wait = must_not_wait(call->x);
+    rc = jobq__mysql_fast_exchange(store, call->x, status);
+    store->no_wait = false;
     if (rc > 0) {
         call->one_by_one = rc == SQL_FAST_PATH_MISMATCH;
         jobq__sql_truncate_batch(call->x->out, call->start);
@@ -161,11 +175,14 @@ static int exchange(mysql_store *store, void *context)
         rc = run_fast_path(store, call, &status);
     else
         rc = run_slow_path(store, call, &status);
+    x->found_lock = rc == JOBQ_EBUSY && must_not_wait(x) &&
+                    (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
+                     jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
     if (rc == 0 && wants_jobs(x))
         rc = check_skipped_locked(store, call, &status);
     if (rc == 0)
         report_status(x, &status);
-    store->should_retry &= !x->settled; /* the outcomes must not be stored twice */
+    store->should_retry &= !x->settled && !x->found_lock; /* never store the outcomes twice */
     return rc;
 }
 

@@ -35,17 +35,10 @@ enum {
 typedef struct {
     jobq_exchange *x;
     mysql_status *status;
-    int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq), up to its sign */
+    int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq) */
     size_t count, bytes, rescued_count;
     bool more_ready; /* more jobs may be ready */
 } reservation;
-
-/* The nonce is negated for a job that has a group or is journaled. Settling such a job may write to
- * the coordinator's journal. */
-static inline bool uses_journal(const jobq_settlement *s)
-{
-    return jobq__sql_token_nonce(s->token) < 0;
-}
 
 reservation jobq__mysql_new_reservation(jobq_exchange *x, mysql_status *status);
 /* Appends the job in the current row to x->out. `queue` must already be in that batch. */

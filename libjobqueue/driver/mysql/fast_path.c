@@ -17,13 +17,14 @@ enum { MAX_JOURNAL_SETTLEMENTS = 16 };
 static bool is_supported(const jobq_settlement *s)
 {
     return (s->op == JOBQ_OP_STARTED || (s->op == JOBQ_OP_DONE && s->keep_ms <= 0)) &&
-           !s->failure_hook && (!uses_journal(s) || s->stored_result.n <= MAX_RESULT_BYTES);
+           !s->failure_hook &&
+           (!jobq__sql_token_uses_journal(s->token) || s->stored_result.n <= MAX_RESULT_BYTES);
 }
 
 static bool are_all_plain(const jobq_exchange *x)
 {
     for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].op != JOBQ_OP_DONE || uses_journal(&x->settle[i]))
+        if (x->settle[i].op != JOBQ_OP_DONE || jobq__sql_token_uses_journal(x->settle[i].token))
             return false;
     return true;
 }
@@ -68,7 +69,7 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
         seqs[i] = jobq__sql_token_seq(x->settle[i].token);
         nonces[i] = jobq__sql_token_nonce(x->settle[i].token);
         ops[i] = x->settle[i].op;
-        if (uses_journal(&x->settle[i]))
+        if (jobq__sql_token_uses_journal(x->settle[i].token))
             results[i] = x->settle[i].stored_result;
     }
     store->in_transaction = true; /* assumed until the reply arrives */

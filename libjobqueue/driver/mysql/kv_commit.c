@@ -230,9 +230,9 @@ static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_adm
     return rc < 0 ? rc : 0;
 }
 
-/* An open transaction of the application locks a blocked job if it has pushed the job's unique key.
- * Waiting for that lock would stop the whole queue. The commit therefore tries again for 31 ms,
- * which is enough for the driver's own transactions, and then leaves that group for later. */
+/* Waiting for a blocked job that another client has locked would stop the whole queue. The commit
+ * therefore tries again for 31 ms, which is enough for the driver's own transactions, and then
+ * leaves that group for later. */
 static int admit(mysql_store *store, const jobq_kv_commit *c)
 {
     admission_call call = {
@@ -313,10 +313,6 @@ static int push_jobs(mysql_store *store, commit_call *call)
     jobq_kv_commit *c = call->c;
     const int rc = jobq__mysql_push_batch(store, &call->pushes);
 
-    /* An application may have locked a unique key since the round checked it. A retry would wait
-     * for the same transaction, whereas the next round postpones that push. */
-    if (rc < 0 && c->claim && jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT))
-        store->should_retry = false;
     for (size_t i = 0; i < c->push_count && c->must_fit && rc == 0; i++)
         if (c->pushes[i].result == JOBQ_EFULL)
             c->result = JOBQ_EFULL;
@@ -360,10 +356,12 @@ static int commit(mysql_store *store, void *context)
 
     c->result = 0;
     rc = c->claim ? release_claim(store, c) : begin_without_claim(store, c);
+    store->no_wait = c->no_wait;
     if (rc == 0 && c->result == 0 && c->expected.key.p)
         rc = check_expected_key(store, c);
     if (rc == 0 && c->result == 0)
         rc = push_jobs(store, call);
+    store->no_wait = false;
     if (rc == 0 && c->result == 0)
         rc = apply_changes(store, c);
     if (c->result != 0)
@@ -379,7 +377,8 @@ int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c)
                          .count = c->push_count,
                          .fail_if_oversized = c->must_fit,
                          .check_keys_first = true}};
-    const int rc = jobq__mysql_run_operation(store, MYSQL_REPORT_UNKNOWN, commit, &call);
+    const int flags = MYSQL_REPORT_UNKNOWN | (c->no_wait ? MYSQL_FEW_RETRIES : 0);
+    const int rc = jobq__mysql_run_operation(store, flags, commit, &call);
 
     jobq__mysql_end_push(store, &call.pushes, rc);
     store->found_empty.at_us = 0; /* the next wait must poll, because the queue has changed */

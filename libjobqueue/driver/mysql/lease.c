@@ -20,7 +20,8 @@ static int write_worker(mysql_store *store, const char *sql, const jobq_renewal 
     return jobq__mysql_run(store, sql,
                            ARGS(bytes_arg(r->worker), int_arg(r->lease_ms), bytes_arg(running),
                                 bytes_arg(r->host), int_arg(r->pid), bytes_arg(r->queues),
-                                bytes_arg(r->handlers), int_arg(r->processes)));
+                                bytes_arg(r->handlers), int_arg(r->processes), bytes_arg(r->label),
+                                bytes_arg(r->status), bytes_arg(r->schedules)));
 }
 
 /* Runs in the transaction that reserves jobs for the worker. */

@@ -46,6 +46,7 @@ struct mysql_store {
     int64_t session;             /* CONNECTION_ID(); 0 = unknown */
     jobq__schema schema;         /* valid if has_read_schema */
     bool has_read_schema;        /* on this connection */
+    bool no_wait;                /* statements fail instead of waiting for a row lock */
     bool supports_compound;      /* compound statements (BEGIN ... END) */
     bool supports_bulk;          /* bulk execution (client/bulk.c) */
     bool has_snapshot_isolation; /* it caused an error; the next connection turns it off */
@@ -87,8 +88,8 @@ struct mysql_store {
         int64_t version;      /* the capacity version when the cache was loaded */
         int64_t validated_us; /* when a push last validated the cache */
     } capacity_cache;
-    int64_t last_repair_us;      /* when maintenance last looked for jobs without an owner */
-    int64_t last_cleanup_minute; /* the minute in which old metrics were last deleted */
+    int64_t last_repair_us; /* when maintenance last looked for jobs without an owner */
+    int64_t compact_at_ms;  /* monotonic; see jobq__mysql_add_activity */
 };
 
 /* Compares like the server sorts VARBINARY values. */
@@ -117,11 +118,12 @@ void jobq__mysql_disconnect(mysql_store *store);
 int jobq__mysql_lock_timeout_s(const mysql_store *store);
 
 enum {
-    MYSQL_AUTOCOMMIT = 0,        /* no flags */
-    MYSQL_ANY_SCHEMA = 1,        /* the tables may be absent or of another version */
-    MYSQL_TRANSACTION = 2,       /* wrap the work in a transaction */
-    MYSQL_REPORT_UNKNOWN = 4,    /* report a lost reply to a write as JOBQ_EUNKNOWN */
-    MYSQL_NEEDS_SERVER_START = 8 /* the work uses store->server_start_ms */
+    MYSQL_AUTOCOMMIT = 0,         /* no flags */
+    MYSQL_ANY_SCHEMA = 1,         /* the tables may be absent or of another version */
+    MYSQL_TRANSACTION = 2,        /* wrap the work in a transaction */
+    MYSQL_REPORT_UNKNOWN = 4,     /* report a lost reply to a write as JOBQ_EUNKNOWN */
+    MYSQL_NEEDS_SERVER_START = 8, /* the work uses store->server_start_ms */
+    MYSQL_FEW_RETRIES = 16 /* enough to outlast the driver's own locks, with store->no_wait */
 };
 /* Connects if necessary and calls `work`, retrying transient errors until the deadline. An open
  * transaction is committed on success and rolled back on failure. A positive result of `work`
@@ -149,7 +151,7 @@ int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-enum { MYSQL_TABLE_COUNT = 13 };
+enum { MYSQL_TABLE_COUNT = 12 };
 #define PROCEDURES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define PROCEDURES_ADVICE \
@@ -159,11 +161,10 @@ enum { MYSQL_TABLE_COUNT = 13 };
 int jobq__mysql_read_server_info(mysql_store *store);
 int jobq__mysql_check_schema(mysql_store *store); /* fails unless the schema is usable */
 const char *jobq__mysql_table_name(size_t index);
-int jobq__mysql_table_exists(mysql_store *store, const char *name); /* 1, 0 or an error */
-int jobq__mysql_has_procedures(mysql_store *store);                 /* 1, 0 or an error */
+int jobq__mysql_has_procedures(mysql_store *store);  /* 1, 0 or an error */
 int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's privileges allow */
 
-/* ---- push.c, unique.c, capacity.c, user_statement.c ------------------------------------------ */
+/* ---- push.c, unique.c, capacity.c ------------------------------------------------------------ */
 
 /* Fills in the parameters of the insert_* queries. */
 enum { MYSQL_JOB_ARG_COUNT = 13 };
@@ -178,9 +179,6 @@ int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item);
 /* Inserts failure-hook jobs, which run the application's `failed` callback for a dead job, in the
  * current transaction. */
 int jobq__mysql_push_failure_hooks(mysql_store *store, jobq_push *hooks, size_t count);
-/* Evaluates a guard (the application's query that must be true for a push to proceed) in the
- * current transaction. Returns 1, 0 or an error. */
-int jobq__mysql_evaluate_guard(mysql_store *store, const jobq_statement *guard);
 
 /* Replaces the job that owns the item's unique key. Returns 1 if the item has its result, or 0 if
  * the key is free. `has_capacity` says whether the queue can take another job. */
@@ -346,18 +344,14 @@ int jobq__mysql_control(void *handle, jobq_control *control);
 int jobq__mysql_cancel(void *handle, jobq_cancel_params *params);
 int jobq__mysql_clear(void *handle, jobq_clear_params *params);
 int jobq__mysql_capacity(void *handle, jobq_capacity_params *params);
-int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *records, size_t count);
-int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *params);
 int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count);
 int jobq__mysql_read_activity(void *handle, jobq_activity_range *range);
 int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range);
-int jobq__mysql_audit(void *handle, jobq_audit *params);
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report);
 int jobq__mysql_kv_read(void *handle, jobq_kv_read *r);
 int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c);
 int jobq__mysql_attachments(void *handle, jobq_attachments *a);
-int jobq__mysql_execute_fenced(void *handle, jobq_fenced_params *params);
-int jobq__mysql_is_key_locked(void *handle, jobq_slice queue, jobq_slice key);
+int jobq__mysql_deferred_queues(void *handle, jobq_batch *out);
 extern const jobq_tx_dialect jobq__mysql_tx_dialect;
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params);
 int jobq__mysql_now(void *handle, int64_t *now_ms_out);

@@ -10,7 +10,7 @@
 #include "util/clock.h"
 #include "util/rng.h"
 
-enum { MAX_RETRIES = 12, SHORT_TRANSACTION_IDLE_S = 3 };
+enum { MAX_RETRIES = 12, FEW_RETRIES = 4, SHORT_TRANSACTION_IDLE_S = 3 };
 
 int jobq__mysql_begin(mysql_store *store)
 {
@@ -97,7 +97,7 @@ static int run_attempt(mysql_store *store, int flags, int (*work)(mysql_store *,
 static void end_attempt(mysql_store *store)
 {
     jobq__mysql_roll_back(store);
-    store->in_doubt = false;
+    store->in_doubt = store->no_wait = false;
     jobq__batch_free(&store->scratch);
     if (store->broken)
         jobq__mysql_disconnect(store);
@@ -124,6 +124,7 @@ static bool back_off(const mysql_store *store, int retries)
 int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
                               void *context)
 {
+    const int max_retries = flags & MYSQL_FEW_RETRIES ? FEW_RETRIES : MAX_RETRIES;
     int64_t deadline_us = 0;
 
     store->timed_out = store->in_doubt = false;
@@ -138,7 +139,7 @@ int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_s
         store->deadline_us = deadline_us;
         rc = rc ? rc : run_attempt(store, flags, work, context);
         end_attempt(store);
-        if (rc == 0 || !store->should_retry || retries == MAX_RETRIES || !back_off(store, retries))
+        if (rc == 0 || !store->should_retry || retries == max_retries || !back_off(store, retries))
             return rc;
     }
 }

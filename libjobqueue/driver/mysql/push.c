@@ -2,8 +2,7 @@
  *
  * Stores jobs with multi-row INSERTs. Unique indexes detect conflicts; the queries that distinguish
  * a duplicate id from a duplicate unique key run only after an INSERT has failed. A job is stored
- * individually if it has a guard (the application's query that must be true for the push to
- * proceed), replaces another job, or goes to a nearly full queue.
+ * individually if it replaces another job or goes to a nearly full queue.
  *
  * The INSERT also validates the connection's cache of queue capacities. If the cache is stale the
  * INSERT fails, and the push is retried after reloading it. An INSERT of a single job skips this
@@ -55,7 +54,7 @@ static bool needs_single_push(const mysql_push_batch *batch, size_t index)
     const jobq_push *item = &batch->items[index];
     const mysql_quota *quota = find_quota(batch, item->queue);
 
-    return item->guard || is_replacing(item) || (batch->check_keys_first && item->unique.p) ||
+    return is_replacing(item) || (batch->check_keys_first && item->unique.p) ||
            (quota && !item->ignore_capacity && quota->remaining < (int64_t)(batch->count - index));
 }
 
@@ -81,7 +80,7 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
 {
     memcpy(args,
            ARGS(bytes_arg(item->id), bytes_arg(item->queue), bytes_arg(item->name),
-                int_arg(item->version), int_arg(JOBQ__TOP_PRIORITY - item->priority),
+                int_arg(item->version), int_arg(jobq__sql_rank(item->priority)),
                 bytes_arg(item->unique), bytes_arg(item->header), bytes_arg(item->body),
                 int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
                 int_arg(store->capacity_cache.version), bytes_arg(item->group),
@@ -175,8 +174,7 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
 
 /* ---- conflicts ------------------------------------------------------------------------------- */
 
-/* Leaves no transaction open that it has started, because a guard may still have to choose the
- * isolation level of the push. */
+/* Leaves no transaction open that it has started. */
 static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal)
 {
     const bool own_transaction = uses_journal && !store->in_transaction;
@@ -270,21 +268,14 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity
 }
 
 /* Stores one item. If there are several reasons to reject it, its result is the first of these: its
- * id exists, its guard is false, its unique key is in use, the queue is full. Unless an error is
- * returned, item->result is set. */
+ * id exists, its unique key is in use, the queue is full. Unless an error is returned, item->result
+ * is set. */
 static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, jobq_push *item)
 {
     const mysql_quota *quota = find_quota(batch, item->queue);
     const bool has_capacity = !quota || quota->remaining > 0 || item->ignore_capacity;
     int rc;
 
-    if (item->guard && item->result == JOBQ_EEXISTS)
-        return 0;
-    rc = item->guard ? jobq__mysql_evaluate_guard(store, item->guard) : 1;
-    if (rc <= 0) {
-        item->result = JOBQ_EGUARD;
-        return rc;
-    }
     if (is_replacing(item))
         return push_replacing(store, item, has_capacity);
     if (has_capacity && !batch->check_keys_first)
@@ -365,11 +356,9 @@ static int add_quota(mysql_store *store, mysql_push_batch *batch, jobq_slice que
                                   &batch->quotas[batch->quota_count++]);
 }
 
-/* Capacities and the ids of guarded items are read before the transaction, because a transaction
- * with a guard is serializable and locks everything that it reads. */
 int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
 {
-    bool has_guard = false, has_group = false;
+    bool has_group = false;
     int rc = 0;
 
     batch->quota_count = 0;
@@ -377,16 +366,10 @@ int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
         jobq_push *item = &batch->items[i];
 
         item->result = JOBQ_PUSH_STORED;
-        has_guard |= item->guard != NULL;
         has_group |= item->group.p != NULL;
-        if (item->guard && !item->fresh_id)
-            rc = jobq__mysql_check_duplicate_id(store, item);
-        rc = rc < 0 ? rc : add_quota(store, batch, item->queue);
+        rc = add_quota(store, batch, item->queue);
     }
-    /* The rows that a guard reads must not change until the job is stored. */
-    if (rc == 0 && has_guard)
-        rc = jobq__mysql_query(store, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE");
-    if (rc == 0 && (batch->count > 1 || batch->quota_count > 0 || has_guard || has_group))
+    if (rc == 0 && (batch->count > 1 || batch->quota_count > 0 || has_group))
         rc = jobq__mysql_begin(store);
     return rc ? rc : store_batch(store, batch);
 }

@@ -5,8 +5,8 @@
  * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
  * for the chosen jobs only.
  *
- * `seq` is a job's primary key, and `rank` is 9 minus its priority. A random nonce
- * identifies each reservation.
+ * `seq` is a job's primary key, and `rank` encodes its priority. A random nonce identifies each
+ * reservation.
  */
 #include "driver/mysql/exchange.h"
 #include "util/rng.h"
@@ -52,8 +52,8 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->queue = queue;
     job->was_rescued = was_rescued;
     job->state = JOBQ_RESERVED;
-    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - row->integer(row, JOB_RANK));
-    job->available_at_ms = jobq__sql_available_time(row->integer(row, JOB_AVAILABLE_AT));
+    job->priority = jobq__sql_priority(row->integer(row, JOB_RANK));
+    job->available_at_ms = row->integer(row, JOB_AVAILABLE_AT);
     job->version = (int32_t)row->integer(row, JOB_VERSION);
     job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
     job->admission = (uint8_t)row->integer(row, JOB_ADMISSION);
@@ -63,8 +63,7 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
      * delivery number that is never reset). */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);
     job->fence = saturating_increment(job->fence);
-    job->token = jobq__sql_token(seq, job->fence,
-                                 (r->nonce_base + seq) * (job->group.p || job->journaled ? -1 : 1));
+    job->token = jobq__sql_token(seq, r->nonce_base + seq, job->group.p || job->journaled);
     r->count++;
     r->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
     r->rescued_count += was_rescued;

@@ -55,7 +55,6 @@ static const struct {
     {"jobqueue_expiry", SQL_EXPIRIES_REBUILD},
     {"jobqueue_capacity", NULL},
     {"jobqueue_size_delta", NULL},
-    {"jobqueue_metric", NULL},
     {"jobqueue_activity", NULL},
     {"jobqueue_coordinator", NULL},
     {"jobqueue_kv", NULL},
@@ -105,7 +104,8 @@ const char *jobq__mysql_table_name(size_t index)
     return tables[index].name;
 }
 
-int jobq__mysql_table_exists(mysql_store *store, const char *name)
+/* Returns 1, 0 or an error. */
+static int table_exists(mysql_store *store, const char *name)
 {
     return jobq__mysql_select_row(store, SQL_TABLE_EXISTS, ARGS(bytes_arg(jobq__slice_text(name))),
                                   NULL);
@@ -153,12 +153,12 @@ static int create_routines(mysql_store *store)
  * view is only kept if the user has the SHOW VIEW privilege. */
 static int create_view(mysql_store *store)
 {
-    int rc = jobq__mysql_table_exists(store, "jobqueue_jobs");
+    int rc = table_exists(store, "jobqueue_jobs");
 
     if (rc != 0)
         return rc < 0 ? rc : 0;
     rc = execute_if_permitted(store, view_sql);
-    rc = rc ? rc : jobq__mysql_table_exists(store, "jobqueue_jobs");
+    rc = rc ? rc : table_exists(store, "jobqueue_jobs");
     if (rc <= 0)
         return rc;
     rc = jobq__mysql_query_ints(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
@@ -197,7 +197,7 @@ static int migrate_tables(mysql_store *store)
     int rc = 0;
 
     for (size_t i = 0; i < MYSQL_TABLE_COUNT; i++) {
-        exists[i] = jobq__mysql_table_exists(store, tables[i].name);
+        exists[i] = table_exists(store, tables[i].name);
         if (exists[i] < 0)
             return exists[i];
         if (!exists[i])

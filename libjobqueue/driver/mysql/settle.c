@@ -63,7 +63,7 @@ static int compare_seqs(const void *a, const void *b)
 static bool is_plain(const jobq_settlement *s)
 {
     return s->keep_ms <= 0 && !s->failure_hook &&
-           ((s->op == JOBQ_OP_DONE && !uses_journal(s)) ||
+           ((s->op == JOBQ_OP_DONE && !jobq__sql_token_uses_journal(s->token)) ||
             (s->op == JOBQ_OP_REQUEUE && !s->error.p && !s->history.p));
 }
 
@@ -108,6 +108,7 @@ static int complete_ranges(mysql_store *store, const settle_batch *batch)
 
 static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
 {
+    const char *sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST : SQL_REQUEUE_LIST;
     int rc;
 
     batch->count = 0;
@@ -127,9 +128,11 @@ static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
         batch->seqs[i] = batch->deliveries[i].seq;
         batch->nonces[i] = batch->deliveries[i].nonce;
     }
-    if (op == JOBQ_OP_DONE && has_few_ranges(batch))
+    if (store->no_wait && !store->supports_compound) /* MySQL; see exchange.c */
+        sql = op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST_NOWAIT : SQL_REQUEUE_LIST_NOWAIT;
+    else if (op == JOBQ_OP_DONE && has_few_ranges(batch))
         return complete_ranges(store, batch);
-    rc = jobq__mysql_run(store, op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST : SQL_REQUEUE_LIST,
+    rc = jobq__mysql_run(store, sql,
                          ARGS(int_arg(batch->worker), int_list_arg(batch->seqs, batch->count),
                               int_list_arg(batch->nonces, batch->count)));
     return rc == 0 && store->matched_rows != batch->count ? SETTLE_MISMATCH : rc;
@@ -218,15 +221,15 @@ static int execute_shared(mysql_store *store, const settle_batch *batch)
     const size_t count = batch->shared.count, data_count = has_data(s) ? count : 0;
     const mysql_call call = {
         .sql = shared_statement(s),
-        .args =
-            ARGS(int_list_arg(batch->seqs, count), bytes_arg(s->group),
-                 bytes_list_arg(batch->shared.results, data_count),
-                 bytes_list_arg(batch->shared.errors, data_count),
-                 bytes_list_arg(batch->shared.histories, data_count), int_arg(s->keep_ms),
-                 int_arg(s->keep_tombstone), int_arg(s->reason),
-                 int_list_arg(batch->shared.delays, data_count), int_arg(c->failures),
-                 int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls), int_arg(c->snoozes),
-                 int_arg(c->snoozed_since_ms), int_arg(c->suspensions), int_arg(s->awaits)),
+        .args = ARGS(int_list_arg(batch->seqs, count), bytes_arg(s->group),
+                     bytes_list_arg(batch->shared.results, data_count),
+                     bytes_list_arg(batch->shared.errors, data_count),
+                     bytes_list_arg(batch->shared.histories, data_count), int_arg(s->keep_ms),
+                     int_arg(s->keep_tombstone), int_arg(s->reason),
+                     int_list_arg(batch->shared.delays, data_count), int_arg(c->failures),
+                     int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls),
+                     int_arg(c->snoozes), int_arg(c->snoozed_since_ms), int_arg(c->snoozed_for_ms),
+                     int_arg(c->suspensions), int_arg(s->awaits)),
         .repeat = data_count ? jobq__mysql_padded_length(count) : 0};
     const int rc = jobq__mysql_run_call(store, &call);
 
@@ -247,7 +250,8 @@ static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
 {
     return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
            a->stalls == b->stalls && a->snoozes == b->snoozes &&
-           a->snoozed_since_ms == b->snoozed_since_ms && a->suspensions == b->suspensions;
+           a->snoozed_since_ms == b->snoozed_since_ms && a->snoozed_for_ms == b->snoozed_for_ms &&
+           a->suspensions == b->suspensions;
 }
 
 /* Compares the values that a statement has only once. */
@@ -337,13 +341,19 @@ static int release_key(mysql_store *store, settle_batch *batch, const jobq_settl
                        delivery *job, int64_t *next_due)
 {
     const jobq_slice key = job->key;
+    const bool no_wait = store->no_wait;
     int rc;
 
     if (!key.p || (s->op != JOBQ_OP_DONE && s->op != JOBQ_OP_DEAD && s->op != JOBQ_OP_FREE_KEY))
         return 0;
     job->key.p = NULL;
     rc = run_shared_statement(store, batch); /* the owner must be gone first */
-    return rc ? rc : jobq__mysql_pass_key(store, job->journal.queue, key, next_due);
+    /* Only the library's own short transactions lock a successor. Continuous replacing pushes
+     * never leave it unlocked, so the settlement must wait for its turn. */
+    store->no_wait = false;
+    rc = rc ? rc : jobq__mysql_pass_key(store, job->journal.queue, key, next_due);
+    store->no_wait = no_wait;
+    return rc;
 }
 
 static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *s,

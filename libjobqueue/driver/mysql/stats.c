@@ -48,3 +48,9 @@ int jobq__mysql_queues(void *handle, jobq_batch *out)
             return rc;
     }
 }
+
+int jobq__mysql_deferred_queues(void *handle, jobq_batch *out)
+{
+    return jobq__mysql_run_query_operation(handle, SQL_DEFERRED_QUEUES, NULL,
+                                           jobq__sql_read_queue_names, out);
+}

@@ -36,22 +36,24 @@ static int find_routines(mysql_store *store, void *unused)
     return rc;
 }
 
-/* Returns the statement to the caller, with the ~ in `template` replaced by the quoted database
+/* Returns the statement to the caller, with each ~ in `template` replaced by the quoted database
  * name. */
 static int build_statement(const mysql_store *store, jobq_tx_params *params, const char *template,
                            const jobq_param *values, size_t count)
 {
-    const char *placeholder = strchr(template, '~');
     jobq__buf sql = {0};
     int rc;
 
-    jobq__buf_addf(&sql, "%.*s`", (int)(placeholder - template), template);
-    for (const char *p = store->database; *p; p++) {
-        if (*p == '`')
-            jobq__buf_addc(&sql, '`');
-        jobq__buf_addc(&sql, *p);
+    for (const char *tilde; (tilde = strchr(template, '~')) != NULL; template = tilde + 1) {
+        jobq__buf_addf(&sql, "%.*s`", (int)(tilde - template), template);
+        for (const char *p = store->database; *p; p++) {
+            if (*p == '`')
+                jobq__buf_addc(&sql, '`');
+            jobq__buf_addc(&sql, *p);
+        }
+        jobq__buf_addc(&sql, '`');
     }
-    jobq__buf_addf(&sql, "`%s", placeholder + 1);
+    jobq__buf_adds(&sql, template);
     jobq__buf_addc(&sql, '\0');
     rc = sql.failed ? jobq__error_nomem() : jobq__tx_set_statement(params, sql.p, values, count);
     jobq__buf_free(&sql);
@@ -61,29 +63,25 @@ static int build_statement(const mysql_store *store, jobq_tx_params *params, con
 static int build_push(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
-    const char *sql =
-        store->use_push_function ? SQL_TX_PUSH_WITH_FUNCTION : SQL_TX_PUSH_WITH_PROCEDURE;
+    const bool has_function =
+        params->database ? params->database->has_push_function : store->use_push_function;
+    const char *sql = has_function ? SQL_TX_PUSH_WITH_FUNCTION : SQL_TX_PUSH_WITH_PROCEDURE;
     const jobq_param values[] = {
         jobq__sql_blob(item->id),
         jobq__sql_blob(item->queue),
         jobq__sql_blob(item->name),
         jobq__sql_integer(item->version),
-        jobq__sql_integer(JOBQ__TOP_PRIORITY - item->priority),
+        jobq__sql_integer(jobq__sql_rank(item->priority)),
         jobq__sql_integer(item->delay_ms > 0 ? item->delay_ms : 0),
         jobq__sql_integer(item->at_ms),
-        jobq__sql_blob(item->unique),
-        jobq__sql_integer(item->on_duplicate == JOBQ_DUPLICATE_REPLACE),
-        jobq__sql_integer(item->on_duplicate == JOBQ_DUPLICATE_ERROR),
-        jobq__sql_integer(item->max_wait_ms),
-        jobq__sql_integer(item->idempotent),
         jobq__sql_blob(item->group),
         jobq__sql_integer(item->journaled),
         jobq__sql_blob(item->header),
-        jobq__sql_blob(item->body),
+        jobq__sql_blob(item->deferred.p ? item->deferred : item->body),
+        jobq__sql_integer(item->deferred.p != NULL),
+        jobq__tx_database_id(params),
     };
 
-    if (item->guard)
-        return jobq__sql_tx_guard_error("mysql");
     return build_statement(store, params, sql, values, JOBQ_ARRAY_LENGTH(values));
 }
 
@@ -107,7 +105,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
-    const int rc = store->has_routines
+    const int rc = store->has_routines || params->database
                        ? 0
                        : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, find_routines, NULL);
 
@@ -118,9 +116,27 @@ int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
     return params->push ? build_push(store, params) : build_done(store, params);
 }
 
+static int read_database(mysql_store *store, void *database)
+{
+    int64_t row[3] = {0};
+    int rc = find_routines(store, NULL);
+
+    rc = rc ? rc : jobq__mysql_query_ints(store, SQL_TX_DATABASE_GET, row, 3);
+    if (rc == 0)
+        *(jobq_database *)database = (jobq_database){row[0], row[1], store->use_push_function};
+    return rc;
+}
+
+static int identify(void *store, jobq_database *database)
+{
+    return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, read_database, database);
+}
+
 const jobq_tx_dialect jobq__mysql_tx_dialect = {
     .default_port = 3306,
     .sends_hex = true,
+    .database_get = SQL_TX_DATABASE_GET,
+    .identify = identify,
     .capacity_get = SQL_TX_CAPACITY_GET,
     .size_get = SQL_TX_SIZE_GET,
     .key_get = SQL_TX_KEY_GET,
@@ -129,4 +145,5 @@ const jobq_tx_dialect jobq__mysql_tx_dialect = {
     .keys_add_row = SQL_TX_KEYS_ADD_ROW,
     .key_swap = SQL_TX_KEY_SWAP,
     .message_add = SQL_TX_MESSAGE_ADD,
+    .job_queue_get = SQL_TX_JOB_QUEUE_GET,
 };

@@ -104,7 +104,7 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
     const bool uses_journal = job->has_group || item->group.p;
     const mysql_arg *args =
         ARGS(int_arg(job->seq), bytes_arg(item->name), int_arg(item->version),
-             int_arg(JOBQ__TOP_PRIORITY - item->priority), bytes_arg(item->header),
+             int_arg(jobq__sql_rank(item->priority)), bytes_arg(item->header),
              bytes_arg(item->body), int_arg(item->at_ms),
              int_arg(item->delay_ms > 0 ? item->delay_ms : 0), int_arg(item->max_wait_ms),
              bytes_arg(item->group), int_arg(uses_journal), int_arg(job->has_attachments));
@@ -232,34 +232,4 @@ void jobq__mysql_repair_successors(mysql_store *store)
 {
     jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, pass_ownerless_keys, NULL);
     jobq__error_clear();
-}
-
-typedef struct {
-    const mysql_arg *queue_and_key;
-    bool is_locked;
-} key_check;
-
-/* A committed owner may be locked too, but a commit conflicts with it without waiting. */
-static int check_key(mysql_store *store, void *context)
-{
-    key_check *check = context;
-    jobq__sql_rows *row;
-    int rc = jobq__mysql_select_row(store, SQL_KEY_OWNER_GET, check->queue_and_key, &row);
-
-    if (rc == 0)
-        rc = jobq__mysql_select_row(store, SQL_KEY_OWNER_TRY_LOCK, check->queue_and_key, &row);
-    check->is_locked = rc < 0 && (jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT) ||
-                                  jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT));
-    if (rc < 0 && !check->is_locked)
-        return rc;
-    jobq__error_clear();
-    return 0;
-}
-
-int jobq__mysql_is_key_locked(void *handle, jobq_slice queue, jobq_slice key)
-{
-    key_check check = {.queue_and_key = ARGS(bytes_arg(queue), bytes_arg(key))};
-    const int rc = jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, check_key, &check);
-
-    return rc < 0 ? rc : check.is_locked;
 }

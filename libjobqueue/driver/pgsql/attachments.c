@@ -46,6 +46,7 @@ int jobq__pgsql_attachments(void *store, jobq_attachments *params)
     jobq__pgsql_add_bool(&args, params->only_new);
     jobq__pgsql_add_bytes(&args, params->awaited);
     jobq__pgsql_add_bool(&args, params->read);
+    jobq__pgsql_add_bool(&args, params->no_wait);
     rc = jobq__pgsql_call(store, SQL_ATTACHMENTS, &args,
                           params->write_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_result(rows.res, params));

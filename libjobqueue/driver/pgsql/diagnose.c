@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Read-only checks for `jobqueue doctor`: server version, durability, vacuum, sessions, schema and
- * privileges.
+ * Read-only checks for `jobqueue doctor`: server version, durability, vacuum, sessions, timeouts
+ * and the schema version.
  */
 #include <jobqueue/sys/array.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -160,80 +159,6 @@ static int check_server(pgsql_store *store, jobq_diagnose_params *report)
     return rc;
 }
 
-/* ---- the schema ------------------------------------------------------------------------------ */
-
-/* The columns of check_indexes. */
-enum { TABLE_NAME, INDEX_COLUMNS, TABLE_EXISTS, INDEX_EXISTS, HAS_PRIVILEGES, CREATE_STATEMENT };
-
-static int report_missing_index(const PGresult *res, int row, jobq_diagnose_params *report)
-{
-    const char *table = PQgetvalue(res, row, TABLE_NAME), *advice;
-    char buffer[400];
-
-    if (!jobq__pgsql_integer(res, row, TABLE_EXISTS))
-        return jobq__add_finding(
-            report, JOBQ_DIAGNOSE_PROBLEM, "schema",
-            "restore it from a backup, or drop the schema and run `jobqueue migrate`",
-            "the table %s is missing", table);
-    snprintf(buffer, sizeof(buffer), "execute: %s", PQgetvalue(res, row, CREATE_STATEMENT));
-    advice = jobq_batch_copy(report->out, buffer, strlen(buffer) + 1).p;
-    if (!advice)
-        return jobq__error_nomem();
-    return jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "schema", advice,
-                             "the table %s has no valid index on (%s)", table,
-                             PQgetvalue(res, row, INDEX_COLUMNS));
-}
-
-static int check_tables(pgsql_store *store, jobq_diagnose_params *report)
-{
-    bool complete = true, has_privileges = true;
-    PGresult *res = NULL;
-    int rc = jobq__pgsql_run(store, SQL_CHECK_INDEXES, NULL, PG_SAFE_TO_RETRY, &res);
-
-    for (int row = 0; rc == 0 && row < PQntuples(res); row++) {
-        has_privileges &= jobq__pgsql_integer(res, row, HAS_PRIVILEGES);
-        if (jobq__pgsql_integer(res, row, INDEX_EXISTS))
-            continue;
-        complete = false;
-        rc = report_missing_index(res, row, report);
-    }
-    PQclear(res);
-    if (rc == 0 && complete)
-        rc = jobq__add_finding(report, JOBQ_DIAGNOSE_OK, "schema", NULL,
-                               "all tables and indexes of %s exist", store->schema);
-    if (rc < 0 || has_privileges)
-        return rc;
-    return jobq__add_finding(
-        report, JOBQ_DIAGNOSE_PROBLEM, "privileges",
-        "see doc/operations/postgresql.md (Privileges), or connect as the schema's owner",
-        "this role cannot read and write all tables of %s", store->schema);
-}
-
-static int check_routines(pgsql_store *store, jobq_diagnose_params *report)
-{
-    enum { KIND, NAME };
-    PGresult *res = NULL;
-    int rc = jobq__pgsql_list_missing_routines(store, &res);
-
-    for (int row = 0; rc == 0 && row < PQntuples(res); row++)
-        rc = jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "schema",
-                               "run `jobqueue migrate` as the schema's owner to recreate it",
-                               "the %s %s is missing", PQgetvalue(res, row, KIND),
-                               PQgetvalue(res, row, NAME));
-    PQclear(res);
-    return rc;
-}
-
-static int check_schema(pgsql_store *store, jobq_diagnose_params *report)
-{
-    int rc = jobq__pgsql_diagnose_version(store, report);
-
-    if (rc <= 0)
-        return rc;
-    rc = check_tables(store, report);
-    return rc ? rc : check_routines(store, report);
-}
-
 int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *report)
 {
     pgsql_store *store = handle;
@@ -243,8 +168,8 @@ int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *report)
         return rc;
     rc = jobq__pgsql_command(store, SQL_BEGIN_DIAGNOSIS);
     rc = rc ? rc : check_server(store, report);
-    rc = rc ? rc : check_schema(store, report);
-    rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
+    rc = rc ? rc : jobq__pgsql_diagnose_version(store, report);
+    rc = rc < 0 ? rc : jobq__pgsql_command(store, SQL_COMMIT);
     store->broken |= rc < 0; /* disconnecting rolls back */
     return jobq__pgsql_leave(store, rc);
 }

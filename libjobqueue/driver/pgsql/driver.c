@@ -30,8 +30,6 @@ static int open_store(const jobq_driver_config *config, void **store_out)
         return jobq__error_nomem();
     store->config = config;
     snprintf(store->schema, sizeof(store->schema), "\"%s\"", schema);
-    /* Any other schema may also contain the application's objects. */
-    store->prefix = strncmp(schema, "jobqueue", strlen("jobqueue")) == 0 ? "" : "jobqueue_";
     /* Channel names, like all identifiers, are limited to 63 bytes. */
     snprintf(store->channel, sizeof(store->channel), "jobqueue_%s",
              length > max_suffix ? schema + length - max_suffix : schema);
@@ -70,7 +68,7 @@ const jobq_driver jobq__pgsql_driver = {
     .name = "postgresql",
     .schemes = "postgresql postgres",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
+                JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MAX_BATCH,
     .max_body = MAX_BODY,
     .options = "schema ca cert key verify listen connect_timeout",
@@ -89,21 +87,17 @@ const jobq_driver jobq__pgsql_driver = {
     .wait = jobq__pgsql_wait,
     .maintain = jobq__pgsql_maintain,
     .find = jobq__pgsql_find,
-    .audit = jobq__pgsql_audit,
     .diagnose = jobq__pgsql_diagnose,
     .capacity = jobq__pgsql_capacity,
-    .add_metrics = jobq__pgsql_add_metrics,
-    .read_metrics = jobq__pgsql_read_metrics,
     .add_activity = jobq__pgsql_add_activity,
     .read_activity = jobq__pgsql_read_activity,
     .trim_activity = jobq__pgsql_trim_activity,
     .kv_read = jobq__pgsql_kv_read,
     .kv_commit = jobq__pgsql_kv_commit,
     .attachments = jobq__pgsql_attachments,
-    .execute_fenced = jobq__pgsql_execute_fenced,
     .tx_statement = jobq__pgsql_tx_statement,
     .tx_dialect = &jobq__pgsql_tx_dialect,
-    .is_key_locked = jobq__pgsql_is_key_locked,
+    .deferred_queues = jobq__pgsql_deferred_queues,
     .list = jobq__pgsql_list,
     .counts = jobq__pgsql_counts,
     .queues = jobq__pgsql_queues,

@@ -72,6 +72,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_bool(&args, deregister);
     jobq__pgsql_add_wakeups(store, &args, exchange->queues, exchange->want > 0 ? queue_count : 0);
     jobq__pgsql_add_running(&args, exchange->running, exchange->running_count);
+    jobq__pgsql_add_bool(&args, exchange->skip_locked);
     rc = jobq__pgsql_run(store, SQL_EXCHANGE, &args,
                          exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
@@ -93,7 +94,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
 
 int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
 {
-    static const char unique_violation[] = "23505";
+    static const char unique_violation[] = "23505", lock_not_available[] = "55P03";
     const jobq__sql_batch_end before = jobq__sql_end_of_batch(exchange->out);
     int rc = jobq__pgsql_enter(store);
 
@@ -107,9 +108,13 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
         pgsql_params args = {0};
 
         jobq__pgsql_add_text_array(&args, exchange->queues, exchange->queue_count);
-        rc = jobq__pgsql_run_integers(store, SQL_REPAIR_ENTRIES, &args, PG_SAFE_TO_RETRY, NULL, 0);
+        rc = jobq__pgsql_run_integers(store, SQL_DELETE_STALE_ENTRIES, &args, PG_SAFE_TO_RETRY,
+                                      NULL, 0);
         rc = rc ? rc : try_exchange(store, exchange);
     }
+    exchange->found_lock = rc == JOBQ_EBUSY && exchange->skip_locked && !exchange->settled &&
+                           exchange->settle_count > 0 &&
+                           jobq__pgsql_last_error_is(lock_not_available);
     if (rc < 0)
         jobq__sql_truncate_batch(exchange->out, before);
     return jobq__pgsql_leave(store, rc);

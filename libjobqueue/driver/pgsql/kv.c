@@ -208,6 +208,7 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     jobq__pgsql_add_push_batch(args, commit->pushes, commit->push_count);
     jobq__pgsql_add_bytes(args, commit->expected.key);
     jobq__pgsql_add_bytes(args, commit->expected.value);
+    jobq__pgsql_add_bool(args, commit->no_wait);
 }
 
 static int read_commit_result(const PGresult *res, jobq_kv_commit *commit)

@@ -32,6 +32,9 @@ int jobq__pgsql_renew(void *store, jobq_renewal *renewal)
     jobq__pgsql_add_text(&args, renewal->queues);
     jobq__pgsql_add_text(&args, renewal->handlers);
     jobq__pgsql_add_int(&args, renewal->processes);
+    jobq__pgsql_add_text(&args, renewal->label);
+    jobq__pgsql_add_text(&args, renewal->status);
+    jobq__pgsql_add_text(&args, renewal->schedules);
     rc = jobq__pgsql_call_integers(store, SQL_RENEW, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;

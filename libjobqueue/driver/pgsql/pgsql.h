@@ -8,7 +8,7 @@
  * query must therefore qualify every function and operator, or set the path first.
  *
  * An exchange is one call that settles jobs (records their outcomes) and reserves new ones. `seq`
- * is a job's primary key, and its rank is 9 minus its priority. A listener is a connection that has
+ * is a job's primary key, and its rank encodes its priority. A listener is a connection that has
  * registered to be notified of new jobs. The control version counts pauses, restarts and cancel
  * requests.
  */
@@ -21,25 +21,11 @@
 #include "util/error.h"
 
 enum {
-    PG_RANKS = JOBQ__TOP_PRIORITY + 1,
-    PG_MARKS = 2 * PG_RANKS, /* per rank, one for admitted jobs and then one for the others */
-    PG_QUEUE_MAX = 129,      /* bytes in a queue name, including the prefix of an internal queue */
+    PG_QUEUE_MAX = 129, /* bytes in a queue name, including the prefix of an internal queue */
     PG_SCHEMA_MAX = 63,
     PG_CACHED_QUEUES = 64,
     PG_MAX_STATEMENTS = 64, /* more than the number of queries */
     PG_MAX_WAKEUPS = 32
-};
-
-/* The phases of an audit: one per table. */
-enum {
-    PG_AUDIT_JOBS,
-    PG_AUDIT_READY,
-    PG_AUDIT_RESCUED,
-    PG_AUDIT_DELAYED,
-    PG_AUDIT_RESERVED,
-    PG_AUDIT_BLOCKED,
-    PG_AUDIT_ATTACHMENTS,
-    PG_AUDIT_PHASES
 };
 
 /* The bits of an item in the parameter `flags` of a batch push. */
@@ -73,14 +59,11 @@ enum {
     PG_INT2 = 21,
     PG_INT4 = 23,
     PG_TEXT = 25,
-    PG_FLOAT4 = 700,
-    PG_FLOAT8 = 701,
     PG_BYTEA_ARRAY = 1001,
     PG_INT2_ARRAY = 1005,
     PG_INT4_ARRAY = 1007,
     PG_TEXT_ARRAY = 1009,
     PG_INT8_ARRAY = 1016,
-    PG_NUMERIC = 1700
 };
 
 typedef struct {
@@ -102,10 +85,10 @@ typedef struct {
     char name[PG_QUEUE_MAX];
     bool valid;
     bool may_have_jobs;        /* the last fetch reserved jobs here, or did not get this far */
-    int64_t epoch;             /* the queue's row in scan_epoch when the marks were set */
+    int64_t epoch;             /* the queue's scan epoch when the marks were set */
     int64_t full_scan_us;      /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
-    int64_t available_at[PG_MARKS], seq[PG_MARKS];
+    int64_t available_at[JOBQ__RANKS], seq[JOBQ__RANKS];
 } pgsql_marks;
 
 typedef struct {
@@ -117,7 +100,6 @@ typedef struct {
 typedef struct pgsql_store {
     const jobq_driver_config *config;
     char schema[PG_SCHEMA_MAX + 3]; /* in quotes */
-    const char *prefix;             /* prepended to every object name */
     char channel[64];               /* for LISTEN and NOTIFY */
     int64_t connect_timeout_ms, read_timeout_ms;
 
@@ -134,10 +116,9 @@ typedef struct pgsql_store {
 
     /* The current call. */
     int64_t deadline_us;
-    bool broken;         /* drop the connection when the call ends */
-    bool sent;           /* the current request was completely written */
-    bool unreplicated;   /* the wait for synchronous standbys was cancelled */
-    bool in_transaction; /* an explicit transaction is open */
+    bool broken;       /* drop the connection when the call ends */
+    bool sent;         /* the current request was completely written */
+    bool unreplicated; /* the wait for synchronous standbys was cancelled */
 
     /* scan_start.c. The due mark is the time up to which all due and expired jobs have been
      * handled. */
@@ -183,7 +164,7 @@ extern const char *const jobq__pgsql_client_options[];
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
-enum { PG_MAX_PARAMS = 30 };
+enum { PG_MAX_PARAMS = 31 }; /* those of kv_commit() */
 typedef struct {
     jobq__buf bytes;
     int count;
@@ -257,23 +238,6 @@ int jobq__pgsql_command(pgsql_store *store, const char *sql);
  * last error. */
 int jobq__pgsql_wait_socket(const PGconn *conn, short events, int64_t deadline_us);
 
-/* Begins a transaction for application SQL, with the role's default search path. Statements within
- * it are not retried individually. */
-int jobq__pgsql_begin(pgsql_store *store);
-int jobq__pgsql_finish(pgsql_store *store, int rc); /* commits if rc is 0, else rolls back */
-
-enum { PG_MAX_USER_PARAMS = 100 };
-typedef struct {
-    int count;
-    Oid types[PG_MAX_USER_PARAMS];
-    const char *values[PG_MAX_USER_PARAMS];
-    int lengths[PG_MAX_USER_PARAMS], formats[PG_MAX_USER_PARAMS];
-} pgsql_user_params;
-/* Executes an application's statement and returns its result in text format. Only connection
- * failures are returned as errors; the caller must check the result's status. */
-int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *args,
-                             PGresult **res_out);
-
 /* ---- client/error.c -------------------------------------------------------------------------- */
 
 /* These set the last error, and mark the connection if it is no longer usable. `in_doubt` means
@@ -283,10 +247,6 @@ int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt);
 int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt);
 /* Sets the last error from libpq's message about a failed connection attempt. */
 int jobq__pgsql_dial_error(const char *message, bool needs_password);
-/* Reports an error in application SQL as JOBQ_EINVAL, unless the server itself has a problem.
- * `kind` names the statement in the message. */
-int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *kind,
-                               bool in_doubt);
 /* These compare the SQLSTATE. */
 bool jobq__pgsql_state_is(const PGresult *res, const char *state);
 bool jobq__pgsql_last_error_is(const char *state);
@@ -302,8 +262,6 @@ int jobq__pgsql_diagnose_version(pgsql_store *store, jobq_diagnose_params *repor
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
 /* Creates or upgrades the schema, and restores missing functions and the view. */
 int jobq__pgsql_migrate(pgsql_store *store);
-/* Returns the kind and name of each missing function or view. Needs a safe search path. */
-int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out);
 
 /* ---- wait.c, wakeup.c ------------------------------------------------------------------------ */
 
@@ -351,8 +309,6 @@ void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t cost
 int64_t jobq__pgsql_encode_due(const jobq_push *item);
 /* push.c. Returns -1 if the push does not replace, and otherwise its max_wait_ms (0 = no limit). */
 int64_t jobq__pgsql_max_wait(const jobq_push *item);
-/* push.c. Pushes one job with the checks for a duplicate id and a key conflict. */
-int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item);
 /* push.c. Adds the parameters of the stored function push_items(). `count` may be 0. */
 void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count);
 /* push.c. Sets the result of each item from the rows of push_items(). */
@@ -366,8 +322,6 @@ bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
 void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *commit);
 /* journal.c. Reads three integers: flags (-1 = not reported), due_at_ms and claimed_until_ms. */
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
-/* user_statement.c */
-int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t count);
 /* settle.c. Adds the exchange's parameters from done_seqs to hook_strings. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
 /* settle.c. Adds the parameters hook_numbers and hook_strings for the job that runs a dead job's
@@ -404,18 +358,14 @@ int jobq__pgsql_control(void *store, jobq_control *control);
 int jobq__pgsql_cancel(void *store, jobq_cancel_params *params);
 int jobq__pgsql_clear(void *store, jobq_clear_params *params);
 int jobq__pgsql_capacity(void *store, jobq_capacity_params *params);
-int jobq__pgsql_add_metrics(void *store, const jobq_metrics_record *records, size_t count);
-int jobq__pgsql_read_metrics(void *store, jobq_read_metrics_params *params);
 int jobq__pgsql_add_activity(void *store, const jobq_activity *entries, size_t count);
 int jobq__pgsql_read_activity(void *store, jobq_activity_range *range);
 int jobq__pgsql_trim_activity(void *store, const jobq_activity_range *range);
-int jobq__pgsql_audit(void *store, jobq_audit *params);
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__pgsql_kv_read(void *store, jobq_kv_read *read);
 int jobq__pgsql_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__pgsql_attachments(void *store, jobq_attachments *params);
-int jobq__pgsql_execute_fenced(void *store, jobq_fenced_params *params);
-int jobq__pgsql_is_key_locked(void *store, jobq_slice queue, jobq_slice key);
+int jobq__pgsql_deferred_queues(void *store, jobq_batch *out);
 extern const jobq_tx_dialect jobq__pgsql_tx_dialect;
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes jobs with one statement per call. A batch is sent as one array per field, and the result
- * lists only the items that were not simply inserted. Pushes with a guard (an SQL condition from
- * the application) are in user_statement.c.
+ * lists only the items that were not simply inserted.
  */
 #include <stddef.h>
 #include <stdio.h>
@@ -43,11 +42,12 @@ static void add_leading_params(pgsql_params *args, const jobq_push *item)
     jobq__pgsql_add_text(args, item->queue);
     jobq__pgsql_add_text(args, item->name);
     jobq__pgsql_add_int(args, item->version);
-    jobq__pgsql_add_int(args, JOBQ__TOP_PRIORITY - item->priority);
+    jobq__pgsql_add_int(args, jobq__sql_rank(item->priority));
     jobq__pgsql_add_int(args, jobq__pgsql_encode_due(item));
 }
 
-int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item)
+/* Pushes one job with the checks for a duplicate id and a key conflict. */
+static int push_checked(pgsql_store *store, jobq_push *item)
 {
     const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
     pgsql_params args = {0};
@@ -77,7 +77,7 @@ static int push_single(pgsql_store *store, jobq_push *item)
     int rc;
 
     if (!item->fresh_id || item->unique.p || item->group.p || item->journaled || store->pooled)
-        return jobq__pgsql_push_checked(store, item);
+        return push_checked(store, item);
     add_leading_params(&args, item);
     jobq__pgsql_add_bytes(&args, item->header);
     jobq__pgsql_add_bytes(&args, item->body);
@@ -87,7 +87,7 @@ static int push_single(pgsql_store *store, jobq_push *item)
     if (rc != JOBQ_EINVAL)
         return rc;
     jobq__error_clear(); /* the id may exist after all, which the general path reports */
-    return jobq__pgsql_push_checked(store, item);
+    return push_checked(store, item);
 }
 
 /* ---- a batch --------------------------------------------------------------------------------- */
@@ -120,8 +120,7 @@ static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *ite
     add_field(args, type, items, differs || count == 0 ? count : 1, offset);
 }
 
-/* A rank is 9 minus the priority. Each array has a single element if all items have the same
- * value. */
+/* A rank encodes the priority. Each array has a single element if all items have the same value. */
 static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, size_t count)
 {
     size_t version_count = count > 0, rank_count = count > 0;
@@ -135,7 +134,7 @@ static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, s
         jobq__pgsql_append_int(args, items[i].version);
     jobq__pgsql_add_array(args, PG_INT2, rank_count);
     for (size_t i = 0; i < rank_count; i++)
-        jobq__pgsql_append_int(args, JOBQ__TOP_PRIORITY - items[i].priority);
+        jobq__pgsql_append_int(args, jobq__sql_rank(items[i].priority));
 }
 
 /* Adds an array of delays and an array of due times. Each is empty if no item has such a value. */
@@ -235,29 +234,11 @@ static int push_batch(pgsql_store *store, jobq_push *items, size_t count)
 
 int jobq__pgsql_push(void *store, jobq_push *items, size_t count)
 {
-    bool guarded = false;
     int rc = jobq__pgsql_enter(store);
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < count; i++)
-        guarded |= items[i].guard != NULL;
-    if (guarded)
-        rc = jobq__pgsql_push_guarded(store, items, count);
-    else if (count > 0)
+    if (count > 0)
         rc = count == 1 ? push_single(store, items) : push_batch(store, items, count);
     return jobq__pgsql_leave(store, rc);
-}
-
-int jobq__pgsql_is_key_locked(void *store, jobq_slice queue, jobq_slice key)
-{
-    pgsql_params args = {0};
-    int64_t is_locked = 0;
-    int rc;
-
-    jobq__pgsql_add_text(&args, queue);
-    jobq__pgsql_add_bytes(&args, key);
-    rc =
-        jobq__pgsql_call_integers(store, SQL_IS_KEY_LOCKED, &args, PG_SAFE_TO_RETRY, &is_locked, 1);
-    return rc < 0 ? rc : is_locked != 0;
 }

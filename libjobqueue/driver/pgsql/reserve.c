@@ -2,8 +2,8 @@
  *
  * Reads the jobs that an exchange (the call that acknowledges finished jobs and reserves new ones)
  * has reserved, and advances the low-water marks of their queues. A low-water mark is the index
- * position at which a scan starts, so that it skips deleted rows (scan_start.c). Each rank (9 minus
- * the priority) has its own mark. The query that reserves the jobs is in sql/functions/reserve.sql.
+ * position at which a scan starts, so that it skips deleted rows (scan_start.c). Each rank has its
+ * own mark. The query that reserves the jobs is in sql/functions/reserve.sql.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -35,11 +35,8 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     const int row = rows->row;
 
     job->state = JOBQ_RESERVED;
-    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - jobq__pgsql_integer(res, row, COLUMN_RANK));
-    if (job->priority > JOBQ__TOP_PRIORITY) /* a corrupt row; the rank is used as an array index */
-        job->priority = 0;
-    job->available_at_ms =
-        jobq__sql_available_time(jobq__pgsql_integer(res, row, COLUMN_AVAILABLE_AT));
+    job->priority = jobq__sql_priority(jobq__pgsql_integer(res, row, COLUMN_RANK));
+    job->available_at_ms = jobq__pgsql_integer(res, row, COLUMN_AVAILABLE_AT);
     job->version = (int32_t)jobq__pgsql_integer(res, row, COLUMN_VERSION);
     jobq__sql_read_counters(&rows->base, COLUMN_COUNTERS, job);
     if (job->deadline_base_ms == 0)
@@ -48,7 +45,8 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->cancel = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_CANCEL);
     job->admission = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_ADMISSION);
     job->journaled = jobq__pgsql_integer(res, row, COLUMN_JOURNALED);
-    job->token = jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), job->fence, nonce);
+    job->token =
+        jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), nonce, /* uses_journal */ false);
     return jobq__pgsql_copy(res, row, COLUMN_ID, out, &job->id) &&
            jobq__pgsql_copy(res, row, COLUMN_NAME, out, &job->name) &&
            jobq__pgsql_copy(res, row, COLUMN_UNIQUE_KEY, out, &job->unique) &&
@@ -66,6 +64,7 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
     for (; rows->row < PQntuples(rows->res) &&
            jobq__pgsql_integer(rows->res, rows->row, COLUMN_QUEUE_INDEX) == (int64_t)index + 1;
          rows->row++) {
+        const int64_t rank = jobq__pgsql_integer(rows->res, rows->row, COLUMN_RANK);
         jobq_record *job = jobq_batch_add(exchange->out);
 
         if (!queue.p)
@@ -74,7 +73,7 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
         if (!job || !queue.p || !read_job(rows, nonce, exchange->out, job))
             return jobq__error_nomem();
         job->queue = queue;
-        *last_mark = 2 * (JOBQ__TOP_PRIORITY - job->priority) + !job->admission;
+        *last_mark = rank >= 0 && rank < JOBQ__RANKS ? (int)rank : JOBQ__RANKS - 1; /* or corrupt */
         if (marks && !job->was_rescued)
             jobq__pgsql_advance_mark(marks, *last_mark, job->available_at_ms,
                                      jobq__sql_token_seq(job->token), exchange->now_ms);

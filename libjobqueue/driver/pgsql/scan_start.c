@@ -3,9 +3,8 @@
  * Low-water marks: the positions at which scans of the `ready` and `delayed` indexes start. A
  * deleted entry stays in the index until vacuum removes it, and vacuum cannot do so while an older
  * transaction is still open. To avoid scanning these dead entries, a reservation starts after the
- * last job that it took, per queue and rank (9 minus the priority). Admitted jobs sort before the
- * others of their rank, so they have a mark of their own. A mark is a pair of a time and seq (the
- * primary key); -1 is the beginning.
+ * last job that it took, per queue and rank (driver/sql/sql.h). A mark is a pair of a time and seq
+ * (the primary key); -1 is the beginning.
  *
  * A transaction that inserts an entry below the marks (a job that returns to its old position, or a
  * delayed job that becomes ready late) increments a counter, the queue's scan epoch, which
@@ -47,7 +46,7 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
     memset(marks, 0, sizeof(*marks));
     memcpy(marks->name, queue.p, queue.n);
     marks->name_length = queue.n;
-    for (int i = 0; i < PG_MARKS; i++)
+    for (int i = 0; i < JOBQ__RANKS; i++)
         marks->available_at[i] = marks->seq[i] = -1;
     return marks;
 }
@@ -73,9 +72,9 @@ static int scan_mode(const pgsql_marks *marks, int64_t now_us)
 static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count,
                           bool send_seqs)
 {
-    jobq__pgsql_add_array(args, PG_INT8, count * PG_MARKS);
+    jobq__pgsql_add_array(args, PG_INT8, count * JOBQ__RANKS);
     for (size_t i = 0; i < count; i++)
-        for (int index = 0; index < PG_MARKS; index++)
+        for (int index = 0; index < JOBQ__RANKS; index++)
             jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[index]
                                                    : queue_marks[i].available_at[index]);
 }
@@ -125,7 +124,7 @@ void jobq__pgsql_advance_mark(pgsql_marks *marks, int index, int64_t available_a
 
 void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int index)
 {
-    for (int i = index + 1; i < PG_MARKS; i++)
+    for (int i = index + 1; i < JOBQ__RANKS; i++)
         marks->available_at[i] = marks->seq[i] = -1;
 }
 

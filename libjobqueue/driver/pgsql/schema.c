@@ -25,11 +25,9 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/notify.sql.inc"
 #include "driver/pgsql/sql/functions/journal.sql.inc"
 #include "driver/pgsql/sql/functions/capacity.sql.inc"
-#include "driver/pgsql/sql/functions/metrics.sql.inc"
 #include "driver/pgsql/sql/functions/activity.sql.inc"
 #include "driver/pgsql/sql/functions/unique.sql.inc"
 #include "driver/pgsql/sql/functions/push.sql.inc"
-#include "driver/pgsql/sql/functions/header.sql.inc"
 #include "driver/pgsql/sql/functions/push_api.sql.inc"
 #include "driver/pgsql/sql/functions/settle.sql.inc"
 #include "driver/pgsql/sql/functions/reserve.sql.inc"
@@ -43,7 +41,6 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/list.sql.inc"
 #include "driver/pgsql/sql/functions/attachments.sql.inc"
 #include "driver/pgsql/sql/functions/stats.sql.inc"
-#include "driver/pgsql/sql/functions/audit.sql.inc"
 #include "driver/pgsql/sql/views.sql.inc"
 #include "driver/pgsql/sql/privileges.sql.inc"
     ;
@@ -99,7 +96,8 @@ static void add_function_names(pgsql_params *args)
         jobq__pgsql_append_slice(args, jobq__slice(name, strcspn(name, "(")));
 }
 
-int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out)
+/* Returns the kind and name of each missing function or view. Needs a safe search path. */
+static int list_missing_routines(pgsql_store *store, PGresult **res_out)
 {
     pgsql_params args = {0};
 
@@ -131,7 +129,7 @@ static int migrate_locked(pgsql_store *store)
     if (age < 0 || age == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
         return age < 0 ? age : 0;
     rc = state.schema_exists ? 0 : jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
-    rc = rc ? rc : jobq__pgsql_list_missing_routines(store, &missing);
+    rc = rc ? rc : list_missing_routines(store, &missing);
     if (rc == 0 && (age == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
         rc = upgrade(store, state.versions.version);
     PQclear(missing);

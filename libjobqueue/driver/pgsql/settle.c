@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 
 /* The array elements per settlement in settle_many(), and per job in push_failure_hook(). */
-enum { SETTLEMENT_NUMBERS = 16, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
+enum { SETTLEMENT_NUMBERS = 17, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
@@ -28,7 +28,7 @@ static void append_hook_numbers(pgsql_params *args, int64_t position, const jobq
 {
     jobq__pgsql_append_int(args, position);
     jobq__pgsql_append_int(args, hook->version);
-    jobq__pgsql_append_int(args, JOBQ__TOP_PRIORITY - hook->priority);
+    jobq__pgsql_append_int(args, jobq__sql_rank(hook->priority));
     jobq__pgsql_append_int(args, jobq__pgsql_encode_due(hook));
 }
 
@@ -126,7 +126,8 @@ static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
 {
     return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
            a->stalls == b->stalls && a->snoozes == b->snoozes &&
-           a->snoozed_since_ms == b->snoozed_since_ms && a->suspensions == b->suspensions;
+           a->snoozed_since_ms == b->snoozed_since_ms && a->snoozed_for_ms == b->snoozed_for_ms &&
+           a->suspensions == b->suspensions;
 }
 
 /* A settlement with a failure-hook job is a series of its own, because that job is pushed only if
@@ -178,6 +179,7 @@ static void append_numbers(pgsql_params *args, const jobq_settlement *settlement
                                                  settlement->keep_tombstone,
                                                  counters->suspensions,
                                                  settlement->awaits,
+                                                 counters->snoozed_for_ms,
                                                  is_last};
 
     for (size_t i = 0; i < SETTLEMENT_NUMBERS; i++)

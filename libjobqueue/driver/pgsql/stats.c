@@ -16,12 +16,22 @@ int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_counts(&rows.base, counts_out));
 }
 
-int jobq__pgsql_queues(void *store, jobq_batch *out)
+static int list_queues(pgsql_store *store, const char *sql, jobq_batch *out)
 {
     pgsql_rows rows;
-    const int rc = jobq__pgsql_call(store, SQL_LIST_QUEUES, NULL, PG_SAFE_TO_RETRY, &rows);
+    const int rc = jobq__pgsql_call(store, sql, NULL, PG_SAFE_TO_RETRY, &rows);
 
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_queue_names(&rows.base, out));
+}
+
+int jobq__pgsql_queues(void *store, jobq_batch *out)
+{
+    return list_queues(store, SQL_LIST_QUEUES, out);
+}
+
+int jobq__pgsql_deferred_queues(void *store, jobq_batch *out)
+{
+    return list_queues(store, SQL_DEFERRED_QUEUES, out);
 }
 
 int jobq__pgsql_now(void *store, int64_t *now_ms_out)

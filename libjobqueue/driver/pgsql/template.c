@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Replaces the markers in the driver's SQL files. `@.name` becomes the qualified name of one of the
- * store's objects: "jobqueue".name, or "app".jobqueue_name in a schema that is shared with the
- * application. {SCHEMA} and {PREFIX} become the two parts of that qualifier, and {CHANNEL} becomes
- * the store's notification channel. Constants are replaced earlier, by embed-sql.sh.
+ * store's objects: "schema".jobqueue_name. {SCHEMA} becomes the quoted name of the schema, and
+ * {CHANNEL} the store's notification channel. Constants are replaced earlier, by embed-sql.sh.
  */
 #include <jobqueue/sys/array.h>
 #include <string.h>
@@ -23,12 +22,11 @@ static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *o
         const char *name, *value;
     } strings[] = {
         {"{SCHEMA}", store->schema},
-        {"{PREFIX}", store->prefix},
         {"{CHANNEL}", store->channel},
     };
 
     if (starts_with(sql, "@.")) {
-        jobq__buf_addf(out, "%s.%s", store->schema, store->prefix);
+        jobq__buf_addf(out, "%s.jobqueue_", store->schema);
         return strlen("@.");
     }
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {

@@ -25,31 +25,39 @@ static int build_statement(pgsql_store *store, jobq_tx_params *params, const cha
 static int build_push(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
-    const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
     bool out_of_memory = false;
     const jobq_param values[] = {
-        /* The id if a unique key conflict is to be reported as "duplicate", and otherwise NULL. */
-        jobq__tx_conflict_id(item),
         jobq__sql_string(item->id),
         jobq__sql_string(item->queue),
         jobq__sql_string(item->name),
         jobq__sql_integer(item->version),
         jobq__sql_integer(item->priority),
         jobq__sql_integer(jobq__pgsql_encode_due(item)),
-        jobq__tx_hex(params->out, item->unique, &out_of_memory),
         jobq__tx_hex(params->out, item->header, &out_of_memory),
         jobq__tx_hex(params->out, item->body, &out_of_memory),
-        max_wait_ms >= 0 ? jobq__sql_integer(max_wait_ms) : (jobq_param){.type = JOBQ_PARAM_NULL},
-        jobq__sql_integer(item->idempotent),
         jobq__tx_hex(params->out, item->group, &out_of_memory),
         jobq__sql_integer(item->journaled),
+        jobq__tx_database_id(params),
     };
 
-    if (item->guard)
-        return jobq__sql_tx_guard_error("postgresql");
     if (out_of_memory)
         return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_PUSH, values, JOBQ_ARRAY_LENGTH(values));
+}
+
+static int build_deferred_push(pgsql_store *store, jobq_tx_params *params)
+{
+    bool out_of_memory = false;
+    const jobq_param values[] = {
+        jobq__sql_string(params->push->queue),
+        jobq__sql_string(params->push->id),
+        jobq__tx_hex(params->out, params->push->deferred, &out_of_memory),
+        jobq__tx_database_id(params),
+    };
+
+    if (out_of_memory)
+        return jobq__error_nomem();
+    return build_statement(store, params, SQL_TX_PUSH_DEFERRED, values, JOBQ_ARRAY_LENGTH(values));
 }
 
 /* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
@@ -78,12 +86,28 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 {
     if (params->sql)
         return build_statement(store, params, params->sql, NULL, 0);
-    return params->push ? build_push(store, params) : build_done(store, params);
+    if (!params->push)
+        return build_done(store, params);
+    return params->push->deferred.p ? build_deferred_push(store, params)
+                                    : build_push(store, params);
+}
+
+static int identify(void *store, jobq_database *database)
+{
+    int64_t row[2];
+    const int rc =
+        jobq__pgsql_call_integers(store, SQL_TX_DATABASE_GET, NULL, PG_SAFE_TO_RETRY, row, 2);
+
+    if (rc == 0)
+        *database = (jobq_database){.id = row[0], .version = row[1]};
+    return rc;
 }
 
 const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     .default_port = 5432,
     .sends_hex = true,
+    .database_get = SQL_TX_DATABASE_GET,
+    .identify = identify,
     .capacity_get = SQL_TX_CAPACITY_GET,
     .size_get = SQL_TX_SIZE_GET,
     .key_get = SQL_TX_KEY_GET,
@@ -92,4 +116,5 @@ const jobq_tx_dialect jobq__pgsql_tx_dialect = {
     .keys_add_row = SQL_TX_KEYS_ADD_ROW,
     .key_swap = SQL_TX_KEY_SWAP,
     .message_add = SQL_TX_MESSAGE_ADD,
+    .job_queue_get = SQL_TX_JOB_QUEUE_GET,
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks for `jobqueue doctor`: the configuration of each primary server (master), the account's
- * privileges and the sentinels.
+ * Checks for `jobqueue doctor`: the configuration of each primary server (master), the sentinels,
+ * and damaged keys.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -223,7 +223,7 @@ static int check_masters(server_check *server)
     return rc;
 }
 
-/* ---- schema, privileges and sentinels -------------------------------------------------------- */
+/* ---- schema, sentinels and keys -------------------------------------------------------------- */
 
 static int check_schema(server_check *server)
 {
@@ -237,36 +237,6 @@ static int check_schema(server_check *server)
     return rc <= 0 ? rc
                    : jobq__add_finding(server->params, OK, "schema", NULL,
                                        "schema version %" PRId64, schema.version);
-}
-
-static int check_privileges(server_check *server)
-{
-    rds_store *store = server->store;
-    rds_reply *reply;
-    int rc;
-
-    jobq__redis_begin_script(store, RDS_SCRIPT_CHECK_PRIVILEGES, NULL, 0, /* argc */ 0);
-    rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
-    if (rc < 0)
-        return rc;
-    if (reply->type == RDS_ERROR) {
-        jobq__redis_reply_error(store, reply);
-        return jobq__add_finding(server->params, PROBLEM, "privileges",
-                                 "grant the account " RDS_PRIVILEGES, "%s",
-                                 jobq_error_message(jobq_error_last()));
-    }
-    if (reply->count == 0)
-        return jobq__add_finding(server->params, OK, "privileges", NULL,
-                                 "the account has all required privileges");
-    jobq__buf_reset(&store->scratch);
-    for (size_t i = 0; i < reply->count; i++)
-        jobq__buf_addf(&store->scratch, "%s%s", i ? ", " : "",
-                       reply->item[i]->p ? reply->item[i]->p : "");
-    if (store->scratch.failed)
-        return jobq__error_nomem();
-    return jobq__add_finding(
-        server->params, PROBLEM, "privileges", "grant the account " RDS_PRIVILEGES,
-        "the account is not allowed to run %s", jobq__buf_text(&store->scratch));
 }
 
 static int check_sentinels(server_check *server)
@@ -296,14 +266,13 @@ static int report_damaged(const rds_visit *visit, const rds_reply *reply)
 
     for (size_t i = 0; i < reply->count && rc == 0; i++)
         rc = jobq__add_finding(
-            visit->context, PROBLEM, "keys",
-            "find the program that wrote it, run `jobqueue doctor --audit`, and delete the key",
+            visit->context, PROBLEM, "keys", "find the program that wrote it, and delete the key",
             "a key was overwritten with a value of the wrong type, and was renamed to %s",
             reply->item[i]->p ? reply->item[i]->p : "");
     return rc;
 }
 
-/* Errors are ignored, because the other checks report an outage and missing privileges. */
+/* Errors are ignored, because the other checks report an outage. */
 static void check_keys(server_check *server)
 {
     static const rds_visitor visitor = {
@@ -329,7 +298,6 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
 
     rc = rc ? rc : check_schema(&server);
     rc = rc ? rc : check_masters(&server);
-    rc = rc ? rc : check_privileges(&server);
     rc = rc || !store->sentinel ? rc : check_sentinels(&server);
     if (rc == 0)
         check_keys(&server);

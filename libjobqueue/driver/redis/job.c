@@ -141,13 +141,13 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
     int64_t sequence = 0; /* only the scripts use it */
-    int64_t *const fields[] = {&record->counters.deliveries, &record->fence,
-                               &record->enqueued_at_ms,      &record->deadline_base_ms,
-                               &record->available_at_ms,     &sequence,
-                               &record->counters.failures,   &record->counters.crashes,
-                               &record->counters.releases,   &record->counters.stalls,
-                               &record->counters.snoozes,    &record->counters.snoozed_since_ms,
-                               &record->counters.suspensions};
+    int64_t *const fields[] = {&record->counters.deliveries,     &record->fence,
+                               &record->enqueued_at_ms,          &record->deadline_base_ms,
+                               &record->available_at_ms,         &sequence,
+                               &record->counters.failures,       &record->counters.crashes,
+                               &record->counters.releases,       &record->counters.stalls,
+                               &record->counters.snoozes,        &record->counters.snoozed_since_ms,
+                               &record->counters.snoozed_for_ms, &record->counters.suspensions};
     const uint8_t *meta = stored->meta.p;
     rds_entry_id entry = {0, 0};
 

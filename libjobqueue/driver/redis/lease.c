@@ -101,7 +101,7 @@ static void add_worker_description(rds_store *store, const jobq_renewal *renewal
 {
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_WORKER, NULL, 0, renewal->host.p ? 8 : 3);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_WORKER, NULL, 0, renewal->host.p ? 11 : 3);
     jobq__redis_add_slice(conn, renewal->worker);
     jobq__redis_add_int(conn, renewal->lease_ms);
     jobq__redis_add_int(conn, (int64_t)renewal->running_count);
@@ -110,6 +110,9 @@ static void add_worker_description(rds_store *store, const jobq_renewal *renewal
     jobq__redis_add_slice(conn, renewal->host);
     jobq__redis_add_slice(conn, renewal->queues);
     jobq__redis_add_slice(conn, renewal->handlers);
+    jobq__redis_add_slice(conn, renewal->label);
+    jobq__redis_add_slice(conn, renewal->status);
+    jobq__redis_add_slice(conn, renewal->schedules);
     jobq__redis_add_int(conn, renewal->pid);
     jobq__redis_add_int(conn, renewal->processes);
 }

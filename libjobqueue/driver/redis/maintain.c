@@ -6,7 +6,7 @@
  * A store handle maintains the queues that it reserves from. Other queues are visited only when
  * they are due in one of four schedules, which are store-wide sorted sets scored by time:
  *
- *   :queues         all queues; each is repaired periodically, and deleted if it is unused
+ *   :queues         all queues; missing leases are restored, and an unused queue is deleted
  *   :due            queues with delayed jobs, expiring jobs or leases that may have expired
  *   :active_queues  queues with workers; a queue is removed when it has no workers left
  *   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone
@@ -17,7 +17,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { JOBS_PER_STEP = 1000, REPAIR_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
+enum { JOBS_PER_STEP = 1000, RESTORE_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
 
 typedef struct {
     jobq_slice queue;
@@ -194,11 +194,12 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
 
 /* ---- queues that this handle serves ---------------------------------------------------------- */
 
-/* Restores bookkeeping keys that were deleted manually or lost in a failover. */
-static int repair(rds_store *store, const rds_names *queues)
+/* A reserved job whose worker has no record has no lease that could expire. */
+static int restore_leases(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_REPAIR, &queues->names[i], 1, /* argc */ 1);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESTORE_LEASES, &queues->names[i], 1,
+                                 /* argc */ 1);
         jobq__redis_add_int(&store->conn, RESTORED_LEASE_MS);
     }
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
@@ -211,16 +212,16 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
     const rds_names *queues = &store->local.queues;
 
     if (params->allow_rescue && queues->count > 0 &&
-        (!store->repaired_ms || now_ms - store->repaired_ms >= REPAIR_INTERVAL_MS)) {
+        (!store->restored_ms || now_ms - store->restored_ms >= RESTORE_INTERVAL_MS)) {
         int rc;
 
         jobq__redis_begin_register(store, queues->count);
         for (size_t i = 0; i < queues->count; i++)
             jobq__redis_add_registration(store, queues->names[i], jobq__slice(NULL, 0));
-        rc = repair(store, queues);
+        rc = restore_leases(store, queues);
         if (rc < 0)
             return rc;
-        store->repaired_ms = now_ms;
+        store->restored_ms = now_ms;
     }
     return maintain_queues(store, queues, &due);
 }
@@ -300,7 +301,7 @@ static int process_schedule(rds_store *store, jobq_maintenance *params,
     const rds_names *members = &claimed->members[schedule];
     due_work due = {.params = params};
     rds_reply **in_use = NULL;
-    int rc = schedule == QUEUES ? repair(store, members) : 0;
+    int rc = schedule == QUEUES ? restore_leases(store, members) : 0;
 
     if (rc < 0 || members->count == 0)
         return rc;

@@ -110,7 +110,7 @@ typedef struct {
     rds_direct_stream direct;
     bool schedule_overdue;               /* store-wide maintenance is behind schedule */
     rds_finished_reader finished_reader; /* wait_job.c */
-    int64_t repaired_ms;                 /* monotonic time of the last repair; 0 = never */
+    int64_t restored_ms;                 /* monotonic time of restoring leases; 0 = never */
     rds_script_hashes script_hashes;
     jobq__buf scratch;
     jobq__arena arena; /* reset at the start of each operation */
@@ -394,12 +394,9 @@ int jobq__redis_control(void *handle, jobq_control *params);
 int jobq__redis_cancel(void *handle, jobq_cancel_params *params);
 int jobq__redis_clear_queue(void *handle, jobq_clear_params *params);
 int jobq__redis_capacity(void *handle, jobq_capacity_params *params);
-int jobq__redis_add_metrics(void *handle, const jobq_metrics_record *records, size_t n);
-int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *params);
 int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t count);
 int jobq__redis_read_activity(void *handle, jobq_activity_range *range);
 int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range);
-int jobq__redis_audit(void *handle, jobq_audit *params);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 int jobq__redis_kv_read(void *handle, jobq_kv_read *params);

@@ -104,9 +104,15 @@ static void write_optional(jobq__buf *out, jobq_slice value)
 static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t operand)
 {
     const jobq_counters *counters = &settlement->counters;
-    const int64_t values[] = {
-        operand,          counters->failures, counters->crashes,          counters->releases,
-        counters->stalls, counters->snoozes,  counters->snoozed_since_ms, counters->suspensions};
+    const int64_t values[] = {operand,
+                              counters->failures,
+                              counters->crashes,
+                              counters->releases,
+                              counters->stalls,
+                              counters->snoozes,
+                              counters->snoozed_since_ms,
+                              counters->snoozed_for_ms,
+                              counters->suspensions};
     const bool has_result = settlement->op == JOBQ_OP_DONE || settlement->op == JOBQ_OP_DEAD;
     const jobq_slice absent = {0};
 

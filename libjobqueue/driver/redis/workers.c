@@ -54,6 +54,9 @@ static int read_worker(rds_store *store, worker_list *list, const rds_reply *rep
     row->host = copy_optional(list->out, jobq__redis_next_string(&iter));
     row->queues = copy_optional(list->out, jobq__redis_next_string(&iter));
     row->handlers = copy_optional(list->out, jobq__redis_next_string(&iter));
+    row->label = copy_optional(list->out, jobq__redis_next_string(&iter));
+    row->status = copy_optional(list->out, jobq__redis_next_string(&iter));
+    row->schedules = copy_optional(list->out, jobq__redis_next_string(&iter));
     row->pid = jobq__redis_next_int(&iter);
     row->processes = jobq__redis_next_int(&iter);
     return 0;

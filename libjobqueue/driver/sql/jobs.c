@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Converts result rows to job records, and pages through job listings. The SQL drivers share this
- * code and supply the queries; sql.h documents each function. A job's rank is 9 minus its priority,
+ * code and supply the queries; sql.h documents each function. A job's rank encodes its priority,
  * its seq is its primary key, and its fence is a number that grows with each delivery. A nonce is a
  * random number that identifies one reservation.
  */
@@ -46,6 +46,7 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
                                                         &job->counters.stalls,
                                                         &job->counters.snoozes,
                                                         &job->counters.snoozed_since_ms,
+                                                        &job->counters.snoozed_for_ms,
                                                         &job->fence,
                                                         &job->enqueued_at_ms,
                                                         &job->deadline_base_ms,
@@ -70,8 +71,8 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
         !rows->copy(rows, JOB_RESULT, out, &job->stored_result))
         return jobq__error_nomem();
     job->state = (uint8_t)rows->integer(rows, JOB_STATE);
-    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - rows->integer(rows, JOB_RANK));
-    job->available_at_ms = jobq__sql_available_time(rows->integer(rows, JOB_AVAILABLE_AT));
+    job->priority = jobq__sql_priority(rows->integer(rows, JOB_RANK));
+    job->available_at_ms = rows->integer(rows, JOB_AVAILABLE_AT);
     job->version = (int32_t)rows->integer(rows, JOB_VERSION);
     jobq__sql_read_counters(rows, JOB_COUNTERS, job);
     job->died_at_ms = rows->integer(rows, JOB_DIED_AT);
@@ -138,7 +139,7 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
 
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
 {
-    enum { ID, QUEUE, SEQ, FENCE, NONCE, CANCEL };
+    enum { ID, QUEUE, SEQ, NONCE, USES_JOURNAL, CANCEL };
     int rc;
 
     while ((rc = rows->next(rows)) > 0) {
@@ -148,10 +149,9 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
             !rows->copy(rows, QUEUE, out, &job->queue))
             return jobq__error_nomem();
         job->state = JOBQ_RESERVED;
-        job->fence = rows->integer(rows, FENCE);
         job->cancel = (uint8_t)rows->integer(rows, CANCEL);
-        job->token =
-            jobq__sql_token(rows->integer(rows, SEQ), job->fence, rows->integer(rows, NONCE));
+        job->token = jobq__sql_token(rows->integer(rows, SEQ), rows->integer(rows, NONCE),
+                                     rows->integer(rows, USES_JOURNAL));
     }
     return rc;
 }

@@ -14,23 +14,32 @@
 
 #include "driver/common.h"
 
-/* An admission stores its time minus this offset in available_at. The result is negative, so the
- * job sorts before the other ready jobs of its priority without a further index column. */
-#define JOBQ__ADMITTED_OFFSET INT64_C(1125899906842624) /* 2^50 */
+/* ---- ranks ----------------------------------------------------------------------------------- */
 
-/* Returns the time that a value of available_at stands for. */
-static inline int64_t jobq__sql_available_time(int64_t stored)
+/* Jobs are delivered in ascending order of rank. Each priority has two ranks: the even one for jobs
+ * that the coordinator has admitted, and the odd one for all others. An admission stores `rank &
+ * ~1`, and `rank | 1` undoes that when the job has to wait again. */
+enum { JOBQ__RANKS = 20 };
+
+/* Returns the rank of a job that is not admitted. */
+static inline int jobq__sql_rank(int priority)
 {
-    return stored < 0 ? stored + JOBQ__ADMITTED_OFFSET : stored;
+    return 2 * (JOBQ__TOP_PRIORITY - priority) + 1;
+}
+
+static inline uint8_t jobq__sql_priority(int64_t rank)
+{
+    return (uint8_t)(JOBQ__TOP_PRIORITY - rank / 2);
 }
 
 /* ---- lease tokens ---------------------------------------------------------------------------- */
 
-/* A lease token identifies one reservation of a job. `seq` is the job's primary key. `fence` grows
- * with each delivery of the job. `nonce` is a random number chosen for each reservation. */
-static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t fence, int64_t nonce)
+/* A lease token identifies one reservation of a job. `seq` is the job's primary key. `nonce` is a
+ * random number chosen for each reservation. `uses_journal` says that the job has a group or is
+ * journaled. Only the MySQL driver sets it, to choose a statement before it has read the job. */
+static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool uses_journal)
 {
-    return (jobq_lease_token){{(uint64_t)seq, (uint64_t)fence, (uint64_t)nonce}};
+    return (jobq_lease_token){{(uint64_t)seq, uses_journal, (uint64_t)nonce}};
 }
 
 static inline int64_t jobq__sql_token_seq(jobq_lease_token token)
@@ -41,6 +50,11 @@ static inline int64_t jobq__sql_token_seq(jobq_lease_token token)
 static inline int64_t jobq__sql_token_nonce(jobq_lease_token token)
 {
     return (int64_t)token.word[2];
+}
+
+static inline bool jobq__sql_token_uses_journal(jobq_lease_token token)
+{
+    return token.word[1];
 }
 
 /* ---- query results --------------------------------------------------------------------------- */
@@ -61,22 +75,21 @@ struct jobq__sql_rows {
 /* ---- jobs.c ---------------------------------------------------------------------------------- */
 
 /* Reads these columns of the current row, starting at `first_column`: deliveries, failures,
- * crashes, releases, stalls, snoozes, snoozed_since, fence, enqueued_at, deadline_base,
- * suspensions. A stall is a delivery whose lease expired before the job started. A snooze postpones
- * a job for which the worker has no handler. */
-enum { JOBQ__SQL_COUNTER_COLUMNS = 11 };
+ * crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence, enqueued_at,
+ * deadline_base, suspensions. A stall is a delivery whose lease expired before the job started. A
+ * snooze postpones a job for which the worker has no handler. */
+enum { JOBQ__SQL_COUNTER_COLUMNS = 12 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
 /* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row.
  *
- * Columns: queue, state (JOBQ_READY, ...), rank (9 minus the priority), available_at, id,
- * name, version, unique_key, the columns of jobq__sql_read_counters, died_at, reason, rescued,
- * reserved_by, reserved_until, cancel, header, body, error, history, result, keep_until, group,
- * admission, journaled. */
+ * Columns: queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key, the
+ * columns of jobq__sql_read_counters, died_at, reason, rescued, reserved_by, reserved_until,
+ * cancel, header, body, error, history, result, keep_until, group, admission, journaled. */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
 
-/* Listings and audits are paged by this key, in ascending order. `rank` is 9 minus the job's
- * priority, and `seq` is its primary key. Unused parts are 0. */
+/* Listings are paged by this key, in ascending order. `rank` encodes the job's priority, and `seq`
+ * is its primary key. Unused parts are 0. */
 typedef struct {
     int64_t rank, time, seq;
 } jobq__sql_sort_key;
@@ -92,7 +105,7 @@ jobq_slice jobq__sql_cursor_group(jobq_slice cursor);
 /* Columns: those of jobq__sql_read_job, then the three parts of the sort key. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
-/* Reads a worker's reservations. Columns: id, queue, seq, fence, nonce, cancel. */
+/* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
 /* A saved position in a batch. A failed exchange (the call that acknowledges finished jobs and
@@ -112,8 +125,8 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
 /* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity, blocked. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
-/* Columns: id, host, queues, handlers, pid, processes, started_at, lease_expires_at, lease,
- * running_count, reserved_count. */
+/* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
+ * lease_expires_at, lease, running_count, reserved_count. */
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
 
 /* One row per active pause, or one row with a NULL queue if there is none. The empty queue name
@@ -121,43 +134,11 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
  * counts pauses, restarts and cancel requests; the generation counts only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
-/* Each queue and minute has numbered counters, which include the histogram buckets (see
- * driver/output.h). Returns the value of a counter, or 0 if its number is not in use. */
-enum { JOBQ__SQL_METRIC_COUNTERS = 16 /* the first bucket */ + JOBQ_METRIC_BUCKETS };
-int64_t jobq__sql_metric_counter(const jobq_metrics_record *metrics, int counter);
-/* The rows must be sorted by minute. Columns: minute, counter, value. Does not set
- * params->now_ms. */
-int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params);
 /* Reads entries until they have the range's weight. The columns are the queue, label, time, weight,
  * the sums, the peak and the data. */
 int jobq__sql_read_activity(jobq__sql_rows *rows, jobq_activity_range *range);
 
-/* ---- audit.c --------------------------------------------------------------------------------- */
-
-/* An audit checks that each job is in exactly one state. It has one phase per table. Phase 0 checks
- * the jobs; later phases check the entries of the tables that index them. */
-typedef struct {
-    jobq_audit *params;
-    int phase;
-    jobq__sql_sort_key after; /* the last row checked; all parts are -1 at the start of a phase */
-    size_t remaining;         /* the number of rows that still fit into this page */
-    jobq_orphan_record **next_orphan; /* where to append the next inconsistent job */
-    /* `scan` sets sorts_by_group for a table that is sorted by group first. after_group is then the
-     * group of the last row checked, and is absent at the start of the phase. */
-    bool sorts_by_group;
-    jobq_slice after_group;
-} jobq__sql_audit;
-
-/* Audits one page. `scan` must select up to audit->remaining rows of the current phase that follow
- * audit->after, and pass them to jobq__sql_read_audit. */
-int jobq__sql_audit_page(jobq_audit *params, int phase_count,
-                         int (*scan)(void *store, jobq__sql_audit *audit), void *store);
-/* Columns: the three parts of the sort key, id (NULL for an entry without a job), is_valid,
- * state_mask (1 << state for each state that the job is in), is_ownerless (the job is reserved by a
- * worker that has no record), and the group if audit->sorts_by_group is set. */
-int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit);
-
-/* ---- statement.c: SQL from and for the application ------------------------------------------- */
+/* ---- parameters ------------------------------------------------------------------------------ */
 
 static inline jobq_param jobq__sql_integer(int64_t value)
 {
@@ -174,23 +155,5 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
 {
     return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
 }
-
-/* Whether the result of a guard (a query that is the condition of a push) lets the push proceed: it
- * is not NULL, zero or empty. */
-bool jobq__sql_is_true(const jobq_param *value);
-
-/* The kinds of application statement, as named in error messages. A fenced statement is executed
- * only while the worker still owns its job. */
-#define JOBQ__SQL_GUARD "guard"
-#define JOBQ__SQL_FENCED "fenced statement"
-
-/* JOBQ_EINVAL with the message "DRIVER: the KIND ...", which `format` completes. */
-JOBQ_PRINTF(3, 4)
-int jobq__sql_statement_error(const char *driver, const char *kind, const char *format, ...);
-/* JOBQ_EINVAL: the number of values differs from the number of placeholders. */
-int jobq__sql_parameter_count_error(const char *driver, const char *kind, size_t expected,
-                                    size_t given);
-/* JOBQ_EUNSUPPORTED: a push in the application's transaction has a guard. */
-int jobq__sql_tx_guard_error(const char *driver);
 
 #endif

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts result rows to queue names, job counts, worker records, pauses and metrics. The SQL
+ * Converts result rows to queue names, job counts, worker records, pauses and activity. The SQL
  * drivers share this code and supply the queries; sql.h documents each function. The control
  * version counts pauses, restarts and cancel requests; the generation counts only restarts.
  */
-#include "driver/output.h"
 #include "driver/sql/sql.h"
 #include "util/error.h"
 
@@ -41,7 +40,22 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
 
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
 {
-    enum { ID, HOST, QUEUES, HANDLERS, PID, PROCESSES, STARTED, EXPIRES, LEASE, RUNNING, RESERVED };
+    enum {
+        ID,
+        HOST,
+        QUEUES,
+        HANDLERS,
+        LABEL,
+        STATUS,
+        SCHEDULES,
+        PID,
+        PROCESSES,
+        STARTED,
+        EXPIRES,
+        LEASE,
+        RUNNING,
+        RESERVED
+    };
     int rc;
 
     while ((rc = rows->next(rows)) > 0) {
@@ -50,7 +64,10 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
         if (!worker || !rows->copy(rows, ID, out, &worker->id) ||
             !rows->copy(rows, HOST, out, &worker->host) ||
             !rows->copy(rows, QUEUES, out, &worker->queues) ||
-            !rows->copy(rows, HANDLERS, out, &worker->handlers))
+            !rows->copy(rows, HANDLERS, out, &worker->handlers) ||
+            !rows->copy(rows, LABEL, out, &worker->label) ||
+            !rows->copy(rows, STATUS, out, &worker->status) ||
+            !rows->copy(rows, SCHEDULES, out, &worker->schedules))
             return jobq__error_nomem();
         worker->pid = rows->integer(rows, PID);
         worker->processes = rows->integer(rows, PROCESSES);
@@ -88,32 +105,6 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
     }
     if (rc == 0)
         control->pauses = first;
-    return rc;
-}
-
-int64_t jobq__sql_metric_counter(const jobq_metrics_record *metrics, int counter)
-{
-    if (counter >= JOBQ__METRIC_BUCKETS_OFFSET)
-        return metrics->buckets[counter - JOBQ__METRIC_BUCKETS_OFFSET];
-    return counter < JOBQ_METRIC_COUNTERS ? metrics->counts[counter] : 0;
-}
-
-int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params)
-{
-    enum { MINUTE, COUNTER, VALUE };
-    jobq_metrics_record *last = NULL, **link = &params->records;
-    int rc;
-
-    params->records = NULL;
-    while ((rc = rows->next(rows)) > 0) {
-        const int64_t minute = rows->integer(rows, MINUTE);
-
-        if (!last || last->minute != minute)
-            last = jobq__metrics_record_add(params, &link, minute);
-        if (!last)
-            return jobq__error_code();
-        jobq__metrics_record_set(last, rows->integer(rows, COUNTER), rows->integer(rows, VALUE));
-    }
     return rc;
 }
 

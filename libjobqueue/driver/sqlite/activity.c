@@ -5,6 +5,22 @@
 #include "driver/sqlite/sql/queries/activity.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
+static int add_entry(sqlite_store *store, const jobq_activity *e)
+{
+    int64_t queue;
+    int rc = 0;
+
+    if (e->kind == JOBQ_ACTIVITY_METRICS) /* maintenance may have deleted the empty queue */
+        rc = jobq__sqlite_queue_id(store, e->queue, /* create */ true, &queue);
+    if (rc < 0)
+        return rc;
+    return jobq__sqlite_execute(store, SQL_ADD_ACTIVITY,
+                                ARGS(INTEGER(e->kind), STRING(e->queue), INTEGER(e->at_ms),
+                                     BLOB(e->label), INTEGER(e->weight), INTEGER(e->sums[0]),
+                                     INTEGER(e->sums[1]), INTEGER(e->sums[2]), INTEGER(e->sums[3]),
+                                     INTEGER(e->peak), BLOB(e->data)));
+}
+
 int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t count)
 {
     int rc = jobq__sqlite_enter(store);
@@ -12,13 +28,9 @@ int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t 
     if (rc < 0)
         return rc;
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
-    for (const jobq_activity *e = entries; e < entries + count && rc == 0; e++)
-        rc = jobq__sqlite_execute(store, SQL_ADD_ACTIVITY,
-                                  ARGS(INTEGER(e->kind), STRING(e->queue), INTEGER(e->at_ms),
-                                       BLOB(e->label), INTEGER(e->weight), INTEGER(e->sums[0]),
-                                       INTEGER(e->sums[1]), INTEGER(e->sums[2]),
-                                       INTEGER(e->sums[3]), INTEGER(e->peak), BLOB(e->data)));
-    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = add_entry(store, &entries[i]);
+    return jobq__sqlite_leave_transaction(store, rc);
 }
 
 static int select_entries(sqlite_store *store, const char *sql, sqlite_args args,
@@ -60,5 +72,5 @@ int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
         rc = jobq__sqlite_execute(
             store, SQL_DELETE_EXCESS_ACTIVITY,
             ARGS(INTEGER(range->kind), STRING(range->queue), INTEGER(range->weight)));
-    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
+    return jobq__sqlite_leave_transaction(store, rc);
 }

@@ -9,7 +9,6 @@
 typedef struct {
     int64_t queue, seq;
     bool has_attachments, is_waiting;
-    bool became_due; /* by this call */
 } owner;
 
 static int set_has_attachments(sqlite_store *store, int64_t seq, bool value)
@@ -72,7 +71,6 @@ static int end_wait(sqlite_store *store, owner *job, jobq_slice key, int64_t now
     rc = jobq__sqlite_execute(store, SQL_UNSCHEDULE_DELAYED, ARGS(INTEGER(job->seq)));
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
-    job->became_due = true;
     rc = jobq__sqlite_execute(store, SQL_MAKE_DUE, ARGS(INTEGER(job->seq), INTEGER(now_ms)));
     return rc ? rc : jobq__sqlite_schedule(store, job->seq, ENTRY_READY);
 }
@@ -166,11 +164,11 @@ int jobq__sqlite_attachments(void *store, jobq_attachments *a)
     rc = changes ? jobq__sqlite_begin(store) : jobq__sqlite_begin_read(store);
     if (rc < 0)
         return jobq__sqlite_leave(store, rc);
-    a->now_ms = jobq__clock_wall_ms();
+    a->now_ms = jobq__sqlite_clock_ms(store);
     rc = find_owner(store, a, &job);
     if (rc == 0 && a->result == 0 && changes)
         rc = change(store, a, &job);
     if (rc == 0 && a->result == 0 && a->read && job.has_attachments)
         rc = read_all(store, a, &job);
-    return jobq__sqlite_leave_transaction(store, rc, /* notify */ job.became_due);
+    return jobq__sqlite_leave_transaction(store, rc);
 }

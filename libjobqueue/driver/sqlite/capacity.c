@@ -28,8 +28,7 @@ int jobq__sqlite_capacity(void *store, jobq_capacity_params *params)
     if (rc < 0)
         return rc;
     rc = get_or_set_capacity(store, params);
-    return params->read ? jobq__sqlite_leave(store, rc)
-                        : jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
+    return params->read ? jobq__sqlite_leave(store, rc) : jobq__sqlite_leave_transaction(store, rc);
 }
 
 /* jobqueue_queue.remaining is a lower bound of the free capacity, so the jobs are counted only when

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes connections. A connection is never open across a fork, because the child process
- * would inherit SQLite's in-memory lock state without the locks.
+ * Opens and closes connections. A connection to a file is never open across a fork, because the
+ * child process would inherit SQLite's in-memory lock state without the locks. The connection of a
+ * memory store stays open until the store is closed.
  */
 #include <pthread.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 
 enum { CHECKPOINT_FRAMES = 2000, FRAME_BYTES = 4096 /* with the default page size */ };
 enum { RESERVE_CHECK_FRAMES = 64 };
+enum { OPEN_FLAGS = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE };
 
 /* ---- forks ----------------------------------------------------------------------------------- */
 
@@ -39,7 +41,7 @@ static void release(sqlite_store *store)
     __atomic_store_n(&store->busy, 0, __ATOMIC_RELEASE);
 }
 
-static void close_database(sqlite_store *store)
+static void disconnect(sqlite_store *store)
 {
     jobq__sqlite_finalize_statements(store);
     /* Only an open connection shows that the WAL belongs to the old file. That file may have been
@@ -50,31 +52,26 @@ static void close_database(sqlite_store *store)
     }
     sqlite3_close(store->db);
     store->schema_cookie = 0;
+    store->checked_version = -1;
     store->db = NULL;
     store->broken = false;
     store->queue_count = 0;
 }
 
-static void disconnect(sqlite_store *store)
-{
-    close_database(store);
-    jobq__sqlite_stop_watching(store);
-}
-
 /* SQLite records its file locks in process memory, so a child that inherited an open connection
  * would see locks that are never released. This waits for calls in other threads (each is bounded
- * by read_timeout) and closes every connection. Both processes reconnect on their next call. */
+ * by read_timeout) and closes every file. Both processes reconnect on their next call. */
 static void before_fork(void)
 {
     pthread_mutex_lock(&stores_lock);
     __atomic_store_n(&forking, true, __ATOMIC_RELAXED);
     for (sqlite_store *store = stores; store; store = store->next) {
         claim(store, /* for_fork */ true);
+        if (store->in_memory)
+            continue;
         if (store->db)
             sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-        close_database(store);
-        if (!store->sleeping)
-            jobq__sqlite_stop_watching(store);
+        disconnect(store);
     }
 }
 
@@ -221,21 +218,33 @@ static int setup_locked_error(const sqlite_store *store)
         store->path);
 }
 
-static int connect_store(sqlite_store *store, bool may_create)
+static int connect_to_file(sqlite_store *store, bool may_create)
 {
     int rc = jobq__sqlite_check_file(store, store->migrate || may_create);
 
     if (rc < 0)
         return rc;
     jobq__sqlite_use_reserve_if_needed(store);
-    if (sqlite3_open_v2(store->path, &store->db,
-                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE,
-                        jobq__sqlite_vfs()))
+    if (sqlite3_open_v2(store->path, &store->db, OPEN_FLAGS, jobq__sqlite_vfs()))
         rc = jobq__sqlite_error(store, "opening the database");
     else
         rc = configure(store, may_create);
-    if (rc == JOBQ_EBUSY)
-        rc = setup_locked_error(store);
+    return rc == JOBQ_EBUSY ? setup_locked_error(store) : rc;
+}
+
+static int create_in_memory(sqlite_store *store)
+{
+    if (sqlite3_open_v2(store->path, &store->db, OPEN_FLAGS, NULL) ||
+        sqlite3_extended_result_codes(store->db, 1) ||
+        sqlite3_exec(store->db, SQL_CONFIGURE_CONNECTION, NULL, NULL, NULL))
+        return jobq__sqlite_error(store, "opening the database");
+    return jobq__sqlite_migrate(store);
+}
+
+static int connect_store(sqlite_store *store, bool may_create)
+{
+    const int rc = store->in_memory ? create_in_memory(store) : connect_to_file(store, may_create);
+
     if (rc < 0)
         disconnect(store);
     return rc;
@@ -274,7 +283,7 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
         store->reserve_checked_at = store->wal_frames;
         jobq__sqlite_grow_reserve(store);
     }
-    if (store->broken) {
+    if (store->broken && !store->in_memory) {
         struct jobq_error saved;
 
         jobq__error_save(&saved);
@@ -283,22 +292,6 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
     }
     release(store);
     return rc;
-}
-
-void jobq__sqlite_sleep_begin(sqlite_store *store)
-{
-    store->sleeping = true;
-    release(store);
-}
-
-int jobq__sqlite_sleep_end(sqlite_store *store)
-{
-    claim(store, /* for_fork */ false);
-    store->sleeping = false;
-    if (store->db)
-        return 0;
-    store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
-    return connect_store(store, /* may_create */ false);
 }
 
 int jobq__sqlite_schema(void *store)
@@ -317,7 +310,7 @@ int jobq__sqlite_now(void *store, int64_t *now_ms_out)
     /* Read from the database, because ping uses this operation to check the store. */
     rc = jobq__sqlite_execute(store, SQL_PING, NO_ARGS);
     if (rc == 0)
-        *now_ms_out = jobq__clock_wall_ms();
+        *now_ms_out = jobq__sqlite_clock_ms(store);
     return jobq__sqlite_leave(store, rc);
 }
 

@@ -38,17 +38,16 @@ int jobq__sqlite_control(void *store, jobq_control *control)
 
     if (rc < 0)
         return rc;
-    control->now_ms = jobq__clock_wall_ms();
+    control->now_ms = jobq__sqlite_clock_ms(store);
     if (read_only)
         return jobq__sqlite_leave(store, read_control(store, control));
     rc = apply_control(store, control);
-    return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control),
-                                          /* notify */ true);
+    return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control));
 }
 
 static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
-    const int64_t now_ms = jobq__clock_wall_ms();
+    const int64_t now_ms = jobq__sqlite_clock_ms(store);
     int rc = jobq__sqlite_unschedule(store, seq);
 
     if (rc < 0)
@@ -87,8 +86,7 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *params)
 {
     const int rc = jobq__sqlite_enter_transaction(store);
 
-    return rc < 0 ? rc
-                  : jobq__sqlite_leave_transaction(store, cancel(store, params), /* notify */ true);
+    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, cancel(store, params));
 }
 
 static int clear(sqlite_store *store, jobq_clear_params *params)
@@ -115,6 +113,5 @@ int jobq__sqlite_clear(void *store, jobq_clear_params *params)
 {
     const int rc = jobq__sqlite_enter_transaction(store);
 
-    return rc < 0 ? rc
-                  : jobq__sqlite_leave_transaction(store, clear(store, params), /* notify */ true);
+    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, clear(store, params));
 }

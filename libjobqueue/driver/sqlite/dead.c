@@ -11,7 +11,7 @@ static int update_dead_job(sqlite_store *store, const jobq_update_dead_params *p
 {
     enum { SEQ, IS_EXPIRED, HAS_KEY_CONFLICT, COLUMNS };
     const bool retry = params->action == JOBQ_UPDATE_DEAD_RETRY;
-    const int64_t now_ms = jobq__clock_wall_ms();
+    const int64_t now_ms = jobq__sqlite_clock_ms(store);
     int64_t job[COLUMNS];
     int rc = jobq__sqlite_select(store, SQL_FIND_DEAD_JOB, ARGS(STRING(id), INTEGER(now_ms)), job,
                                  COLUMNS);
@@ -45,5 +45,5 @@ int jobq__sqlite_update_dead(void *store, jobq_update_dead_params *params)
         rc = update_dead_job(store, params, params->ids[i], &params->results[i]);
     if (params->dry_run)
         return jobq__sqlite_leave(store, rc);
-    return jobq__sqlite_leave_transaction(store, rc, /* notify */ true);
+    return jobq__sqlite_leave_transaction(store, rc);
 }

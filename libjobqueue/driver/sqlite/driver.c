@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The SQLite driver's operation table, and the creation of a store handle. The handle connects on
- * first use (connect.c).
+ * The operation tables of `sqlite:` (a file) and `memory:` (a private database in memory, whose
+ * clock tests can advance), and the creation of a store handle. The handle connects on first use
+ * (connect.c).
  */
 #include <string.h>
 
@@ -68,7 +69,7 @@ static int check_config(const jobq_driver_config *config)
     return 0;
 }
 
-static int open_store(const jobq_driver_config *config, void **store_out)
+static int create_store(const jobq_driver_config *config, bool in_memory, void **store_out)
 {
     sqlite_store *store;
     int rc = check_config(config);
@@ -78,7 +79,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     store = jobq__zalloc(sizeof(*store));
     if (!store)
         return jobq__error_nomem();
-    store->notify_fd = store->change_fd = -1;
+    store->in_memory = in_memory;
     store->migrate = config->migrate;
     store->full_sync = !config->synchronous || strcmp(config->synchronous, "normal") != 0;
     store->timeout_ms = config->read_timeout_ms > 0 ? config->read_timeout_ms : DEFAULT_TIMEOUT_MS;
@@ -92,6 +93,11 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     return 0;
 }
 
+static int open_store(const jobq_driver_config *config, void **store_out)
+{
+    return create_store(config, /* in_memory */ false, store_out);
+}
+
 static void close_store(void *handle)
 {
     sqlite_store *store = handle;
@@ -102,49 +108,97 @@ static void close_store(void *handle)
     free_store(store);
 }
 
+/* ---- the memory store ------------------------------------------------------------------------ */
+
+static int open_memory_store(const jobq_driver_config *config, void **store_out)
+{
+    const jobq_driver_config defaults = {
+        .path = jobq__slice_text(":memory:"), .synchronous = "normal", .migrate = true};
+
+    if (config->path.n || config->host.n)
+        return jobq__error_config("memory: the DSN must not have a host or a path");
+    return create_store(&defaults, /* in_memory */ true, store_out);
+}
+
+static int diagnose_memory_store(void *store, jobq_diagnose_params *report)
+{
+    (void)store;
+    return jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "durability",
+                             "use SQLite or a database server for jobs that must not be lost",
+                             "jobs are stored in this process's memory and are lost when it exits");
+}
+
+/* Workers schedule maintenance by the real clock and would not notice the jump, so maintenance runs
+ * here to make the jobs that are now due ready. */
+static int advance_time(void *handle, int64_t ms)
+{
+    sqlite_store *store = handle;
+    jobq_maintenance maintenance = {.limit = INT32_MAX};
+
+    store->clock_offset_ms += ms;
+    store->cleanup_checked_us = 0;
+    return jobq__sqlite_maintain(store, &maintenance);
+}
+
+/* ---- the operation tables -------------------------------------------------------------------- */
+
+/* A forked child can close its copy of a store: the fork handler has closed a file's connection,
+ * and a memory store shares nothing with the parent. */
+/* clang-format off */
+#define COMMON_MEMBERS \
+    .max_batch = MAX_BATCH, \
+    .max_body = MAX_BODY, \
+    .close = close_store, \
+    .after_fork = close_store, \
+    .schema = jobq__sqlite_schema, \
+    .push = jobq__sqlite_push, \
+    .exchange = jobq__sqlite_exchange, \
+    .renew = jobq__sqlite_renew, \
+    .deregister = jobq__sqlite_deregister, \
+    .list_reserved = jobq__sqlite_list_reserved, \
+    .workers = jobq__sqlite_workers, \
+    .wait = jobq__sqlite_wait, \
+    .maintain = jobq__sqlite_maintain, \
+    .find = jobq__sqlite_find, \
+    .list = jobq__sqlite_list, \
+    .counts = jobq__sqlite_counts, \
+    .queues = jobq__sqlite_queues, \
+    .update_dead = jobq__sqlite_update_dead, \
+    .control = jobq__sqlite_control, \
+    .cancel = jobq__sqlite_cancel, \
+    .clear = jobq__sqlite_clear, \
+    .capacity = jobq__sqlite_capacity, \
+    .add_activity = jobq__sqlite_add_activity, \
+    .read_activity = jobq__sqlite_read_activity, \
+    .trim_activity = jobq__sqlite_trim_activity, \
+    .kv_read = jobq__sqlite_kv_read, \
+    .kv_commit = jobq__sqlite_kv_commit, \
+    .attachments = jobq__sqlite_attachments, \
+    .now = jobq__sqlite_now
+/* clang-format on */
+
 const jobq_driver jobq__sqlite_driver = {
     .name = "sqlite",
     .schemes = "sqlite",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK |
-                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE | JOBQ_FEATURE_USER_STATEMENT |
-                JOBQ_FEATURE_TX_STATEMENT,
-    .max_batch = MAX_BATCH,
-    .max_body = MAX_BODY,
+                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE | JOBQ_FEATURE_TX_STATEMENT,
     .options = "synchronous",
     .open = open_store,
-    .close = close_store,
-    .after_fork = close_store, /* the fork handler has already closed the connection */
-    .schema = jobq__sqlite_schema,
-    .push = jobq__sqlite_push,
-    .exchange = jobq__sqlite_exchange,
-    .renew = jobq__sqlite_renew,
-    .deregister = jobq__sqlite_deregister,
-    .list_reserved = jobq__sqlite_list_reserved,
-    .workers = jobq__sqlite_workers,
-    .wait = jobq__sqlite_wait,
-    .maintain = jobq__sqlite_maintain,
-    .find = jobq__sqlite_find,
-    .audit = jobq__sqlite_audit,
     .diagnose = jobq__sqlite_diagnose,
-    .list = jobq__sqlite_list,
-    .counts = jobq__sqlite_counts,
-    .queues = jobq__sqlite_queues,
-    .update_dead = jobq__sqlite_update_dead,
-    .control = jobq__sqlite_control,
-    .cancel = jobq__sqlite_cancel,
-    .clear = jobq__sqlite_clear,
-    .capacity = jobq__sqlite_capacity,
-    .add_metrics = jobq__sqlite_add_metrics,
-    .read_metrics = jobq__sqlite_read_metrics,
-    .add_activity = jobq__sqlite_add_activity,
-    .read_activity = jobq__sqlite_read_activity,
-    .trim_activity = jobq__sqlite_trim_activity,
-    .kv_read = jobq__sqlite_kv_read,
-    .kv_commit = jobq__sqlite_kv_commit,
-    .attachments = jobq__sqlite_attachments,
-    .execute_fenced = jobq__sqlite_execute_fenced,
     .tx_statement = jobq__sqlite_tx_statement,
+    .deferred_queues = jobq__sqlite_deferred_queues,
     .tx_dialect = &jobq__sqlite_tx_dialect,
-    .now = jobq__sqlite_now,
     .can_persist = jobq__sqlite_can_persist,
+    COMMON_MEMBERS,
+};
+
+const jobq_driver jobq__sqlite_memory_driver = {
+    .name = "memory",
+    .schemes = "memory",
+    .features = JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_ATOMIC_BATCH,
+    .options = "",
+    .open = open_memory_store,
+    .diagnose = diagnose_memory_store,
+    .advance_time = advance_time,
+    COMMON_MEMBERS,
 };

@@ -5,13 +5,13 @@
  */
 #include "driver/sqlite/sqlite.h"
 
-static int settle_and_reserve(sqlite_store *store, jobq_exchange *exchange, bool *notify)
+static int settle_and_reserve(sqlite_store *store, jobq_exchange *exchange)
 {
     sqlite_worker worker;
     int rc = jobq__sqlite_find_worker(store, exchange->worker, &worker);
 
     for (size_t i = 0; i < exchange->settle_count && rc == 0; i++)
-        rc = jobq__sqlite_settle(store, worker.key, &exchange->settle[i], exchange->now_ms, notify);
+        rc = jobq__sqlite_settle(store, worker.key, &exchange->settle[i], exchange->now_ms);
     rc = rc ? rc : jobq__sqlite_store_running(store, &worker, exchange);
     rc = rc ? rc : jobq__sqlite_reserve(store, exchange, &worker);
     if (rc == 0)
@@ -40,7 +40,7 @@ static int needs_write_lock(sqlite_store *store, jobq_exchange *exchange)
                                  &exchange->next_due_ms);
 }
 
-static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *notify)
+static int try_exchange(sqlite_store *store, jobq_exchange *exchange)
 {
     const jobq__sql_batch_end before = jobq__sql_end_of_batch(exchange->out);
     int rc = needs_write_lock(store, exchange);
@@ -53,7 +53,7 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *noti
              ? jobq__sqlite_begin(store)
              : jobq__sqlite_begin_low_latency(store, /* sync */ false);
     if (rc == 0)
-        rc = jobq__sqlite_finish(store, settle_and_reserve(store, exchange, notify));
+        rc = jobq__sqlite_finish(store, settle_and_reserve(store, exchange));
     if (rc < 0)
         jobq__sql_truncate_batch(exchange->out, before);
     return rc;
@@ -75,20 +75,17 @@ static bool is_duplicate_entry(const jobq_exchange *exchange, int rc)
 
 int jobq__sqlite_exchange(void *store, jobq_exchange *exchange)
 {
-    bool notify = false;
     int rc = jobq__sqlite_enter(store);
 
     exchange->settled = false;
     if (rc < 0)
         return rc;
-    exchange->now_ms = jobq__clock_wall_ms();
-    rc = try_exchange(store, exchange, &notify);
+    exchange->now_ms = jobq__sqlite_clock_ms(store);
+    rc = try_exchange(store, exchange);
     if (is_duplicate_entry(exchange, rc)) {
-        rc = jobq__sqlite_repair_entries(store, exchange->queues, exchange->queue_count);
-        rc = rc ? rc : try_exchange(store, exchange, &notify);
+        rc = jobq__sqlite_delete_stale_entries(store, exchange->queues, exchange->queue_count);
+        rc = rc ? rc : try_exchange(store, exchange);
     }
     exchange->settled = rc == 0;
-    if (rc == 0 && notify)
-        jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }

@@ -61,7 +61,7 @@ uint64_t jobq__sqlite_free_bytes(const sqlite_store *store)
 {
     struct statvfs fs;
 
-    if (statvfs(store->directory, &fs) != 0 || fs.f_blocks == 0)
+    if (store->in_memory || statvfs(store->directory, &fs) != 0 || fs.f_blocks == 0)
         return UINT64_MAX;
     return (uint64_t)fs.f_bavail * fs.f_frsize;
 }
@@ -202,6 +202,8 @@ bool jobq__sqlite_is_same_file(const sqlite_store *store)
 {
     struct stat st;
 
+    if (store->in_memory)
+        return true;
     return stat(store->path, &st) == 0 && st.st_dev == store->device && st.st_ino == store->inode;
 }
 

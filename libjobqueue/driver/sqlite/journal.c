@@ -7,7 +7,6 @@
  */
 #include "driver/sqlite/sql/queries/journal.sql.inc"
 #include "driver/sqlite/sqlite.h"
-#include "util/clock.h"
 
 /* ---- changing jobs --------------------------------------------------------------------------- */
 
@@ -27,7 +26,7 @@ int jobq__sqlite_keep_group_order(sqlite_store *store, int64_t first_seq, int64_
 {
     return jobq__sqlite_execute(
         store, SQL_KEEP_GROUP_ORDER,
-        ARGS(INTEGER(first_seq), INTEGER(last_seq), INTEGER(jobq__clock_wall_ms())));
+        ARGS(INTEGER(first_seq), INTEGER(last_seq), INTEGER(jobq__sqlite_clock_ms(store))));
 }
 
 int jobq__sqlite_block(sqlite_store *store, int64_t seq)

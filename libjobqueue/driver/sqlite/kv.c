@@ -102,7 +102,7 @@ static int check_claim(sqlite_store *store, jobq_kv_read *params, bool create, q
 {
     int rc;
 
-    params->now_ms = jobq__clock_wall_ms();
+    params->now_ms = jobq__sqlite_clock_ms(store);
     rc = read_state(store, params->queue, create, params->now_ms, queue);
     params->busy = params->claim && !params->force && queue->status.claimed_until_ms;
     return rc;
@@ -145,8 +145,7 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
             return jobq__sqlite_leave(store, rc);
         rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     }
-    return jobq__sqlite_leave_transaction(store, rc ? rc : claim_and_read(store, params),
-                                          /* notify */ false);
+    return jobq__sqlite_leave_transaction(store, rc ? rc : claim_and_read(store, params));
 }
 
 /* ---- kv_commit ------------------------------------------------------------------------------- */
@@ -171,31 +170,26 @@ static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *com
     return rc;
 }
 
-/* Stores and reports the status. Sets *notify if idle workers must look at it. */
-static int release_claim(sqlite_store *store, const queue_state *before, jobq_kv_commit *commit,
-                         bool *notify)
+/* Stores and reports the status. */
+static int release_claim(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
 {
     queue_state after = {0};
     int rc = jobq__sqlite_execute(
         store, SQL_RELEASE_CLAIM,
-        ARGS(INTEGER(before->id), INTEGER(commit->wake_at_ms), INTEGER(commit->flags)));
+        ARGS(INTEGER(queue), INTEGER(commit->wake_at_ms), INTEGER(commit->flags)));
 
     rc = rc ? rc : read_state(store, commit->queue, /* create */ false, commit->now_ms, &after);
     commit->status = after.status;
-    *notify |= commit->flags & JOBQ_QUEUE_HAS_RUNNABLE;
-    if (after.status.due_at_ms != 0)
-        *notify |= after.status.due_at_ms <= commit->now_ms || before->wake_at_ms == 0 ||
-                   after.wake_at_ms < before->wake_at_ms;
     return rc;
 }
 
-static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit, bool *notify)
+static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit)
 {
     queue_state queue;
     int64_t has_changed = 0;
     int rc;
 
-    commit->now_ms = jobq__clock_wall_ms();
+    commit->now_ms = jobq__sqlite_clock_ms(store);
     rc = read_state(store, commit->queue, /* create */ !commit->claim, commit->now_ms, &queue);
     if (rc == 0 && commit->expected.key.p)
         rc = jobq__sqlite_select_integer(
@@ -208,9 +202,8 @@ static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit, bool *n
         commit->result = JOBQ_COMMIT_CLAIM_LOST;
         return 0;
     }
-    *notify = commit->push_count + commit->message_count + commit->admission_count > 0;
     rc = apply_changes(store, queue.id, commit);
-    return rc || !commit->claim ? rc : release_claim(store, &queue, commit, notify);
+    return rc || !commit->claim ? rc : release_claim(store, queue.id, commit);
 }
 
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
@@ -218,19 +211,16 @@ int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
     const size_t change_count = commit->write_count + commit->entry_count + commit->arrival_count +
                                 commit->message_count + commit->push_count +
                                 commit->admission_count;
-    bool notify = false;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
     commit->result = 0;
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
-    rc = rc ? rc : check_and_commit(store, commit, &notify);
+    rc = rc ? rc : check_and_commit(store, commit);
     if (rc == 0 && (!commit->claim || commit->must_fit) && !commit->helps_to_drain)
         rc = jobq__sqlite_check_room(store);
     rc = jobq__sqlite_finish(store, rc);
-    if (rc == 0 && notify)
-        jobq__sqlite_notify(store);
     /* Returning JOBQ_EFULL has rolled the transaction back. To the caller it is a result. */
     return jobq__sqlite_leave(store, commit->result == JOBQ_EFULL ? 0 : rc);
 }

@@ -24,7 +24,7 @@ static int insert_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
 {
     const int rc = jobq__sqlite_execute(store, SQL_INSERT_WORKER,
                                         ARGS(BOOT_AND_UPTIME(store), STRING(id), INTEGER(lease_ms),
-                                             INTEGER(jobq__clock_wall_ms())));
+                                             INTEGER(jobq__sqlite_clock_ms(store))));
 
     worker->key = sqlite3_last_insert_rowid(store->db);
     return rc;
@@ -66,10 +66,11 @@ static int renew(sqlite_store *store, jobq_renewal *renewal, sqlite_worker *work
                                   ARGS(BOOT_AND_UPTIME(store), INTEGER(worker->key),
                                        INTEGER(renewal->lease_ms), BLOB(running)));
     if (rc == 0 && renewal->host.p)
-        rc = jobq__sqlite_execute(store, SQL_DESCRIBE_WORKER,
-                                  ARGS(INTEGER(worker->key), STRING(renewal->host),
-                                       INTEGER(renewal->pid), STRING(renewal->queues),
-                                       STRING(renewal->handlers), INTEGER(renewal->processes)));
+        rc = jobq__sqlite_execute(
+            store, SQL_DESCRIBE_WORKER,
+            ARGS(INTEGER(worker->key), STRING(renewal->host), INTEGER(renewal->pid),
+                 STRING(renewal->queues), STRING(renewal->handlers), INTEGER(renewal->processes),
+                 STRING(renewal->label), STRING(renewal->status), STRING(renewal->schedules)));
     if (rc == 0)
         rc = jobq__sqlite_select_integer(store, SQL_COUNT_RESERVATIONS, ARGS(INTEGER(worker->key)),
                                          &renewal->reserved);
@@ -83,8 +84,8 @@ int jobq__sqlite_renew(void *store, jobq_renewal *renewal)
 
     if (rc < 0)
         return rc;
-    rc = jobq__sqlite_leave_transaction(store, renew(store, renewal, &worker), /* notify */ false);
-    renewal->now_ms = jobq__clock_wall_ms();
+    rc = jobq__sqlite_leave_transaction(store, renew(store, renewal, &worker));
+    renewal->now_ms = jobq__sqlite_clock_ms(store);
     return rc == 0 && worker.rescued ? jobq__error_lease_expired("sqlite", renewal->worker) : rc;
 }
 
@@ -95,7 +96,7 @@ int jobq__sqlite_deregister(void *store, jobq_slice worker)
     if (rc < 0)
         return rc;
     rc = jobq__sqlite_execute(store, SQL_DEREGISTER_WORKER, ARGS(STRING(worker)));
-    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
+    return jobq__sqlite_leave_transaction(store, rc);
 }
 
 int jobq__sqlite_list_reserved(void *store, jobq_slice worker, jobq_batch *out)
@@ -118,7 +119,7 @@ int jobq__sqlite_workers(void *store, jobq_batch *out)
     if (rc < 0)
         return rc;
     rows = jobq__sqlite_query(store, SQL_LIST_WORKERS,
-                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()),
+                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
                                    INTEGER(sizeof(jobq_lease_token))));
     rc = jobq__sqlite_end_query(&rows, jobq__sql_read_workers(&rows.base, out));
     return jobq__sqlite_leave(store, rc);

@@ -14,7 +14,7 @@ int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *
     if (rc < 0)
         return rc;
     rows = jobq__sqlite_query(store, SQL_FIND_JOB,
-                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()),
+                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
                                    INTEGER(keys_only), STRING(id), STRING(queue)));
     rc = jobq__sqlite_end_query(&rows, jobq__sql_read_job(&rows.base, id, out));
     return jobq__sqlite_leave(store, rc);
@@ -55,11 +55,11 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
         return rc;
     rows = jobq__sqlite_query(
         store, list_query(params),
-        ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()), INTEGER(params->keys_only),
-             INTEGER(queue), INTEGER((int64_t)params->limit + 1 /* reveals a next page */),
-             INTEGER(after.rank), INTEGER(after.time), INTEGER(after.seq), STRING(params->name),
-             INTEGER(params->reason), INTEGER(params->older_than_ms), STRING(params->group),
-             STRING(first_group(params))));
+        ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
+             INTEGER(params->keys_only), INTEGER(queue),
+             INTEGER((int64_t)params->limit + 1 /* reveals a next page */), INTEGER(after.rank),
+             INTEGER(after.time), INTEGER(after.seq), STRING(params->name), INTEGER(params->reason),
+             INTEGER(params->older_than_ms), STRING(params->group), STRING(first_group(params))));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_page(&rows.base, params));
 }
 

@@ -158,17 +158,12 @@ static int rescue_expired_workers(sqlite_store *store, jobq_maintenance *params)
                                 ARGS(BOOT_AND_UPTIME(store), INTEGER(RESCUED_WORKER_RETENTION_MS)));
 }
 
-/* ---- cleanup: old metrics, unused queues and ownerless jobs ---------------------------------- */
+/* ---- cleanup: unused queues and ownerless jobs ----------------------------------------------- */
 
 /* Returns 1 if a job is ownerless, that is, reserved by a worker that has no record. */
 static int find_ownerless_job(sqlite_store *store, int64_t *seq_out)
 {
     return jobq__sqlite_select(store, SQL_FIRST_OWNERLESS_RESERVATION, NO_ARGS, seq_out, 1);
-}
-
-static int64_t first_retained_minute(int64_t now_ms)
-{
-    return now_ms / 60000 - JOBQ__METRIC_MINUTES;
 }
 
 /* Returns 1 if clean_up has work to do. Takes no lock, and checks once per interval. */
@@ -181,9 +176,7 @@ static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
     if (store->cleanup_checked_us && now_us - store->cleanup_checked_us < CLEANUP_INTERVAL_US)
         return 0;
     store->cleanup_checked_us = now_us;
-    rc =
-        jobq__sqlite_select(store, SQL_IS_CLEANUP_DUE,
-                            ARGS(INTEGER(now_ms), INTEGER(first_retained_minute(now_ms))), NULL, 0);
+    rc = jobq__sqlite_select(store, SQL_IS_CLEANUP_DUE, ARGS(INTEGER(now_ms)), NULL, 0);
     return rc ? rc : find_ownerless_job(store, &seq);
 }
 
@@ -191,19 +184,13 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = params->now_ms;
     int64_t seq;
-    int rc =
-        jobq__sqlite_execute(store, SQL_DELETE_OLD_METRICS,
-                             ARGS(INTEGER(first_retained_minute(now_ms)), INTEGER(CLEANUP_ROWS)));
+    int rc = jobq__sqlite_execute(
+        store, SQL_CHECK_QUEUES,
+        ARGS(INTEGER(now_ms), INTEGER(now_ms + QUEUE_CHECK_INTERVAL_MS), INTEGER(CLEANUP_ROWS)));
 
     if (rc < 0)
         return rc;
     params->more = sqlite3_changes(store->db) == CLEANUP_ROWS;
-    rc = jobq__sqlite_execute(
-        store, SQL_CHECK_QUEUES,
-        ARGS(INTEGER(now_ms), INTEGER(now_ms + QUEUE_CHECK_INTERVAL_MS), INTEGER(CLEANUP_ROWS)));
-    if (rc < 0)
-        return rc;
-    params->more |= sqlite3_changes(store->db) == CLEANUP_ROWS;
     if (params->more)
         store->cleanup_checked_us = 0;
     rc = jobq__sqlite_execute(store, SQL_DELETE_UNUSED_QUEUES, NO_ARGS);
@@ -271,7 +258,7 @@ int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
 
     if (rc < 0)
         return rc;
-    params->now_ms = jobq__clock_wall_ms();
+    params->now_ms = jobq__sqlite_clock_ms(store);
     params->handled = 0;
     params->more = false;
     cleanup = is_cleanup_due(store, params->now_ms);
@@ -281,5 +268,5 @@ int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
     /* No fsync is needed: if this commit is lost, the next maintenance repeats the work. */
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     rc = rc ? rc : run_maintenance(store, params, cleanup);
-    return jobq__sqlite_leave_transaction(store, rc, params->handled > 0);
+    return jobq__sqlite_leave_transaction(store, rc);
 }

@@ -64,7 +64,7 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
 /* Consecutively inserted jobs whose pending index entries can be written by one statement. */
 typedef struct {
     int64_t queue, due_ms, first_seq, last_seq; /* first_seq = 0: none */
-    int rank;                                   /* 9 minus the priority */
+    int rank;                                   /* see jobq__sql_rank */
     bool delayed, has_group;
 } entry_range;
 
@@ -116,7 +116,7 @@ static int schedule_inserted(sqlite_store *store, jobq_push *item, int64_t queue
                                .due_ms = due_ms,
                                .first_seq = seq,
                                .last_seq = seq,
-                               .rank = JOBQ__TOP_PRIORITY - item->priority,
+                               .rank = jobq__sql_rank(item->priority),
                                .delayed = due_ms > now_ms,
                                .has_group = item->group.p != NULL};
     int rc = queue == store->unlimited_queue ? 0 : flush_entries(store, pending);
@@ -135,7 +135,7 @@ int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t 
 {
     sqlite_rows rows = jobq__sqlite_query(
         store, SQL_INSERT_JOB,
-        ARGS(INTEGER(queue), INTEGER(JOBQ__TOP_PRIORITY - item->priority), INTEGER(item->version),
+        ARGS(INTEGER(queue), INTEGER(jobq__sql_rank(item->priority)), INTEGER(item->version),
              INTEGER(due_ms), INTEGER(now_ms), STRING(item->id), STRING(item->name),
              STRING(item->unique), BLOB(item->header), BLOB(item->body), INTEGER(key_state),
              STRING(item->group), INTEGER(item->journaled)));
@@ -156,22 +156,6 @@ static int64_t due_time(const jobq_push *item, int64_t now_ms)
     return item->delay_ms > 0 ? now_ms + item->delay_ms : now_ms;
 }
 
-/* Returns 1 if the insert should proceed. A duplicate id takes precedence over the guard. Pending
- * entries are flushed first, because the guard may query the state of earlier jobs in the batch. */
-static int evaluate_guard(sqlite_store *store, jobq_push *item, int64_t now_ms,
-                          entry_range *pending)
-{
-    int rc = flush_entries(store, pending);
-
-    rc = rc < 0 ? rc : check_id(store, item->id, now_ms);
-    if (rc == ID_IN_USE)
-        return 1; /* the insert reports the duplicate */
-    rc = rc < 0 ? rc : jobq__sqlite_evaluate_guard(store, item->guard);
-    if (rc == 0)
-        item->result = JOBQ_EGUARD;
-    return rc;
-}
-
 static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64_t now_ms,
                       entry_range *pending)
 {
@@ -190,11 +174,8 @@ static int try_insert(sqlite_store *store, jobq_push *item, int64_t queue, int64
 static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_range *pending)
 {
     int64_t queue;
-    int rc = item->guard ? evaluate_guard(store, item, now_ms, pending) : 1;
+    int rc = jobq__sqlite_queue_id(store, item->queue, /* create */ true, &queue);
 
-    if (rc <= 0)
-        return rc;
-    rc = jobq__sqlite_queue_id(store, item->queue, /* create */ true, &queue);
     rc = rc < 0 ? rc : try_insert(store, item, queue, now_ms, pending);
     return rc == ID_FREED ? try_insert(store, item, queue, now_ms, pending) : rc;
 }
@@ -226,9 +207,9 @@ int jobq__sqlite_push(void *store, jobq_push *items, size_t count)
 
     if (rc < 0)
         return rc;
-    now_ms = jobq__clock_wall_ms();
+    now_ms = jobq__sqlite_clock_ms(store);
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ true);
     rc = rc ? rc : jobq__sqlite_push_all(store, items, count, now_ms);
     rc = rc ? rc : jobq__sqlite_check_room(store);
-    return jobq__sqlite_leave_transaction(store, rc, /* notify */ true);
+    return jobq__sqlite_leave_transaction(store, rc);
 }

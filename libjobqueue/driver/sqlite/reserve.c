@@ -8,8 +8,8 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/rng.h"
 
-/* The columns of select_ready and select_rescued. The first three are the sort key. `rank` is 9
- * minus the priority, and `seq` is the job's primary key. */
+/* The columns of select_ready and select_rescued. The first three are the sort key. `rank` encodes
+ * the priority, and `seq` is the job's primary key. */
 enum {
     COLUMN_RANK,
     COLUMN_AVAILABLE_AT,
@@ -108,8 +108,8 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
                                       sqlite3_column_int64(stmt, COLUMN_SEQ)};
     job->queue = queue;
     job->state = JOBQ_RESERVED;
-    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - (int)scan->last.rank);
-    job->available_at_ms = jobq__sql_available_time(scan->last.time);
+    job->priority = jobq__sql_priority(scan->last.rank);
+    job->available_at_ms = scan->last.time;
     job->version = sqlite3_column_int(stmt, COLUMN_VERSION);
     job->was_rescued = scan->is_rescued;
     job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);
@@ -120,7 +120,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
      * only when the reservation ends. */
     job->counters.deliveries++;
     job->fence++;
-    job->token = jobq__sql_token(scan->last.seq, job->fence, state->nonce);
+    job->token = jobq__sql_token(scan->last.seq, state->nonce, /* uses_journal */ false);
 
     scan->taken++;
     state->count++;
@@ -187,4 +187,20 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)
         rc = reserve_from_queue(&state, exchange->queues[i]);
     return rc ? rc : jobq__sqlite_report_status(store, exchange, state.count);
+}
+
+int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *queues, size_t count)
+{
+    int rc = jobq__sqlite_begin(store);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        int64_t queue = 0;
+
+        rc = jobq__sqlite_queue_id(store, queues[i], /* create */ false, &queue);
+        rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_RESCUED, ARGS(INTEGER(queue)));
+        rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_STALE_READY, ARGS(INTEGER(queue)));
+    }
+    return jobq__sqlite_finish(store, rc);
 }

@@ -51,7 +51,8 @@ static int read_state(sqlite_store *store, jobq__schema *schema)
     return rc ? rc : jobq__schema_classify(*schema, "sqlite", store->path);
 }
 
-int jobq__sqlite_run_migrations(sqlite3 *db, int from_version)
+/* Returns an SQLite result code. */
+static int run_migrations(sqlite3 *db, int from_version)
 {
     int code = SQLITE_OK;
 
@@ -71,8 +72,7 @@ int jobq__sqlite_migrate(sqlite_store *store)
     if (rc < 0)
         return rc;
     rc = read_state(store, &schema); /* another process may have migrated in the meantime */
-    if (rc == JOBQ__SCHEMA_OUTDATED &&
-        jobq__sqlite_run_migrations(store->db, (int)schema.version) != SQLITE_OK)
+    if (rc == JOBQ__SCHEMA_OUTDATED && run_migrations(store->db, (int)schema.version) != SQLITE_OK)
         rc = jobq__sqlite_error(store, "creating the schema");
     return jobq__sqlite_finish(store, rc < 0 ? rc : 0);
 }
@@ -115,6 +115,7 @@ static size_t statement_length(const char *sql)
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
+    .database_get = SQL_TX_DATABASE_GET,
     .capacity_get = SQL_TX_CAPACITY_GET,
     .size_get = SQL_TX_SIZE_GET,
     .key_get = SQL_TX_KEY_GET,
@@ -123,11 +124,14 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .keys_add_row = SQL_TX_KEYS_ADD_ROW,
     .key_swap = SQL_TX_KEY_SWAP,
     .message_add = SQL_TX_MESSAGE_ADD,
+    .job_queue_get = SQL_TX_JOB_QUEUE_GET,
     .has_single_writer = true,
     .savepoint = SQL_TX_SAVEPOINT,
     .undo = SQL_TX_UNDO,
     .release = SQL_TX_RELEASE,
     .lock = SQL_TX_LOCK,
+    .empty_begin = SQL_TX_EMPTY_BEGIN,
+    .empty_commit = SQL_TX_EMPTY_COMMIT,
     .queue_add = SQL_TX_QUEUE_ADD,
     .capacity_init = SQL_TX_CAPACITY_INIT,
     .has_schema = SQL_HAS_TABLES,

@@ -12,7 +12,8 @@
 #define COUNTER_ARGS(counters)                                                               \
     INTEGER((counters).failures), INTEGER((counters).crashes), INTEGER((counters).releases), \
         INTEGER((counters).stalls), INTEGER((counters).snoozes),                             \
-        INTEGER((counters).snoozed_since_ms), INTEGER((counters).suspensions)
+        INTEGER((counters).snoozed_since_ms), INTEGER((counters).snoozed_for_ms),            \
+        INTEGER((counters).suspensions)
 
 /* A job's details are its error, history and result, which have their own tables. */
 static bool adds_detail(const jobq_settlement *settlement)
@@ -129,7 +130,7 @@ static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int
 }
 
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
-                        int64_t now_ms, bool *notify)
+                        int64_t now_ms)
 {
     const int64_t seq = jobq__sql_token_seq(settlement->token);
     const sqlite_args reservation =
@@ -153,10 +154,8 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
     case JOBQ_OP_DONE:
         return complete(store, settlement, seq, now_ms);
     case JOBQ_OP_RETRY:
-        *notify = true;
         return retry(store, settlement, seq, now_ms);
     case JOBQ_OP_REQUEUE:
-        *notify = true;
         return requeue(store, settlement, seq);
     case JOBQ_OP_BLOCK:
         return block(store, settlement, seq);

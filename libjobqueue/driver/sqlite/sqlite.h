@@ -41,12 +41,16 @@ typedef struct sqlite_store {
     int64_t timeout_ms;
     char boot_id[37];
 
+    /* A `memory:` store has no files. Its data lasts as long as its connection. */
+    bool in_memory;
+    int64_t clock_offset_ms; /* the sum of all advance_time calls */
+
     sqlite3 *db; /* NULL: not connected */
     dev_t device;
     ino_t inode;
     sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
     bool current_full_sync;                       /* the current value of PRAGMA synchronous */
-    int notify_fd, change_fd;                     /* inotify, -1 = none */
+    int64_t checked_version; /* PRAGMA data_version when a wait last checked the queues */
 
     /* Disk space (space.c). */
     uint64_t free_bytes;    /* when the current write transaction began */
@@ -54,10 +58,9 @@ typedef struct sqlite_store {
     int reserve_checked_at; /* wal_frames when the size of the reserve was last checked */
 
     /* The current call. */
-    int busy;       /* atomic: a call is in progress */
-    bool sleeping;  /* the call is polling the inotify descriptors; a fork must not close them */
-    bool broken;    /* drop the connection when the call ends */
-    bool disk_full; /* checkpoint when the call ends */
+    int busy;            /* atomic: a call is in progress */
+    bool broken;         /* drop the connection when the call ends */
+    bool disk_full;      /* checkpoint when the call ends */
     int64_t deadline_us; /* monotonic */
 
     /* The current transaction. Queue ids are not cached longer, because unused queues are
@@ -71,12 +74,18 @@ typedef struct sqlite_store {
     int64_t lock_requested_us;  /* when the first of several timed-out waits for the lock began */
     int64_t lock_acquired_us;   /* when the current transaction got the write lock */
     int64_t suspended_at_us;    /* when rescues were last suspended (slow_lock.c) */
-    int64_t cleanup_checked_us; /* when maintenance last checked for old metrics and queues */
+    int64_t cleanup_checked_us; /* when maintenance last checked for unused queues */
     int64_t next_statistics_check_us; /* when to check for planner statistics again */
     int schema_cookie; /* PRAGMA schema_version at the last such check; 0 = never, -1 = it failed */
 } sqlite_store;
 
-extern const jobq_driver jobq__sqlite_driver;
+extern const jobq_driver jobq__sqlite_driver, jobq__sqlite_memory_driver;
+
+/* Returns the store's Unix time. */
+static inline int64_t jobq__sqlite_clock_ms(const sqlite_store *store)
+{
+    return jobq__clock_wall_ms() + store->clock_offset_ms;
+}
 
 /* ---- connect.c ------------------------------------------------------------------------------- */
 
@@ -86,10 +95,6 @@ void jobq__sqlite_unregister(sqlite_store *store); /* also disconnects */
  * succeeds, the operation ends with leave, which returns `rc`. */
 int jobq__sqlite_enter(sqlite_store *store);
 int jobq__sqlite_leave(sqlite_store *store, int rc);
-/* Enclose a sleep within a call, so that another thread can fork meanwhile. A fork closes the
- * connection; sleep_end reopens it and returns 0 or an error. */
-void jobq__sqlite_sleep_begin(sqlite_store *store);
-int jobq__sqlite_sleep_end(sqlite_store *store);
 
 /* ---- file.c, vfs.c --------------------------------------------------------------------------- */
 
@@ -179,7 +184,6 @@ int jobq__sqlite_execute(sqlite_store *store, const char *sql, sqlite_args args)
 /* Runs a statement without caching it, and copies its first value to `out`, which stays unchanged
  * if there is none. Returns an SQLite result code and does not set the last error. */
 int jobq__sqlite_select_once(sqlite_store *store, const char *sql, char *out, size_t size);
-void jobq__sqlite_bind(sqlite3_stmt *stmt, int position, const jobq_param *value);
 /* Copies a column into the batch. Returns false if out of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to);
 /* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
@@ -196,10 +200,9 @@ int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tabl
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync);
 /* Commits, or rolls back if `rc` is an error. Returns the final result. */
 int jobq__sqlite_finish(sqlite_store *store, int rc);
-/* For an operation that is one transaction: enter and begin, then finish and leave. With `notify`,
- * a successful commit wakes idle workers. */
+/* For an operation that is one transaction: enter and begin, then finish and leave. */
 int jobq__sqlite_enter_transaction(sqlite_store *store);
-int jobq__sqlite_leave_transaction(sqlite_store *store, int rc, bool notify);
+int jobq__sqlite_leave_transaction(sqlite_store *store, int rc);
 int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 
 /* ---- slow_lock.c ----------------------------------------------------------------------------- */
@@ -216,8 +219,6 @@ int jobq__sqlite_migrate(sqlite_store *store);
 int jobq__sqlite_check_schema(sqlite_store *store);
 /* Deletes planner statistics of the queue's tables. After a failure a later call tries again. */
 void jobq__sqlite_discard_statistics(sqlite_store *store);
-/* Migrates `db` to the current version. Returns an SQLite result code. */
-int jobq__sqlite_run_migrations(sqlite3 *db, int from_version);
 /* Returns the result of jobq__schema_diagnose. */
 int jobq__sqlite_diagnose_version(sqlite_store *store, jobq_diagnose_params *report);
 
@@ -283,8 +284,6 @@ int jobq__sqlite_execute_without_attachments(sqlite_store *store, const char *sq
 /* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full and
  * `force` is not set. */
 int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue, bool force);
-/* user_statement.c. Runs the query that is the condition of a push. Returns 1 if it is true. */
-int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard);
 
 /* lease.c */
 typedef struct {
@@ -302,23 +301,22 @@ int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
 
 /* reserve.c */
 int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker);
-/* settle.c. Sets *notify if the job returns to its queue. */
+/* settle.c */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *settlement,
-                        int64_t now_ms, bool *notify);
+                        int64_t now_ms);
 /* control.c */
 int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out);
 /* maintain.c. Finds when maintenance has work next; 0 = never. */
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out);
-/* audit.c. Deletes inconsistent ready and rescued entries in a transaction of its own. */
-int jobq__sqlite_repair_entries(sqlite_store *store, const jobq_slice *queues, size_t count);
+/* reserve.c. Deletes the ready and rescued entries that are duplicates or do not match their job,
+ * in a transaction of its own. */
+int jobq__sqlite_delete_stale_entries(sqlite_store *store, const jobq_slice *queues, size_t count);
 
 /* wait.c. Returns 1 if a queue has a ready job, or with `include_rounds` if it needs a round.
  * *due_out is the next due time; 0 = none. */
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
                       bool include_rounds, int64_t *due_out, int64_t *control_version_out);
-void jobq__sqlite_notify(const sqlite_store *store); /* wakes idle workers; call after the commit */
-void jobq__sqlite_stop_watching(sqlite_store *store);
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
@@ -337,22 +335,19 @@ int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *
 int jobq__sqlite_list(void *store, jobq_list_params *params);
 int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__sqlite_queues(void *store, jobq_batch *out);
+int jobq__sqlite_deferred_queues(void *store, jobq_batch *out);
 int jobq__sqlite_update_dead(void *store, jobq_update_dead_params *params);
 int jobq__sqlite_control(void *store, jobq_control *control);
 int jobq__sqlite_cancel(void *store, jobq_cancel_params *params);
 int jobq__sqlite_clear(void *store, jobq_clear_params *params);
 int jobq__sqlite_capacity(void *store, jobq_capacity_params *params);
-int jobq__sqlite_add_metrics(void *store, const jobq_metrics_record *records, size_t count);
-int jobq__sqlite_read_metrics(void *store, jobq_read_metrics_params *params);
 int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t count);
 int jobq__sqlite_read_activity(void *store, jobq_activity_range *range);
 int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range);
-int jobq__sqlite_audit(void *store, jobq_audit *params);
 int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__sqlite_kv_read(void *store, jobq_kv_read *params);
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__sqlite_attachments(void *store, jobq_attachments *a);
-int jobq__sqlite_execute_fenced(void *store, jobq_fenced_params *params);
 extern const jobq_tx_dialect jobq__sqlite_tx_dialect;
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params);
 

@@ -31,12 +31,10 @@ void jobq__sqlite_finalize_statements(sqlite_store *store)
     }
 }
 
-void jobq__sqlite_bind(sqlite3_stmt *stmt, int position, const jobq_param *value)
+static void bind_value(sqlite3_stmt *stmt, int position, const jobq_param *value)
 {
     if (value->type == JOBQ_PARAM_INT)
         sqlite3_bind_int64(stmt, position, value->integer);
-    else if (value->type == JOBQ_PARAM_DOUBLE)
-        sqlite3_bind_double(stmt, position, value->real);
     else if (value->type == JOBQ_PARAM_TEXT)
         sqlite3_bind_text64(stmt, position, value->bytes.p, value->bytes.n, SQLITE_STATIC,
                             SQLITE_UTF8);
@@ -133,7 +131,7 @@ sqlite_rows jobq__sqlite_query(sqlite_store *store, const char *sql, sqlite_args
     const int parameter_count = stmt ? sqlite3_bind_parameter_count(stmt) : 0;
 
     for (int i = 0; i < args.count && i < parameter_count; i++)
-        jobq__sqlite_bind(stmt, i + 1, &args.values[i]);
+        bind_value(stmt, i + 1, &args.values[i]);
     return (sqlite_rows){{rows_next, rows_integer, rows_copy, rows_history}, store, stmt};
 }
 

@@ -16,21 +16,31 @@ int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     if (rc == 0) {
         sqlite_rows rows = jobq__sqlite_query(
             store, SQL_COUNT_JOBS,
-            ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()), INTEGER(queue_id)));
+            ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)), INTEGER(queue_id)));
 
         rc = jobq__sqlite_end_query(&rows, jobq__sql_read_counts(&rows.base, counts_out));
     }
     return jobq__sqlite_leave(store, rc);
 }
 
-int jobq__sqlite_queues(void *store, jobq_batch *out)
+static int list_queues(sqlite_store *store, const char *sql, jobq_batch *out)
 {
     sqlite_rows rows;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
-    rows = jobq__sqlite_query(store, SQL_LIST_QUEUES, NO_ARGS);
+    rows = jobq__sqlite_query(store, sql, NO_ARGS);
     rc = jobq__sqlite_end_query(&rows, jobq__sql_read_queue_names(&rows.base, out));
     return jobq__sqlite_leave(store, rc);
+}
+
+int jobq__sqlite_queues(void *store, jobq_batch *out)
+{
+    return list_queues(store, SQL_LIST_QUEUES, out);
+}
+
+int jobq__sqlite_deferred_queues(void *store, jobq_batch *out)
+{
+    return list_queues(store, SQL_DEFERRED_QUEUES, out);
 }

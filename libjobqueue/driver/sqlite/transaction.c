@@ -103,10 +103,7 @@ int jobq__sqlite_enter_transaction(sqlite_store *store)
     return rc < 0 ? jobq__sqlite_leave(store, rc) : 0;
 }
 
-int jobq__sqlite_leave_transaction(sqlite_store *store, int rc, bool notify)
+int jobq__sqlite_leave_transaction(sqlite_store *store, int rc)
 {
-    rc = jobq__sqlite_finish(store, rc);
-    if (rc == 0 && notify)
-        jobq__sqlite_notify(store);
-    return jobq__sqlite_leave(store, rc);
+    return jobq__sqlite_leave(store, jobq__sqlite_finish(store, rc));
 }

@@ -15,11 +15,8 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
              INTEGER(item->priority), INTEGER(item->delay_ms > 0 ? item->delay_ms : 0),
              INTEGER(item->at_ms), STRING(item->unique), BLOB(item->header), BLOB(item->body),
              INTEGER(item->on_duplicate == JOBQ_DUPLICATE_REPLACE), INTEGER(item->max_wait_ms),
-             STRING(item->group), INTEGER(item->journaled), INTEGER(item->idempotent),
-             jobq__tx_conflict_id(item));
+             STRING(item->group), INTEGER(item->journaled), INTEGER(item->deferred.p != NULL));
 
-    if (item->guard)
-        return jobq__sql_tx_guard_error("sqlite");
     return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
 }
 

@@ -55,7 +55,7 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
         rc = jobq__sqlite_execute(
             store, SQL_REPLACE_JOB,
             ARGS(INTEGER(job->seq), STRING(item->name), INTEGER(item->version),
-                 INTEGER(JOBQ__TOP_PRIORITY - item->priority), BLOB(item->header), BLOB(item->body),
+                 INTEGER(jobq__sql_rank(item->priority)), BLOB(item->header), BLOB(item->body),
                  INTEGER(due_ms), INTEGER(now_ms), STRING(item->group)));
     rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));

@@ -13,7 +13,7 @@ SET row_security = off;
 
 CREATE SCHEMA jobqueue;
 
-CREATE FUNCTION jobqueue.acknowledge_wakeups(wakeups text[], listener_key bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_acknowledge_wakeups(wakeups text[], listener_key bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -21,18 +21,18 @@ DECLARE
     chosen_key bigint;
 BEGIN
     FOREACH wakeup IN ARRAY wakeups LOOP
-        PERFORM "jobqueue".notify('a' || wakeup);
+        PERFORM "jobqueue".jobqueue_notify('a' || wakeup);
         chosen_key := split_part(wakeup, ' ', 1);
         IF chosen_key <> listener_key THEN
 
-            UPDATE "jobqueue".listener l SET busy = true WHERE l.ctid = ANY (ARRAY(
-                SELECT x.ctid FROM "jobqueue".listener x WHERE x.key = chosen_key AND NOT x.busy
+            UPDATE "jobqueue".jobqueue_listener l SET busy = true WHERE l.ctid = ANY (ARRAY(
+                SELECT x.ctid FROM "jobqueue".jobqueue_listener x WHERE x.key = chosen_key AND NOT x.busy
                 FOR UPDATE SKIP LOCKED));
         END IF;
     END LOOP;
 END $$;
 
-CREATE FUNCTION jobqueue.add_activity(queues text[], labels bytea[], all_data bytea[], numbers bigint[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_add_activity(queues text[], labels bytea[], all_data bytea[], numbers bigint[]) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -43,7 +43,7 @@ CREATE FUNCTION jobqueue.add_activity(queues text[], labels bytea[], all_data by
     AS $$
 BEGIN
     SET LOCAL synchronous_commit = off;
-    INSERT INTO "jobqueue".activity AS a (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data)
+    INSERT INTO "jobqueue".jobqueue_activity AS a (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data)
     SELECT numbers[8 * u.i - 7], numbers[8 * u.i - 6], numbers[8 * u.i - 5], numbers[8 * u.i - 4],
         numbers[8 * u.i - 3], numbers[8 * u.i - 2], numbers[8 * u.i - 1], numbers[8 * u.i],
         u.queue, u.label, u.data
@@ -53,24 +53,25 @@ BEGIN
         sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak);
 END $$;
 
-CREATE FUNCTION jobqueue.add_entry(job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size integer, now_ms bigint, needs_admission boolean) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_add_entry(job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size integer, now_ms bigint, needs_admission boolean, successor boolean DEFAULT false) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    IF due_at > now_ms THEN
-        INSERT INTO "jobqueue".delayed (queue, rank, due, seq, size, has_group)
-        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0), needs_admission)
+    IF successor OR due_at > now_ms THEN
+        INSERT INTO "jobqueue".jobqueue_delayed (queue, rank, due, seq, size, has_group, is_successor)
+        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0), needs_admission,
+            successor)
         ON CONFLICT DO NOTHING;
     ELSIF needs_admission THEN
-        PERFORM "jobqueue".block_jobs(ARRAY[job_seq]);
+        PERFORM "jobqueue".jobqueue_block_jobs(ARRAY[job_seq]);
     ELSE
-        INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size)
+        INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size)
         VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0))
         ON CONFLICT DO NOTHING;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.add_metrics(minutes bigint[], queues text[], all_counters bigint[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_add_message(queue_name text, job_id text, message bytea, OUT id text, OUT result text) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -79,36 +80,20 @@ CREATE FUNCTION jobqueue.add_metrics(minutes bigint[], queues text[], all_counte
     SET max_parallel_workers_per_gather TO '0'
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
-DECLARE
-    width int := cardinality(all_counters) / cardinality(minutes);
-    expired_minute bigint := "jobqueue".now_ms() / 60000 - 1440;
-    item record;
 BEGIN
-    SET LOCAL synchronous_commit = off;
-
-    FOR item IN
-        SELECT u.minute, u.queue, all_counters[(u.i - 1) * width + 1 : u.i * width] AS counters
-        FROM unnest(minutes, queues) WITH ORDINALITY u(minute, queue, i)
-        WHERE u.minute > expired_minute ORDER BY u.minute, u.queue
-    LOOP
-        INSERT INTO "jobqueue".metric AS m (minute, queue, counters)
-        VALUES (item.minute, item.queue, item.counters)
-        ON CONFLICT (queue, minute) DO UPDATE SET counters = ARRAY(
-            SELECT c.stored + c.added
-            FROM unnest(m.counters, excluded.counters) WITH ORDINALITY c(stored, added, i)
-            ORDER BY c.i);
-    END LOOP;
-    DELETE FROM "jobqueue".metric m WHERE m.ctid = ANY (ARRAY(
-        SELECT x.ctid FROM "jobqueue".metric x WHERE x.minute <= expired_minute
-        ORDER BY x.minute LIMIT 1000 + cardinality(minutes) FOR UPDATE SKIP LOCKED));
+    INSERT INTO "jobqueue".jobqueue_journal (queue, kind, id, mark, data)
+    VALUES (queue_name, 3, job_id, "jobqueue".jobqueue_now_ms(), message);
+    PERFORM "jobqueue".jobqueue_notify_queue(queue_name, 0, "jobqueue".jobqueue_now_ms(), always => true);
+    id := job_id;
+    result := 'stored';
 END $$;
 
-CREATE FUNCTION jobqueue.admit(queue_name text, group_names bytea[], counts bigint[], marks bigint[], admissions bigint[], OUT admitted_count bigint, OUT recount_groups bytea[]) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_admit(queue_name text, group_names bytea[], counts bigint[], marks bigint[], admissions bigint[], OUT admitted_count bigint, OUT recount_groups bytea[]) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
 
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     batch record;
 BEGIN
     admitted_count := 0;
@@ -120,61 +105,64 @@ BEGIN
                 SELECT array_agg(f.seq) AS seqs, array_agg(f.row_id) AS row_ids,
                     count(*) AS job_count
                 FROM (
-                    SELECT e.* FROM "jobqueue".scan_blocked(queue_name, a.group_name,
+                    SELECT e.* FROM "jobqueue".jobqueue_scan_blocked(queue_name, a.group_name,
                         CASE WHEN a.flags & 2 <> 0 THEN a.wanted END) e
 
                     WHERE EXISTS (
-                        SELECT FROM "jobqueue".job j
+                        SELECT FROM "jobqueue".jobqueue_job j
                         WHERE j.seq = e.seq AND j.state = 0 AND j.available_at = e.available_at
                         FOR NO KEY UPDATE SKIP LOCKED)
-                    AND EXISTS (SELECT FROM "jobqueue".blocked x WHERE x.ctid = e.row_id
+                    AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked x WHERE x.ctid = e.row_id
                         FOR UPDATE SKIP LOCKED)
                     LIMIT a.wanted) f
             ) head
         ), deleted AS (
-            DELETE FROM "jobqueue".blocked e
+            DELETE FROM "jobqueue".jobqueue_blocked e
             WHERE e.ctid = ANY (ARRAY(SELECT unnest(c.row_ids) FROM chosen c))
         ), shortfalls AS (
-            INSERT INTO "jobqueue".journal (queue, kind, group_name, job_count, mark, old_admission)
+            INSERT INTO "jobqueue".jobqueue_journal (queue, kind, group_name, job_count, mark, old_admission)
             SELECT queue_name, 2, c.group_name, c.missing, c.mark, c.flags
             FROM chosen c WHERE c.missing > 0 OR (c.wanted = 0
-                AND (SELECT e.seq FROM "jobqueue".scan_blocked(queue_name, c.group_name, 1) e) IS NULL)
+                AND (SELECT e.seq FROM "jobqueue".jobqueue_scan_blocked(queue_name, c.group_name, 1) e) IS NULL)
         )
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
         FROM (
             SELECT x.*, x.missing > 0 AND EXISTS (
-                SELECT FROM "jobqueue".scan_blocked(queue_name, x.group_name, NULL)
+                SELECT FROM "jobqueue".jobqueue_scan_blocked(queue_name, x.group_name, NULL)
                 OFFSET x.wanted - x.missing) AS left_jobs
             FROM chosen x OFFSET 0
         ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
         GROUP BY c.flags
     LOOP
         WITH updated AS (
-            UPDATE "jobqueue".job j SET admission = batch.flags, available_at = now_ms - 1125899906842624
+            UPDATE "jobqueue".jobqueue_job j SET admission = batch.flags, rank = j.rank & ~1, available_at = now_ms
             WHERE j.seq = ANY (batch.seqs)
             RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0))
-        INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size) TABLE updated
+        INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size) TABLE updated
         ON CONFLICT DO NOTHING;
         admitted_count := admitted_count + cardinality(batch.seqs);
         recount_groups := recount_groups || batch.short_groups;
     END LOOP;
 END $$;
 
-CREATE FUNCTION jobqueue.advance_scan_epoch(queues text[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_advance_scan_epoch(queues text[]) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    INSERT INTO "jobqueue".scan_epoch AS s (queue, epoch)
-    SELECT DISTINCT q, 1 FROM unnest(queues) q ORDER BY q
-    ON CONFLICT (queue) DO UPDATE SET epoch = s.epoch + 1;
+    INSERT INTO "jobqueue".jobqueue_scan_epoch AS s (queue, txid, epoch)
+    SELECT q, coalesce(
+        (SELECT x.txid FROM "jobqueue".jobqueue_scan_epoch x WHERE x.queue = q LIMIT 1 FOR UPDATE SKIP LOCKED),
+        txid_current()), 1
+    FROM (SELECT DISTINCT unnest(queues) AS q) names
+    ON CONFLICT (queue, txid) DO UPDATE SET epoch = s.epoch + 1;
 END $$;
 
-CREATE FUNCTION jobqueue.append_history(seqs bigint[], entries bytea[], errors bytea[] DEFAULT NULL::bytea[], results bytea[] DEFAULT NULL::bytea[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_append_history(seqs bigint[], entries bytea[], errors bytea[] DEFAULT NULL::bytea[], results bytea[] DEFAULT NULL::bytea[]) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    INSERT INTO "jobqueue".job_detail AS d (seq, error, history, result)
+    INSERT INTO "jobqueue".jobqueue_job_detail AS d (seq, error, history, result)
     SELECT u.seq, u.error, array_remove(ARRAY[u.entry], NULL), u.result
     FROM (SELECT unnest(seqs) AS seq, unnest(entries) AS entry, unnest(errors) AS error,
         unnest(results) AS result) u
@@ -186,7 +174,7 @@ BEGIN
             1, cardinality(d.history) + cardinality(excluded.history) - 10 + 1):];
 END $$;
 
-CREATE FUNCTION jobqueue.as_json(header bytea, body bytea) RETURNS jsonb
+CREATE FUNCTION jobqueue.jobqueue_as_json(header bytea, body bytea) RETURNS jsonb
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
@@ -199,7 +187,7 @@ EXCEPTION WHEN OTHERS THEN
     RETURN to_jsonb(encode(body, 'hex'));
 END $$;
 
-CREATE FUNCTION jobqueue.as_text(bytes bytea) RETURNS text
+CREATE FUNCTION jobqueue.jobqueue_as_text(bytes bytea) RETURNS text
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
@@ -209,7 +197,7 @@ EXCEPTION WHEN OTHERS THEN
     RETURN encode(bytes, 'hex');
 END $$;
 
-CREATE FUNCTION jobqueue.attachments(queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint, keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean) RETURNS TABLE(result integer, now_ms bigint, item_key bytea, item_value bytea)
+CREATE FUNCTION jobqueue.jobqueue_attachments(queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint, keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean, no_wait boolean DEFAULT false) RETURNS TABLE(result integer, now_ms bigint, item_key bytea, item_value bytea)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -225,31 +213,35 @@ DECLARE
 BEGIN
     result := 0;
     IF worker_id IS NULL THEN
-        job_seq := "jobqueue".find_seq(job_id, queue_name);
-    ELSIF NOT "jobqueue".lock_reservation(worker_id, job_seq, job_nonce) THEN
+        job_seq := "jobqueue".jobqueue_find_seq(job_id, queue_name);
+    ELSIF NOT "jobqueue".jobqueue_lock_reservation(worker_id, job_seq, job_nonce) THEN
         job_seq := NULL;
     END IF;
+    IF no_wait THEN
+        SET LOCAL lock_timeout = '10ms';
+    END IF;
     IF is_change THEN
-        SELECT j.queue, j.available_at, j.awaited INTO job FROM "jobqueue".job j
+        SELECT j.queue, j.available_at, j.awaited INTO job FROM "jobqueue".jobqueue_job j
         WHERE j.seq = job_seq AND j.state <> 3 FOR NO KEY UPDATE;
+        SET LOCAL lock_timeout TO DEFAULT;
     ELSE
 
         SET LOCAL synchronous_commit = off;
-        SELECT j.queue INTO job FROM "jobqueue".job j WHERE j.seq = job_seq;
+        SELECT j.queue INTO job FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq;
     END IF;
     IF NOT FOUND OR job.queue <> queue_name THEN
         result := CASE WHEN worker_id IS NULL THEN -12 ELSE -13 END;
     ELSIF only_new THEN
         PERFORM FROM unnest(keys) k(key), LATERAL (
-            SELECT FROM "jobqueue".attachment a
+            SELECT FROM "jobqueue".jobqueue_attachment a
             WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, k.key) LIMIT 1) existing;
         IF FOUND THEN
 
-            PERFORM "jobqueue".await_standbys();
+            PERFORM "jobqueue".jobqueue_await_standbys();
             result := -11;
         END IF;
     END IF;
-    now_ms := "jobqueue".now_ms();
+    now_ms := "jobqueue".jobqueue_now_ms();
     IF result <> 0 THEN
         RETURN NEXT;
         RETURN;
@@ -257,197 +249,94 @@ BEGIN
 
     FOR i IN 1 .. cardinality(keys) LOOP
         IF new_values[i] IS NULL THEN
-            DELETE FROM "jobqueue".attachment a
+            DELETE FROM "jobqueue".jobqueue_attachment a
             WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, keys[i]);
         ELSE
-            INSERT INTO "jobqueue".attachment (queue, seq, key, value)
+            INSERT INTO "jobqueue".jobqueue_attachment (queue, seq, key, value)
             VALUES (job.queue, job_seq, keys[i], new_values[i])
             ON CONFLICT (queue, seq, key) DO UPDATE SET value = excluded.value;
         END IF;
     END LOOP;
     IF awaited_key IS NOT NULL THEN
-        SELECT a.value INTO item_value FROM "jobqueue".attachment a
+        SELECT a.value INTO item_value FROM "jobqueue".jobqueue_attachment a
         WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);
     END IF;
     IF is_change THEN
-        UPDATE "jobqueue".job j SET
+        UPDATE "jobqueue".jobqueue_job j SET
             has_attachments = j.has_attachments OR has_writes,
             awaited = CASE
                 WHEN worker_id IS NOT NULL THEN CASE WHEN item_value IS NULL THEN awaited_key END
                 WHEN j.awaited <> ALL (keys) THEN j.awaited END
         WHERE j.seq = job_seq;
         IF worker_id IS NULL AND job.awaited = ANY (keys) THEN
-            PERFORM "jobqueue".end_delay(job_seq, job.available_at, now_ms);
+            PERFORM "jobqueue".jobqueue_end_delay(job_seq, job.available_at, now_ms);
         END IF;
     END IF;
     RETURN NEXT;
 
     IF read_all THEN
-        RETURN QUERY SELECT NULL::int, NULL::bigint, a.key, a.value FROM "jobqueue".attachment a
+        RETURN QUERY SELECT NULL::int, NULL::bigint, a.key, a.value FROM "jobqueue".jobqueue_attachment a
         WHERE a.queue = job.queue AND a.seq = job_seq ORDER BY a.key;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.audit(phase bigint, queue_name text, max_rows bigint, after_rank bigint, after_time bigint, after_seq bigint, after_group bytea) RETURNS TABLE(key_rank smallint, key_time bigint, job_seq bigint, job_id text, is_valid boolean, state_mask integer, is_orphan boolean, key_group bytea)
-    LANGUAGE plpgsql STABLE
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
-    AS $$
-DECLARE
-    entry_state int;
-    states int[];
-    recorded int;
-BEGIN
-    FOR key_rank, key_time, job_seq, key_group, entry_state, job_id, is_valid, is_orphan IN
-        SELECT e.rank, e.due, e.seq, e.group_name, e.state, j.id,
-            j.state = 0 AND j.queue = queue_name AND (e.state = 2 OR (
-                j.rank = e.rank % 10 AND "jobqueue".due_of(j.available_at, j.predecessor) = e.due
-                AND (e.state <> 5 OR j.group_name = e.group_name))),
-            phase = 0 AND EXISTS (
-                SELECT FROM "jobqueue".reserved r WHERE r.seq = e.seq
-
-                    AND NOT EXISTS (SELECT FROM "jobqueue".worker w WHERE w.key = r.worker OFFSET 0)
-                OFFSET 0)
-        FROM "jobqueue".audit_page(
-            phase, queue_name, max_rows, after_rank, after_time, after_seq, after_group
-        ) WITH ORDINALITY e
-        LEFT JOIN LATERAL (SELECT * FROM "jobqueue".job x WHERE x.seq = e.seq OFFSET 0) j ON true
-        ORDER BY e.ordinality
-    LOOP
-        IF phase = 0 THEN
-            states := "jobqueue".recorded_states(job_seq);
-            is_valid := cardinality(states) = 1 AND NOT is_orphan;
-        ELSIF phase = 6 THEN
-            states := '{}';
-            is_valid := job_id IS NOT NULL;
-        ELSIF is_valid THEN
-            states := ARRAY[entry_state];
-        ELSE
-            states := "jobqueue".recorded_states(job_seq) || entry_state;
-        END IF;
-        state_mask := 0;
-        FOREACH recorded IN ARRAY states LOOP
-            state_mask := state_mask | (1 << recorded);
-        END LOOP;
-        RETURN NEXT;
-    END LOOP;
-END $$;
-
-CREATE FUNCTION jobqueue.audit_page(phase bigint, queue_name text, max_rows bigint, after_rank bigint, after_time bigint, after_seq bigint, after_group bytea) RETURNS TABLE(rank smallint, due bigint, seq bigint, state integer, group_name bytea)
-    LANGUAGE plpgsql STABLE
-    AS $$
-BEGIN
-    CASE phase
-    WHEN 0 THEN
-        RETURN QUERY SELECT NULL::smallint, NULL::bigint, j.seq, NULL::int, NULL::bytea FROM "jobqueue".job j
-
-        WHERE j.rank >= 0 AND (j.queue, j.seq) > (queue_name, after_seq) AND j.queue <= queue_name
-        ORDER BY j.queue, j.seq LIMIT max_rows;
-    WHEN 1 THEN
-        RETURN QUERY SELECT e.rank, e.available_at, e.seq, 0, NULL::bytea FROM "jobqueue".ready e
-        WHERE e.queue = queue_name
-            AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
-        ORDER BY e.rank, e.available_at, e.seq LIMIT max_rows;
-    WHEN 2 THEN
-        RETURN QUERY SELECT e.rank, e.available_at, e.seq, 0, NULL::bytea FROM "jobqueue".rescued e
-        WHERE e.queue = queue_name
-            AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
-        ORDER BY e.rank, e.available_at, e.seq LIMIT max_rows;
-    WHEN 3 THEN
-        RETURN QUERY SELECT e.rank, e.due, e.seq, 1, NULL::bytea FROM "jobqueue".delayed e
-
-        WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
-            AND e.queue <= queue_name
-        ORDER BY e.queue, e.due, e.seq LIMIT max_rows;
-    WHEN 4 THEN
-        RETURN QUERY SELECT NULL::smallint, NULL::bigint, r.seq, 2, NULL::bytea
-        FROM "jobqueue".queue_reservations(queue_name) r WHERE r.seq > after_seq
-        ORDER BY r.seq LIMIT max_rows;
-    WHEN 5 THEN
-        RETURN QUERY SELECT (b.key_rank + 10)::smallint, b.key_time, b.key_seq, 5,
-            b.group_name
-        FROM "jobqueue".list_blocked(
-            queue_name, max_rows, after_rank - 10, after_time, after_seq, after_group, NULL) b;
-    WHEN 6 THEN
-
-        FOR i IN 1 .. max_rows LOOP
-            SELECT a.seq INTO seq FROM "jobqueue".attachment a
-            WHERE a.queue = queue_name AND a.seq > after_seq ORDER BY a.seq LIMIT 1;
-            EXIT WHEN NOT FOUND;
-            after_seq := seq;
-            RETURN NEXT;
-        END LOOP;
-    END CASE;
-END $$;
-
-CREATE FUNCTION jobqueue.available_time(stored bigint) RETURNS bigint
-    LANGUAGE sql IMMUTABLE
-    AS $$
-    SELECT CASE WHEN stored OPERATOR(pg_catalog.<) 0
-        THEN stored OPERATOR(pg_catalog.+) 1125899906842624 ELSE stored END
-$$;
-
-CREATE FUNCTION jobqueue.await_standbys() RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_await_standbys() RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
     inserted tid;
 BEGIN
     IF current_setting('synchronous_standby_names') <> '' THEN
-        INSERT INTO "jobqueue".commit_barrier VALUES (txid_current()) RETURNING ctid INTO inserted;
-        DELETE FROM "jobqueue".commit_barrier b WHERE b.ctid = inserted;
+        INSERT INTO "jobqueue".jobqueue_commit_barrier VALUES (txid_current()) RETURNING ctid INTO inserted;
+        DELETE FROM "jobqueue".jobqueue_commit_barrier b WHERE b.ctid = inserted;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.block_jobs(seqs bigint[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_block_jobs(seqs bigint[]) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     admitted bigint[];
 BEGIN
 
     IF current_setting('transaction_isolation') <> 'serializable' THEN
-        UPDATE "jobqueue".job j SET available_at = "jobqueue".future_of_group(j.queue, j.group_name, j.rank, now_ms)
+        UPDATE "jobqueue".jobqueue_job j SET available_at = "jobqueue".jobqueue_future_of_group(j.queue, j.group_name, j.rank, now_ms)
         WHERE j.seq = ANY (seqs)
-            AND j.available_at < "jobqueue".future_of_group(j.queue, j.group_name, j.rank, now_ms);
+            AND j.available_at < "jobqueue".jobqueue_future_of_group(j.queue, j.group_name, j.rank, now_ms);
     END IF;
     WITH jobs AS MATERIALIZED (
         SELECT j.queue, j.group_name, j.rank, j.available_at, j.seq, j.admission
-        FROM "jobqueue".job j WHERE j.seq = ANY (seqs)
+        FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (seqs)
     ), entries AS (
-        INSERT INTO "jobqueue".blocked (queue, group_name, place, available_at, seq)
-        SELECT j.queue, j.group_name, j.rank - CASE WHEN j.admission = 0 THEN 0 ELSE 10 END,
+        INSERT INTO "jobqueue".jobqueue_blocked (queue, group_name, place, available_at, seq)
+        SELECT j.queue, j.group_name, j.rank - CASE WHEN j.admission = 0 THEN 0 ELSE 20 END,
             j.available_at, j.seq
         FROM jobs j ON CONFLICT DO NOTHING
     ), arrivals AS (
-        INSERT INTO "jobqueue".journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+        INSERT INTO "jobqueue".jobqueue_journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
         SELECT j.queue, 0, true, j.group_name, count(*), min(j.available_at)
         FROM jobs j GROUP BY j.queue, j.group_name
     )
     SELECT array_agg(j.seq) INTO admitted FROM jobs j WHERE j.admission <> 0;
     IF admitted IS NOT NULL THEN
-        PERFORM "jobqueue".journal_changes(admitted, 0);
-        UPDATE "jobqueue".job j SET admission = 0 WHERE j.seq = ANY (admitted);
+        PERFORM "jobqueue".jobqueue_journal_changes(admitted, 0);
+        UPDATE "jobqueue".jobqueue_job j SET admission = 0 WHERE j.seq = ANY (admitted);
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.blocked_entry(job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint) RETURNS TABLE(row_id tid)
+CREATE FUNCTION jobqueue.jobqueue_blocked_entry(job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint) RETURNS TABLE(row_id tid)
     LANGUAGE sql STABLE
     AS $$
-    SELECT e.row_id FROM (VALUES (job_rank), (job_rank - 10)) v(place), LATERAL (
-        SELECT x.ctid AS row_id FROM "jobqueue".blocked x
+    SELECT e.row_id FROM (VALUES (job_rank), (job_rank - 20)) v(place), LATERAL (
+        SELECT x.ctid AS row_id FROM "jobqueue".jobqueue_blocked x
         WHERE (x.queue, x.group_name, x.place, x.available_at, x.seq)
             = (job_queue, job_group, v.place, due_at, job_seq)
         LIMIT 1) e
     LIMIT 1
 $$;
 
-CREATE FUNCTION jobqueue.cancel(job_id text, request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint) RETURNS integer
+CREATE FUNCTION jobqueue.jobqueue_cancel(job_id text, request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint) RETURNS integer
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -462,45 +351,45 @@ DECLARE
 BEGIN
 
     IF skip_locked <> 0 THEN
-        SELECT j.seq, j.queue, j.successor INTO job FROM "jobqueue".job j
+        SELECT j.seq, j.queue, j.successor INTO job FROM "jobqueue".jobqueue_job j
         WHERE j.id = job_id AND j.state = 0 FOR NO KEY UPDATE SKIP LOCKED;
     ELSE
-        SELECT j.seq, j.queue, j.successor INTO job FROM "jobqueue".job j
+        SELECT j.seq, j.queue, j.successor INTO job FROM "jobqueue".jobqueue_job j
         WHERE j.id = job_id AND j.state = 0 FOR NO KEY UPDATE;
     END IF;
     IF NOT FOUND THEN
 
-        PERFORM "jobqueue".await_standbys();
+        PERFORM "jobqueue".jobqueue_await_standbys();
         RETURN -12;
     END IF;
     FOR attempt IN 1 .. 100 LOOP
-        IF "jobqueue".remove_entry(job.seq) THEN
-            now_ms := "jobqueue".now_ms();
+        IF "jobqueue".jobqueue_remove_entry(job.seq) THEN
+            now_ms := "jobqueue".jobqueue_now_ms();
             IF deletes <> 0 THEN
-                IF "jobqueue".journal_changes(ARRAY[job.seq], 3) THEN
-                    PERFORM "jobqueue".notify_queue(job.queue, now_ms, now_ms);
+                IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 3) THEN
+                    PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
                 END IF;
-                PERFORM "jobqueue".delete_jobs(ARRAY[job.seq], now_ms);
-                PERFORM "jobqueue".free_capacity(job.queue, 1);
+                PERFORM "jobqueue".jobqueue_delete_jobs(ARRAY[job.seq], now_ms);
+                PERFORM "jobqueue".jobqueue_free_capacity(job.queue, 1);
                 RETURN 0;
             END IF;
-            IF "jobqueue".journal_changes(ARRAY[job.seq], 2, dead_reason) THEN
-                PERFORM "jobqueue".notify_queue(job.queue, now_ms, now_ms);
+            IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 2, dead_reason) THEN
+                PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
             END IF;
-            UPDATE "jobqueue".job j SET
+            UPDATE "jobqueue".jobqueue_job j SET
                 state = 4, reason = dead_reason, died_at = now_ms, rescued = false,
                 admission = 0,
                 cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 has_detail = j.has_detail OR history_entry IS NOT NULL
             WHERE j.seq = job.seq;
-            PERFORM "jobqueue".promote_successors(ARRAY[job.seq], ARRAY[job.successor], now_ms);
-            PERFORM "jobqueue".append_history(ARRAY[job.seq], ARRAY[history_entry]);
-            PERFORM "jobqueue".notify_jobs_ended(ARRAY[job_id], now_ms);
-            PERFORM "jobqueue".push_failure_hook(1, hook_numbers, hook_strings);
+            PERFORM "jobqueue".jobqueue_promote_successors(ARRAY[job.seq], ARRAY[job.successor], now_ms);
+            PERFORM "jobqueue".jobqueue_append_history(ARRAY[job.seq], ARRAY[history_entry]);
+            PERFORM "jobqueue".jobqueue_notify_jobs_ended(ARRAY[job_id], now_ms);
+            PERFORM "jobqueue".jobqueue_push_failure_hook(1, hook_numbers, hook_strings);
             RETURN 0;
-        ELSIF EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.seq = job.seq) THEN
-            UPDATE "jobqueue".job j SET cancel = greatest(j.cancel, request) WHERE j.seq = job.seq;
-            PERFORM "jobqueue".notify_control(false);
+        ELSIF EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = job.seq) THEN
+            UPDATE "jobqueue".jobqueue_job j SET cancel = greatest(j.cancel, request) WHERE j.seq = job.seq;
+            PERFORM "jobqueue".jobqueue_notify_control(false);
             RETURN -11;
         END IF;
     END LOOP;
@@ -508,7 +397,7 @@ BEGIN
         USING MESSAGE = format('jobqueue: cannot cancel job %s: its state keeps changing', job_id);
 END $$;
 
-CREATE FUNCTION jobqueue.check_json(value jsonb) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_check_json(value jsonb) RETURNS void
     LANGUAGE plpgsql
     AS $_$
 DECLARE
@@ -523,15 +412,15 @@ BEGIN
         LOOP
             IF scale(number) = 0
                 AND (number < -9223372036854775808 OR number > 18446744073709551615) THEN
-                PERFORM "jobqueue".reject('payload', 'free of integers wider than 64 bits');
+                PERFORM "jobqueue".jobqueue_reject('payload', 'free of integers wider than 64 bits');
             ELSIF abs(number) >= 1.797693134862315808e308 THEN
-                PERFORM "jobqueue".reject('payload', 'free of numbers outside the range of a double');
+                PERFORM "jobqueue".jobqueue_reject('payload', 'free of numbers outside the range of a double');
             END IF;
         END LOOP;
     END IF;
     IF length(serialized) > 128 AND jsonb_path_exists(value,
         'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
-        PERFORM "jobqueue".reject('payload', 'nested at most 64 levels deep');
+        PERFORM "jobqueue".jobqueue_reject('payload', 'nested at most 64 levels deep');
     END IF;
 
     IF strpos(serialized, '"$') > 0 THEN
@@ -545,74 +434,29 @@ BEGIN
                 WHEN '$bytes' THEN jsonb_typeof(tagged) = 'string'
                     AND tagged #>> '{}'
                         ~ '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$'
-                WHEN '$time' THEN "jobqueue".parse_time(tagged) IS NOT NULL AND tagged #>> '{}' !~ '^@'
+                WHEN '$time' THEN "jobqueue".jobqueue_is_time(tagged #>> '{}')
                 WHEN '$double' THEN tagged IN ('"NaN"', '"Infinity"', '"-Infinity"')
                 ELSE jsonb_typeof(tagged) = 'array' AND NOT jsonb_path_exists(tagged,
                     'strict $[*] ? ((@).type() != "array" || (@).size() != 2)')
             END) THEN
-                PERFORM "jobqueue".reject(
+                PERFORM "jobqueue".jobqueue_reject(
                     'the tagged value {"' || tag || '": ...} in payload', 'well-formed');
             END IF;
         END LOOP;
     END IF;
 END $_$;
 
-CREATE FUNCTION jobqueue.check_label(name text, value text, max_bytes integer) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_check_label(name text, value text, max_bytes integer) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
     IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
         OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
-        PERFORM "jobqueue".reject(name, '1 to ' || max_bytes || ' bytes without control characters');
+        PERFORM "jobqueue".jobqueue_reject(name, '1 to ' || max_bytes || ' bytes without control characters');
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.check_list_item(name text, value text) RETURNS void
-    LANGUAGE plpgsql
-    AS $_$
-BEGIN
-    PERFORM "jobqueue".check_label(name, value, 128);
-    IF value ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$' OR strpos(value, ',') > 0 THEN
-        PERFORM "jobqueue".reject(name, 'free of commas and of leading or trailing spaces');
-    END IF;
-END $_$;
-
-CREATE FUNCTION jobqueue.check_unique(options jsonb) RETURNS bigint
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    name text;
-BEGIN
-    FOREACH name IN ARRAY ARRAY['unique_scope', 'on_duplicate', 'max_wait'] LOOP
-        IF options ? name AND NOT options ? 'unique' THEN
-            PERFORM "jobqueue".reject(name, 'used together with unique');
-        END IF;
-    END LOOP;
-    IF options ? 'unique_scope' AND (jsonb_typeof(options->'unique_scope') <> 'string'
-            OR options->>'unique_scope' NOT IN ('until_done', 'until_started')) THEN
-        PERFORM "jobqueue".reject('unique_scope', 'until_done or until_started');
-    END IF;
-    IF options ? 'on_duplicate' AND (jsonb_typeof(options->'on_duplicate') <> 'string'
-            OR options->>'on_duplicate' NOT IN ('keep', 'replace', 'error')) THEN
-        PERFORM "jobqueue".reject('on_duplicate', 'keep, replace or error');
-    END IF;
-    IF options ? 'max_wait' AND options->>'on_duplicate' IS DISTINCT FROM 'replace' THEN
-        PERFORM "jobqueue".reject('max_wait', 'used together with on_duplicate=replace');
-    END IF;
-    IF "jobqueue".parse_boolean('idempotent', options) AND NOT options ? 'id' THEN
-        PERFORM "jobqueue".reject('idempotent', 'used together with id');
-    ELSIF options ? 'idempotent_for' AND NOT "jobqueue".parse_boolean('idempotent', options) THEN
-        PERFORM "jobqueue".reject('idempotent_for', 'used together with idempotent');
-    ELSIF options->>'on_duplicate' IS DISTINCT FROM 'replace' THEN
-        RETURN NULL;
-    ELSIF "jobqueue".parse_boolean('idempotent', options) THEN
-        PERFORM "jobqueue".reject('idempotent', 'used without on_duplicate=replace');
-    END IF;
-    RETURN CASE WHEN options ? 'max_wait' THEN
-        "jobqueue".parse_duration('max_wait', options->'max_wait', 315619200) ELSE 0 END;
-END $$;
-
-CREATE FUNCTION jobqueue.clear(queue_name text, max_jobs bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_clear(queue_name text, max_jobs bigint) RETURNS bigint
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -622,14 +466,14 @@ CREATE FUNCTION jobqueue.clear(queue_name text, max_jobs bigint) RETURNS bigint
     SET plan_cache_mode TO 'force_generic_plan'
     AS $_$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     source record;
     seqs bigint[];
     cleared bigint[] := '{}';
 BEGIN
     FOR source IN SELECT * FROM (VALUES
-        ('"jobqueue".ready', 'rank, available_at'), ('"jobqueue".rescued', 'rank, available_at'),
-        ('"jobqueue".delayed', 'due'), ('"jobqueue".blocked', 'group_name, place, available_at')
+        ('"jobqueue".jobqueue_ready', 'rank, available_at'), ('"jobqueue".jobqueue_rescued', 'rank, available_at'),
+        ('"jobqueue".jobqueue_delayed', 'due'), ('"jobqueue".jobqueue_blocked', 'group_name, place, available_at')
     ) v(table_name, sort_key) LOOP
         EXECUTE format($query$
             WITH deleted AS (
@@ -637,7 +481,7 @@ BEGIN
                     SELECT e.ctid FROM %1$s e
 
                     WHERE e.queue BETWEEN $1 AND $1 AND EXISTS (
-                        SELECT FROM "jobqueue".job j WHERE j.seq = e.seq FOR UPDATE SKIP LOCKED)
+                        SELECT FROM "jobqueue".jobqueue_job j WHERE j.seq = e.seq FOR UPDATE SKIP LOCKED)
                     ORDER BY queue, %2$s, seq LIMIT $2 FOR UPDATE SKIP LOCKED))
                 RETURNING seq)
             SELECT array_agg(seq) FROM deleted
@@ -645,31 +489,31 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared);
         cleared := cleared || seqs;
     END LOOP;
-    IF "jobqueue".journal_changes(cleared, 3) THEN
-        PERFORM "jobqueue".notify_queue(queue_name, now_ms, now_ms);
+    IF "jobqueue".jobqueue_journal_changes(cleared, 3) THEN
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
     END IF;
-    PERFORM "jobqueue".delete_jobs(cleared, "jobqueue".now_ms());
-    PERFORM "jobqueue".free_capacity(queue_name, cardinality(cleared));
+    PERFORM "jobqueue".jobqueue_delete_jobs(cleared, "jobqueue".jobqueue_now_ms());
+    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(cleared));
     RETURN cardinality(cleared);
 END $_$;
 
-CREATE FUNCTION jobqueue.compact_size_deltas(queue_name text) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_compact_size_deltas(queue_name text) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
     IF current_setting('transaction_isolation') = 'read committed' THEN
         WITH merged AS (
-            DELETE FROM "jobqueue".size_delta d WHERE d.ctid = ANY (ARRAY(
-                SELECT x.ctid FROM "jobqueue".size_delta x WHERE x.queue = queue_name
+            DELETE FROM "jobqueue".jobqueue_size_delta d WHERE d.ctid = ANY (ARRAY(
+                SELECT x.ctid FROM "jobqueue".jobqueue_size_delta x WHERE x.queue = queue_name
                 LIMIT 1000 FOR UPDATE SKIP LOCKED))
             RETURNING d.*)
-        INSERT INTO "jobqueue".size_delta (queue, delta, counted, valid_until)
+        INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta, counted, valid_until)
         SELECT queue_name, sum(m.delta), bool_or(m.counted), max(m.valid_until) FROM merged m
         HAVING count(*) > 0;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.complete_many(worker_key integer, now_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], OUT seqs bigint[], OUT nonces bigint[]) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_complete_many(worker_key integer, now_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], OUT seqs bigint[], OUT nonces bigint[]) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -684,7 +528,7 @@ BEGIN
     LOOP
         FOR completed IN
             WITH deleted AS (
-                DELETE FROM "jobqueue".reserved r
+                DELETE FROM "jobqueue".jobqueue_reserved r
                 WHERE r.seq = ANY (batch.members) AND r.nonce = batch.nonce
                     AND r.worker + 0 = worker_key
                 RETURNING r.seq, r.queue)
@@ -692,16 +536,16 @@ BEGIN
         LOOP
             seqs := seqs || completed.members;
             nonces := nonces || array_fill(batch.nonce, ARRAY[cardinality(completed.members)]);
-            PERFORM "jobqueue".free_capacity(completed.queue, cardinality(completed.members));
+            PERFORM "jobqueue".jobqueue_free_capacity(completed.queue, cardinality(completed.members));
         END LOOP;
     END LOOP;
 
-    DELETE FROM "jobqueue".job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail AND NOT j.has_attachments
+    DELETE FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail AND NOT j.has_attachments
         AND j.admission = 0 AND NOT j.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
     IF deleted_count < cardinality(seqs) THEN
 
-        PERFORM "jobqueue".journal_changes(array_agg(s.seq ORDER BY s.ordinal), 1,
+        PERFORM "jobqueue".jobqueue_journal_changes(array_agg(s.seq ORDER BY s.ordinal), 1,
             results => array_agg(s.result ORDER BY s.ordinal))
         FROM (
             SELECT DISTINCT ON (u.seq) u.*
@@ -709,30 +553,44 @@ BEGIN
                 WITH ORDINALITY u(seq, nonce, result, ordinal)
             WHERE (u.seq, u.nonce) IN (SELECT * FROM unnest(seqs, nonces))
             ORDER BY u.seq, u.ordinal) s;
-        PERFORM "jobqueue".delete_jobs(seqs, now_ms);
+        PERFORM "jobqueue".jobqueue_delete_jobs(seqs, now_ms);
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.count_jobs(queue_name text) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_count_jobs(queue_name text) RETURNS bigint
     LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
-    RETURN (SELECT count(*) FROM "jobqueue".ready e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM "jobqueue".rescued e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM "jobqueue".delayed e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM "jobqueue".blocked e WHERE e.queue = queue_name)
-        + (SELECT count(*) FROM "jobqueue".queue_reservations(queue_name))
-        + (SELECT count(*) FROM "jobqueue".job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
+    RETURN (SELECT count(*) FROM "jobqueue".jobqueue_ready e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM "jobqueue".jobqueue_rescued e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM "jobqueue".jobqueue_delayed e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM "jobqueue".jobqueue_blocked e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM "jobqueue".jobqueue_queue_reservations(queue_name))
+        + (SELECT count(*) FROM "jobqueue".jobqueue_job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
 END $$;
 
-CREATE FUNCTION jobqueue.delete_attachments(queue_name text, job_seq bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_deferred_queues() RETURNS SETOF text
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET max_parallel_workers_per_gather TO '0'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+BEGIN
+    RETURN QUERY SELECT DISTINCT e.queue FROM "jobqueue".jobqueue_journal e
+    WHERE e.kind = 3 AND e.id IS NOT NULL;
+END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_delete_attachments(queue_name text, job_seq bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    DELETE FROM "jobqueue".attachment a WHERE a.queue = queue_name AND a.seq = job_seq;
+    DELETE FROM "jobqueue".jobqueue_attachment a WHERE a.queue = queue_name AND a.seq = job_seq;
 END $$;
 
-CREATE FUNCTION jobqueue.delete_jobs(seqs bigint[], now_ms bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_delete_jobs(seqs bigint[], now_ms bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -741,22 +599,22 @@ DECLARE
 BEGIN
     FOR job IN
         WITH deleted AS (
-            DELETE FROM "jobqueue".job j WHERE j.seq = ANY (seqs)
+            DELETE FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (seqs)
             RETURNING j.queue, j.seq, j.successor, j.has_attachments)
         SELECT * FROM deleted d WHERE d.successor IS NOT NULL OR d.has_attachments
     LOOP
         IF job.successor IS NOT NULL THEN
             successors := successors || job.successor;
         END IF;
-        PERFORM "jobqueue".delete_attachments(job.queue, job.seq) WHERE job.has_attachments;
+        PERFORM "jobqueue".jobqueue_delete_attachments(job.queue, job.seq) WHERE job.has_attachments;
     END LOOP;
-    DELETE FROM "jobqueue".job_detail d WHERE d.seq = ANY (seqs);
+    DELETE FROM "jobqueue".jobqueue_job_detail d WHERE d.seq = ANY (seqs);
     IF successors IS NOT NULL THEN
-        PERFORM "jobqueue".promote_successors(seqs, successors, now_ms);
+        PERFORM "jobqueue".jobqueue_promote_successors(seqs, successors, now_ms);
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.deregister(worker_id text, listener_key bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_delete_stale_entries(queues text[]) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -766,13 +624,34 @@ CREATE FUNCTION jobqueue.deregister(worker_id text, listener_key bigint) RETURNS
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    DELETE FROM "jobqueue".worker w WHERE w.id = worker_id
-
-        AND NOT EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.worker = w.key OFFSET 0);
-    DELETE FROM "jobqueue".listener l WHERE l.key = listener_key;
+    DELETE FROM "jobqueue".jobqueue_rescued e
+    WHERE e.queue = ANY (queues) AND NOT "jobqueue".jobqueue_is_valid_entry(e.queue, e.rank, e.available_at, e.seq);
+    DELETE FROM "jobqueue".jobqueue_ready e
+    WHERE e.queue = ANY (queues) AND (
+        NOT "jobqueue".jobqueue_is_valid_entry(e.queue, e.rank, e.available_at, e.seq) OR EXISTS (
+            SELECT FROM "jobqueue".jobqueue_rescued r
+            WHERE (r.queue, r.rank, r.available_at, r.seq)
+                = (e.queue, e.rank, e.available_at, e.seq)
+            OFFSET 0));
 END $$;
 
-CREATE FUNCTION jobqueue.done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_deregister(worker_id text, listener_key bigint) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET max_parallel_workers_per_gather TO '0'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+BEGIN
+    DELETE FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id
+
+        AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.worker = w.key OFFSET 0);
+    DELETE FROM "jobqueue".jobqueue_listener l WHERE l.key = listener_key;
+END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) RETURNS boolean
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -782,16 +661,17 @@ CREATE FUNCTION jobqueue.done(job_id text, worker_id text, job_seq bigint, job_n
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
-    worker record := "jobqueue".find_worker(worker_id, now_ms);
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
+
+    worker_key int := (SELECT w.key FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id);
 BEGIN
 
-    PERFORM "jobqueue".notify('d' || j.queue)
-    FROM "jobqueue".job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
+    PERFORM "jobqueue".jobqueue_notify('d' || j.queue)
+    FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
 
-    PERFORM "jobqueue".notify_queue(j.queue, now_ms, now_ms, always => true)
-    FROM "jobqueue".job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
-    IF "jobqueue".settle_series(worker.key, now_ms, ARRAY[job_seq], job_nonce, 0, keep_ms,
+    PERFORM "jobqueue".jobqueue_notify_queue(j.queue, now_ms, now_ms, always => true)
+    FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
+    IF "jobqueue".jobqueue_settle_series(worker_key, now_ms, ARRAY[job_seq], job_nonce, 0, keep_ms,
         drop_body <> 0, ARRAY[history_entry], ARRAY[job_result]) IS NULL
     THEN
         RAISE object_not_in_prerequisite_state
@@ -800,35 +680,28 @@ BEGIN
     RETURN true;
 END $$;
 
-CREATE FUNCTION jobqueue.due_of(available_at bigint, predecessor bigint) RETURNS bigint
-    LANGUAGE sql IMMUTABLE
-    AS $$
-    SELECT CASE WHEN predecessor OPERATOR(pg_catalog.<>) 0
-        THEN available_at OPERATOR(pg_catalog.+) 1152921504606846976 ELSE available_at END
-$$;
-
-CREATE FUNCTION jobqueue.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
     entry record;
 BEGIN
-    DELETE FROM "jobqueue".delayed d WHERE d.due = due_at AND d.seq = job_seq
+    DELETE FROM "jobqueue".jobqueue_delayed d WHERE NOT d.is_successor AND d.due = due_at AND d.seq = job_seq
     RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
     IF FOUND THEN
         due_at := least(due_at, now_ms);
-        UPDATE "jobqueue".job j SET available_at = due_at WHERE j.seq = job_seq;
-        PERFORM "jobqueue".add_entry(
+        UPDATE "jobqueue".jobqueue_job j SET available_at = due_at WHERE j.seq = job_seq;
+        PERFORM "jobqueue".jobqueue_add_entry(
             job_seq, entry.queue, entry.rank, due_at, entry.size, now_ms, entry.has_group);
 
         IF due_at < now_ms - 800 THEN
-            PERFORM "jobqueue".advance_scan_epoch(ARRAY[entry.queue]);
+            PERFORM "jobqueue".jobqueue_advance_scan_epoch(ARRAY[entry.queue]);
         END IF;
-        PERFORM "jobqueue".notify_queue(entry.queue, now_ms, now_ms);
+        PERFORM "jobqueue".jobqueue_notify_queue(entry.queue, now_ms, now_ms);
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[]) RETURNS TABLE(summary bigint[], queue_index integer, rank smallint, available_at bigint, seq bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, rescued boolean, cancel smallint, header bytea, body bytea, group_name bytea, admission smallint, journaled boolean)
+CREATE FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[], skip_locked boolean DEFAULT false) RETURNS TABLE(summary bigint[], queue_index integer, rank smallint, available_at bigint, seq bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, rescued boolean, cancel smallint, header bytea, body bytea, group_name bytea, admission smallint, journaled boolean)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -838,9 +711,9 @@ CREATE FUNCTION jobqueue.exchange(worker_id text, lease_ms bigint, done_seqs big
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
-    worker record := "jobqueue".find_worker(worker_id, now_ms);
-    worker_key int := coalesce(worker.key, nextval('"jobqueue".worker_key'));
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
+    worker record := "jobqueue".jobqueue_find_worker(worker_id, now_ms);
+    worker_key int := coalesce(worker.key, nextval('"jobqueue".jobqueue_worker_key'));
     settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
     running_stored boolean := false;
     settled record;
@@ -864,39 +737,46 @@ DECLARE
     returned_count bigint;
 BEGIN
     IF cardinality(running_seqs) > 0 THEN
-        UPDATE "jobqueue".worker w SET running_seq = running_seqs, running_nonce = running_nonces
+        UPDATE "jobqueue".jobqueue_worker w SET running_seq = running_seqs, running_nonce = running_nonces
         WHERE w.key = worker_key AND NOT w.rescued;
         running_stored := FOUND;
     END IF;
 
+    IF skip_locked AND settlement_count > 0 THEN
+        SET LOCAL lock_timeout = '10ms';
+    END IF;
     IF done_seqs IS NOT NULL THEN
-        settled := "jobqueue".complete_many(worker_key, now_ms, done_seqs, done_nonces, done_results);
+        settled := "jobqueue".jobqueue_complete_many(worker_key, now_ms, done_seqs, done_nonces, done_results);
         settled_seqs := settled_seqs || settled.seqs;
         settled_nonces := settled_nonces || settled.nonces;
     END IF;
     IF settlement_numbers IS NOT NULL THEN
-        settled := "jobqueue".settle_many(worker_key, now_ms, settlement_numbers, errors, history_entries,
+        settled := "jobqueue".jobqueue_settle_many(worker_key, now_ms, settlement_numbers, errors, history_entries,
             results, group_names, hook_numbers, hook_strings);
         settled_seqs := settled_seqs || settled.seqs;
         settled_nonces := settled_nonces || settled.nonces;
     END IF;
+    IF skip_locked AND settlement_count > 0 THEN
+        SET LOCAL lock_timeout TO DEFAULT;
+    END IF;
     IF cardinality(settled_seqs) < settlement_count THEN
 
-        PERFORM "jobqueue".await_standbys();
+        PERFORM "jobqueue".jobqueue_await_standbys();
     END IF;
 
     FOR status IN
         SELECT s.*, q.index,
-            coalesce((SELECT e.epoch FROM "jobqueue".scan_epoch e WHERE e.queue = q.name), 0) AS epoch,
+            (SELECT coalesce(sum(e.epoch), 0)::bigint FROM "jobqueue".jobqueue_scan_epoch e WHERE e.queue = q.name)
+                AS epoch,
             clock_timestamp() AS check_started,
             CASE WHEN max_jobs > 0
                 AND coalesce(scan_modes[q.index], 2) = 2
             THEN coalesce(
-                (SELECT false FROM "jobqueue".ready e WHERE e.queue = q.name LIMIT 1),
-                (SELECT false FROM "jobqueue".rescued e WHERE e.queue = q.name LIMIT 1), true)
+                (SELECT false FROM "jobqueue".jobqueue_ready e WHERE e.queue = q.name LIMIT 1),
+                (SELECT false FROM "jobqueue".jobqueue_rescued e WHERE e.queue = q.name LIMIT 1), true)
             END AS is_empty,
             clock_timestamp() AS check_ended
-        FROM unnest(queues) WITH ORDINALITY q(name, index), "jobqueue".queue_status(q.name, now_ms) s
+        FROM unnest(queues) WITH ORDINALITY q(name, index), "jobqueue".jobqueue_queue_status(q.name, now_ms) s
     LOOP
         i := status.index;
         IF is_full THEN
@@ -916,9 +796,9 @@ BEGIN
         from_start := epochs[i] IS DISTINCT FROM status.epoch;
         LOOP
             scan_started := clock_timestamp();
-            fetched := "jobqueue".reserve(queues[i], worker_key, new_nonce,
-                CASE WHEN NOT from_start THEN "jobqueue".queue_marks(marks_at, i) END,
-                "jobqueue".queue_marks(marks_seq, i),
+            fetched := "jobqueue".jobqueue_reserve(queues[i], worker_key, new_nonce,
+                CASE WHEN NOT from_start THEN "jobqueue".jobqueue_queue_marks(marks_at, i) END,
+                "jobqueue".jobqueue_queue_marks(marks_seq, i),
                 max_jobs - cardinality(reserved_seqs), max_rescued, bytes_left);
             IF fetched.seqs IS NOT NULL THEN
                 reserved_seqs := reserved_seqs || fetched.seqs;
@@ -932,36 +812,37 @@ BEGIN
             from_start := true;
         END LOOP;
         scans := scans || status.epoch
-            || CASE WHEN from_start THEN "jobqueue".microseconds_since(scan_started) ELSE -1 END;
+            || CASE WHEN from_start THEN "jobqueue".jobqueue_microseconds_since(scan_started) ELSE -1 END;
     END LOOP;
     IF reserved_seqs <> '{}' AND worker.key IS NULL THEN
-        INSERT INTO "jobqueue".worker (key, id, lease_expires_at, lease, started_at)
+        INSERT INTO "jobqueue".jobqueue_worker (key, id, lease_expires_at, lease, started_at)
         VALUES (worker_key, worker_id, now_ms + lease_ms, lease_ms, now_ms);
     ELSIF reserved_seqs <> '{}' AND worker.expired THEN
-        UPDATE "jobqueue".worker w SET lease_expires_at = now_ms + lease_ms, lease = lease_ms
+        UPDATE "jobqueue".jobqueue_worker w SET lease_expires_at = now_ms + lease_ms, lease = lease_ms
         WHERE w.key = worker_key;
     END IF;
 
     IF deregister THEN
-        DELETE FROM "jobqueue".listener l WHERE l.key = listener_key;
+        DELETE FROM "jobqueue".jobqueue_listener l WHERE l.key = listener_key;
     ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN
-        UPDATE "jobqueue".listener l SET busy = NOT l.busy
+        UPDATE "jobqueue".jobqueue_listener l SET busy = NOT l.busy
         WHERE l.key = listener_key AND l.busy <> (reserved_seqs <> '{}');
     END IF;
     IF wakeups <> '{}' THEN
-        PERFORM "jobqueue".acknowledge_wakeups(wakeups, listener_key);
+        PERFORM "jobqueue".jobqueue_acknowledge_wakeups(wakeups, listener_key);
 
-        PERFORM "jobqueue".notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
-        WHERE is_full AND ("jobqueue".has_ready(queues[n], NULL, NULL, NULL) OR (statuses[n * 3 - 2] < 0
-            AND (SELECT s.round_at FROM "jobqueue".queue_status(queues[n], now_ms) s) <= now_ms));
+        PERFORM "jobqueue".jobqueue_notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
+        WHERE is_full AND ("jobqueue".jobqueue_has_ready(queues[n], NULL, NULL, NULL) OR (statuses[n * 3 - 2] < 0
+            AND (SELECT s.round_at FROM "jobqueue".jobqueue_queue_status(queues[n], now_ms) s) <= now_ms));
     END IF;
 
     summary := ARRAY[
         now_ms,
-        "jobqueue".next_due(true, worker_id, due_mark, now_ms),
+        "jobqueue".jobqueue_next_due(true, worker_id, due_mark, now_ms),
         least(round_at,
-            (SELECT d.due FROM "jobqueue".delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1)),
-        (SELECT c.version FROM "jobqueue".control c),
+            (SELECT d.due FROM "jobqueue".jobqueue_delayed d WHERE NOT d.is_successor AND d.due > due_mark
+                ORDER BY d.due LIMIT 1)),
+        (SELECT c.version FROM "jobqueue".jobqueue_control c),
         running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;
     RETURN NEXT;
@@ -971,37 +852,37 @@ BEGIN
 
     RETURN QUERY
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
-        j.unique_key, "jobqueue".increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
-        j.snoozes, j.snoozed_since, "jobqueue".increment(j.fence), j.enqueued_at,
+        j.unique_key, "jobqueue".jobqueue_increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
+        j.snoozes, j.snoozed_since, j.snoozed_for, "jobqueue".jobqueue_increment(j.fence), j.enqueued_at,
         j.deadline_base, j.suspensions, j.rescued, j.cancel, j.header, j.body, j.group_name,
         j.admission, j.journaled
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
 
-        LATERAL (SELECT * FROM "jobqueue".job x WHERE x.seq = u.seq OFFSET 0) j
+        LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
     ORDER BY u.ordinal;
     GET DIAGNOSTICS returned_count = ROW_COUNT;
     IF returned_count < cardinality(reserved_seqs) THEN
 
-        DELETE FROM "jobqueue".reserved r WHERE r.seq = ANY (reserved_seqs)
-            AND NOT EXISTS (SELECT FROM "jobqueue".job j WHERE j.seq = r.seq OFFSET 0);
-        PERFORM "jobqueue".notify('r' || q) FROM unnest(queues) q;
+        DELETE FROM "jobqueue".jobqueue_reserved r WHERE r.seq = ANY (reserved_seqs)
+            AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_job j WHERE j.seq = r.seq OFFSET 0);
+        PERFORM "jobqueue".jobqueue_notify('r' || q) FROM unnest(queues) q;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.find_blocked_gaps(queue_name text, group_names bytea[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_find_blocked_gaps(queue_name text, group_names bytea[]) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
     retention_ms CONSTANT int := 600000;
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     started timestamptz := clock_timestamp();
 BEGIN
-    PERFORM count(e.seq) FROM unnest(group_names) g, "jobqueue".scan_blocked(queue_name, g, 1) e;
-    IF "jobqueue".were_scans_slow(started, cardinality(group_names)) THEN
-        DELETE FROM "jobqueue".blocked_gap x WHERE x.queue = queue_name AND x.expires_at <= now_ms;
-        INSERT INTO "jobqueue".blocked_gap (queue, group_name, place, available_at, seq, expires_at)
+    PERFORM count(e.seq) FROM unnest(group_names) g, "jobqueue".jobqueue_scan_blocked(queue_name, g, 1) e;
+    IF "jobqueue".jobqueue_were_scans_slow(started, cardinality(group_names)) THEN
+        DELETE FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = queue_name AND x.expires_at <= now_ms;
+        INSERT INTO "jobqueue".jobqueue_blocked_gap (queue, group_name, place, available_at, seq, expires_at)
         SELECT queue_name, g, e.place, e.available_at, e.seq, now_ms + retention_ms
-        FROM unnest(group_names) g, "jobqueue".scan_blocked(queue_name, g, 1) e
+        FROM unnest(group_names) g, "jobqueue".jobqueue_scan_blocked(queue_name, g, 1) e
         ON CONFLICT (queue, group_name) DO UPDATE SET
             place = excluded.place, available_at = excluded.available_at, seq = excluded.seq,
             expires_at = excluded.expires_at;
@@ -1012,7 +893,7 @@ SET default_tablespace = '';
 
 SET default_table_access_method = heap;
 
-CREATE TABLE jobqueue.coordinator (
+CREATE TABLE jobqueue.jobqueue_coordinator (
     version bigint NOT NULL,
     txid bigint NOT NULL,
     claim bigint NOT NULL,
@@ -1029,7 +910,7 @@ CREATE TABLE jobqueue.coordinator (
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
 
-CREATE FUNCTION jobqueue.find_key_gaps(INOUT state jobqueue.coordinator, range_starts bytea[], range_ends bytea[]) RETURNS jobqueue.coordinator
+CREATE FUNCTION jobqueue.jobqueue_find_key_gaps(INOUT state jobqueue.jobqueue_coordinator, range_starts bytea[], range_ends bytea[]) RETURNS jobqueue.jobqueue_coordinator
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -1040,12 +921,12 @@ DECLARE
 BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
         started := clock_timestamp();
-        PERFORM "jobqueue".first_key(state, range_starts[i], range_ends[i]);
+        PERFORM "jobqueue".jobqueue_first_key(state, range_starts[i], range_ends[i]);
 
-        CONTINUE WHEN NOT "jobqueue".were_scans_slow(started, 1)
+        CONTINUE WHEN NOT "jobqueue".jobqueue_were_scans_slow(started, 1)
             OR current_setting('transaction_isolation') <> 'read committed';
-        CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('"jobqueue".kv ' || state.queue, 0));
-        first_key := coalesce("jobqueue".first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+        CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('"jobqueue".jobqueue_kv ' || state.queue, 0));
+        first_key := coalesce("jobqueue".jobqueue_first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
         gap := coalesce(array_position(state.gap_starts, range_starts[i]),
             least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
         state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
@@ -1054,7 +935,7 @@ BEGIN
     END LOOP;
 END $$;
 
-CREATE FUNCTION jobqueue.find_seq(job_id text, queue_name text) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_find_seq(job_id text, queue_name text) RETURNS bigint
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1064,57 +945,57 @@ CREATE FUNCTION jobqueue.find_seq(job_id text, queue_name text) RETURNS bigint
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    RETURN (SELECT j.seq FROM "jobqueue".job j
+    RETURN (SELECT j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
 END $$;
 
-CREATE FUNCTION jobqueue.find_worker(worker_id text, now_ms bigint, OUT key integer, OUT expired boolean) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_find_worker(worker_id text, now_ms bigint, OUT key integer, OUT expired boolean) RETURNS record
     LANGUAGE plpgsql
     AS $$
 BEGIN
     SELECT w.key, w.lease_expires_at <= now_ms INTO key, expired
-    FROM "jobqueue".worker w WHERE w.id = worker_id;
+    FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id;
     IF expired THEN
-        SELECT w.key INTO key FROM "jobqueue".worker w WHERE w.id = worker_id FOR NO KEY UPDATE;
+        SELECT w.key INTO key FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id FOR NO KEY UPDATE;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.first_key(state jobqueue.coordinator, range_start bytea, range_end bytea) RETURNS bytea
+CREATE FUNCTION jobqueue.jobqueue_first_key(state jobqueue.jobqueue_coordinator, range_start bytea, range_end bytea) RETURNS bytea
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    range_start := "jobqueue".skip_key_gap(state, range_start);
-    RETURN (SELECT k.key FROM "jobqueue".kv k
+    range_start := "jobqueue".jobqueue_skip_key_gap(state, range_start);
+    RETURN (SELECT k.key FROM "jobqueue".jobqueue_kv k
         WHERE k.queue = state.queue AND k.key >= range_start AND k.key < range_end
         ORDER BY k.key LIMIT 1);
 END $$;
 
-CREATE FUNCTION jobqueue.free_capacity(queue_name text, job_count bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_free_capacity(queue_name text, job_count bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
     IF job_count > 0
-        AND EXISTS (SELECT FROM "jobqueue".capacity c WHERE c.queue = queue_name AND c.value > 0)
+        AND EXISTS (SELECT FROM "jobqueue".jobqueue_capacity c WHERE c.queue = queue_name AND c.value > 0)
     THEN
-        INSERT INTO "jobqueue".size_delta (queue, delta) VALUES (queue_name, -job_count);
+        INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta) VALUES (queue_name, -job_count);
 
         IF random() < 0.02 THEN
-            PERFORM "jobqueue".compact_size_deltas(queue_name);
+            PERFORM "jobqueue".jobqueue_compact_size_deltas(queue_name);
         END IF;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.future_of_group(queue_name text, job_group bytea, job_rank smallint, now_ms bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_future_of_group(queue_name text, job_group bytea, job_rank smallint, now_ms bigint) RETURNS bigint
     LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
-    RETURN (SELECT e.available_at FROM "jobqueue".blocked e
+    RETURN (SELECT e.available_at FROM "jobqueue".jobqueue_blocked e
         WHERE e.queue = queue_name AND e.group_name = job_group AND e.place = job_rank
             AND e.available_at > now_ms
         ORDER BY e.available_at DESC LIMIT 1);
 END $$;
 
-CREATE TABLE jobqueue.activity (
+CREATE TABLE jobqueue.jobqueue_activity (
     kind bigint NOT NULL,
     at bigint NOT NULL,
     weight bigint NOT NULL,
@@ -1129,7 +1010,7 @@ CREATE TABLE jobqueue.activity (
 )
 WITH (fillfactor='70', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
 
-CREATE FUNCTION jobqueue.get_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint) RETURNS SETOF jobqueue.activity
+CREATE FUNCTION jobqueue.jobqueue_get_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint) RETURNS SETOF jobqueue.jobqueue_activity
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1139,14 +1020,14 @@ CREATE FUNCTION jobqueue.get_activity(of_kind bigint, queue_name text, since big
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    entry "jobqueue".activity;
+    entry "jobqueue".jobqueue_activity;
     newest refcursor;
 BEGIN
     IF queue_name IS NULL THEN
-        OPEN newest FOR SELECT * FROM "jobqueue".activity a WHERE a.kind = of_kind AND a.at >= since
+        OPEN newest FOR SELECT * FROM "jobqueue".jobqueue_activity a WHERE a.kind = of_kind AND a.at >= since
             ORDER BY a.at DESC;
     ELSE
-        OPEN newest FOR SELECT * FROM "jobqueue".activity a
+        OPEN newest FOR SELECT * FROM "jobqueue".jobqueue_activity a
             WHERE a.kind = of_kind AND a.queue = queue_name AND a.at >= since
             ORDER BY a.at DESC, a.label DESC;
     END IF;
@@ -1159,7 +1040,7 @@ BEGIN
     CLOSE newest;
 END $$;
 
-CREATE FUNCTION jobqueue.get_capacity(queue_name text) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_get_capacity(queue_name text) RETURNS bigint
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1169,10 +1050,10 @@ CREATE FUNCTION jobqueue.get_capacity(queue_name text) RETURNS bigint
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    RETURN (SELECT c.value FROM "jobqueue".capacity c WHERE c.queue = queue_name);
+    RETURN (SELECT c.value FROM "jobqueue".jobqueue_capacity c WHERE c.queue = queue_name);
 END $$;
 
-CREATE FUNCTION jobqueue.get_coordinator(queue_name text) RETURNS SETOF jobqueue.coordinator
+CREATE FUNCTION jobqueue.jobqueue_get_coordinator(queue_name text) RETURNS SETOF jobqueue.jobqueue_coordinator
     LANGUAGE sql STABLE
     AS $$
     SELECT coalesce(c.version, 0), c.txid, coalesce(c.claim, 0), coalesce(c.claimed_until, 0),
@@ -1181,11 +1062,11 @@ CREATE FUNCTION jobqueue.get_coordinator(queue_name text) RETURNS SETOF jobqueue
         c.recount_groups, c.gap_starts, c.gap_ends
     FROM (SELECT) one_row LEFT JOIN (
         SELECT x.*, x.xmin::text::bigint = x.txid % 4294967296 AS is_local
-        FROM "jobqueue".coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1
+        FROM "jobqueue".jobqueue_coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1
     ) c ON true
 $$;
 
-CREATE FUNCTION jobqueue.get_metrics(queue_name text, from_minute bigint) RETURNS TABLE(minute bigint, counters bigint[])
+CREATE FUNCTION jobqueue.jobqueue_has_ended(job_id text) RETURNS boolean
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1195,123 +1076,81 @@ CREATE FUNCTION jobqueue.get_metrics(queue_name text, from_minute bigint) RETURN
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    RETURN QUERY SELECT m.minute, m.counters FROM "jobqueue".metric m
-
-    WHERE (m.queue, m.minute) >= (queue_name, from_minute) AND m.queue <= queue_name;
+    RETURN NOT EXISTS (SELECT FROM "jobqueue".jobqueue_job j WHERE j.id = job_id AND j.state = 0);
 END $$;
 
-CREATE FUNCTION jobqueue.has_ended(job_id text) RETURNS boolean
-    LANGUAGE plpgsql STABLE
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
-    AS $$
-BEGIN
-    RETURN NOT EXISTS (SELECT FROM "jobqueue".job j WHERE j.id = job_id AND j.state = 0);
-END $$;
-
-CREATE FUNCTION jobqueue.has_key_in_gap(queue_name text, keys bytea[]) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_has_key_in_gap(queue_name text, keys bytea[]) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    PERFORM pg_advisory_xact_lock_shared(hashtextextended('"jobqueue".kv ' || queue_name, 0));
+    PERFORM pg_advisory_xact_lock_shared(hashtextextended('"jobqueue".jobqueue_kv ' || queue_name, 0));
     RETURN current_setting('transaction_isolation') <> 'read committed' OR EXISTS (
-        SELECT FROM "jobqueue".get_coordinator(queue_name) c,
+        SELECT FROM "jobqueue".jobqueue_get_coordinator(queue_name) c,
             unnest(c.gap_starts, c.gap_ends) g(gap_start, gap_end), unnest(keys) k
         WHERE k >= g.gap_start AND k < g.gap_end);
 END $$;
 
-CREATE FUNCTION jobqueue.has_ready(queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_has_ready(queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    IF known_epoch <> coalesce((SELECT s.epoch FROM "jobqueue".scan_epoch s WHERE s.queue = queue_name), 0)
+    IF known_epoch
+        <> (SELECT coalesce(sum(s.epoch), 0) FROM "jobqueue".jobqueue_scan_epoch s WHERE s.queue = queue_name)
     THEN
         mark_at := NULL;
     END IF;
-    RETURN EXISTS (SELECT FROM "jobqueue".rescued e WHERE e.queue = queue_name) OR EXISTS (
-        SELECT FROM "jobqueue".ready_ranges(mark_at, mark_seq) r, LATERAL (
-            SELECT FROM "jobqueue".ready e
+    RETURN EXISTS (SELECT FROM "jobqueue".jobqueue_rescued e WHERE e.queue = queue_name) OR EXISTS (
+        SELECT FROM "jobqueue".jobqueue_ready_ranges(mark_at, mark_seq) r, LATERAL (
+            SELECT FROM "jobqueue".jobqueue_ready e
             WHERE e.queue = queue_name AND e.rank = r.rank
                 AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
-                AND e.available_at <= r.last_at
             LIMIT 1) head);
 END $$;
 
-CREATE FUNCTION jobqueue.has_retention_flags(header bytea) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_has_retention_flags(header bytea) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     AS $$
     SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
 $$;
 
-CREATE FUNCTION jobqueue.id_exists(job_id text) RETURNS boolean
-    LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
-    AS $$
-BEGIN
-
-    PERFORM "jobqueue".await_standbys();
-    RETURN EXISTS (SELECT FROM "jobqueue".job j WHERE j.id = job_id);
-END $$;
-
-CREATE FUNCTION jobqueue.increment(counter bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_increment(counter bigint) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$
     SELECT least(coalesce(counter, 0), 2305843009213693952) OPERATOR(pg_catalog.+) 1
 $$;
 
-CREATE FUNCTION jobqueue.is_key_locked(queue_name text, key bytea) RETURNS boolean
-    LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET lock_timeout TO '10ms'
+CREATE FUNCTION jobqueue.jobqueue_is_successor(predecessor bigint) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
     AS $$
+    SELECT coalesce(predecessor OPERATOR(pg_catalog.<>) 0, false)
+$$;
+
+CREATE FUNCTION jobqueue.jobqueue_is_time(string text) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $_$
 BEGIN
-    IF EXISTS (SELECT FROM "jobqueue".job j WHERE j.queue = queue_name AND j.unique_key = key
-        AND j.state = 0 AND j.predecessor IS NULL)
-    THEN
-        RETURN false;
-    END IF;
+    RETURN string::timestamptz IS NOT NULL
+        AND string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d:\d\d)$';
+EXCEPTION WHEN data_exception THEN
+    RETURN false;
+END $_$;
 
-    SET LOCAL synchronous_commit = off;
-    BEGIN
-        INSERT INTO "jobqueue".job (queue, rank, version, available_at, enqueued_at, id, name, unique_key)
-        VALUES (queue_name, 0, 1, 0, 0, "jobqueue".new_id(), '', key);
-        RAISE unique_violation;
-    EXCEPTION
-        WHEN unique_violation THEN RETURN false;
-        WHEN lock_not_available THEN RETURN true;
-    END;
-END $$;
-
-CREATE FUNCTION jobqueue.is_valid_entry(queue_name text, job_rank smallint, due_at bigint, job_seq bigint) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_is_valid_entry(queue_name text, job_rank smallint, due_at bigint, job_seq bigint) RETURNS boolean
     LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
-    RETURN NOT EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.seq = job_seq) AND (
+    RETURN NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = job_seq) AND (
         SELECT (j.state, j.queue, j.rank, j.available_at) = (0, queue_name, job_rank, due_at)
-        FROM "jobqueue".job j WHERE j.seq = job_seq) IS TRUE;
+        FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq) IS TRUE;
 END $$;
 
-CREATE FUNCTION jobqueue.items_of_jobs(items anyarray, seqs bigint[], wanted bigint[]) RETURNS anyarray
+CREATE FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], wanted bigint[]) RETURNS anyarray
     LANGUAGE sql IMMUTABLE
     AS $$
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
-CREATE FUNCTION jobqueue.job_info(job_seq bigint, keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean)
+CREATE FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean)
     LANGUAGE plpgsql STABLE ROWS 1
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1324,38 +1163,38 @@ BEGIN
     RETURN QUERY SELECT j.queue,
         CASE WHEN j.state <> 0 THEN j.state
             WHEN w.id IS NOT NULL THEN 2
-            WHEN now_ms < (SELECT e.due FROM "jobqueue".delayed e
-                WHERE e.due = "jobqueue".due_of(j.available_at, j.predecessor) AND e.seq = job_seq)
+            WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR now_ms < (SELECT e.due FROM "jobqueue".jobqueue_delayed e
+                WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = job_seq)
             THEN 1
             WHEN j.group_name IS NOT NULL AND EXISTS (
-                SELECT FROM "jobqueue".blocked_entry(j.queue, j.group_name, j.rank, j.available_at, job_seq)
+                SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, job_seq)
                 OFFSET 0)
             THEN 5
             ELSE 0 END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
-        CASE WHEN r.worker IS NULL THEN j.deliveries ELSE "jobqueue".increment(j.deliveries) END,
-        j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since,
-        CASE WHEN r.worker IS NULL THEN j.fence ELSE "jobqueue".increment(j.fence) END,
+        CASE WHEN r.worker IS NULL THEN j.deliveries ELSE "jobqueue".jobqueue_increment(j.deliveries) END,
+        j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
+        CASE WHEN r.worker IS NULL THEN j.fence ELSE "jobqueue".jobqueue_increment(j.fence) END,
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
         j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
         d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled
-    FROM "jobqueue".job j
-    LEFT JOIN "jobqueue".job_detail d ON d.seq = job_seq AND NOT keys_only
-    LEFT JOIN "jobqueue".reserved r ON r.seq = job_seq
+    FROM "jobqueue".jobqueue_job j
+    LEFT JOIN "jobqueue".jobqueue_job_detail d ON d.seq = job_seq AND NOT keys_only
+    LEFT JOIN "jobqueue".jobqueue_reserved r ON r.seq = job_seq
 
     LEFT JOIN LATERAL (
-        SELECT * FROM "jobqueue".worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
+        SELECT * FROM "jobqueue".jobqueue_worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
     ) w ON true
     WHERE j.seq = job_seq;
 END $$;
 
-CREATE FUNCTION jobqueue.journal_changes(seqs bigint[], job_event integer, dead_reason bigint DEFAULT 0, results bytea[] DEFAULT NULL::bytea[], kept_flags integer DEFAULT 0, added_flags integer DEFAULT 0) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint DEFAULT 0, results bytea[] DEFAULT NULL::bytea[], kept_flags integer DEFAULT 0, added_flags integer DEFAULT 0) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    INSERT INTO "jobqueue".journal
+    INSERT INTO "jobqueue".jobqueue_journal
         (queue, kind, group_name, old_admission, new_admission, event, reason, id, header, data)
     SELECT j.queue, 1, j.group_name, j.admission, j.new_admission,
         CASE WHEN j.has_event THEN job_event END, CASE WHEN j.has_event THEN dead_reason END,
@@ -1367,12 +1206,12 @@ BEGIN
             CASE WHEN x.admission = 0 THEN 0 ELSE (x.admission & kept_flags) | added_flags END
                 AS new_admission
 
-        FROM "jobqueue".job x WHERE x.seq = u.seq OFFSET 0) j
+        FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
     WHERE j.has_event OR j.admission <> j.new_admission;
     RETURN FOUND;
 END $$;
 
-CREATE FUNCTION jobqueue.kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
+CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea, no_wait boolean DEFAULT false) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1385,7 +1224,7 @@ DECLARE
     recount_delay_ms CONSTANT int := 250;
 
     has_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
-    state "jobqueue".coordinator;
+    state "jobqueue".jobqueue_coordinator;
     old_wake_at bigint;
     admitted record;
     status record;
@@ -1393,22 +1232,25 @@ DECLARE
     wakeups bigint := 0;
 BEGIN
     IF NOT has_lock AND keys <> '{}' THEN
-        has_lock := "jobqueue".has_key_in_gap(queue_name, keys);
+        has_lock := "jobqueue".jobqueue_has_key_in_gap(queue_name, keys);
     END IF;
     IF has_lock THEN
-        state := "jobqueue".lock_coordinator(queue_name);
+        state := "jobqueue".jobqueue_lock_coordinator(queue_name);
         old_wake_at := state.wake_at;
     END IF;
+    IF no_wait THEN
+        SET LOCAL lock_timeout = '10ms';
+    END IF;
     IF own_claim <> 0 AND own_claim <> state.claim THEN
-        summary := ARRAY[1, "jobqueue".now_ms()];
-    ELSIF must_fit > 0 AND "jobqueue".remaining_capacity(queue_name, must_fit) < must_fit THEN
-        summary := ARRAY[-15, "jobqueue".now_ms()];
+        summary := ARRAY[1, "jobqueue".jobqueue_now_ms()];
+    ELSIF must_fit > 0 AND "jobqueue".jobqueue_remaining_capacity(queue_name, must_fit) < must_fit THEN
+        summary := ARRAY[-15, "jobqueue".jobqueue_now_ms()];
     ELSIF expected_key IS NOT NULL THEN
 
-        INSERT INTO "jobqueue".kv AS k (queue, key, value) VALUES (queue_name, expected_key, expected_value)
+        INSERT INTO "jobqueue".jobqueue_kv AS k (queue, key, value) VALUES (queue_name, expected_key, expected_value)
         ON CONFLICT (queue, key) DO UPDATE SET value = k.value WHERE k.value = expected_value;
         IF NOT FOUND THEN
-            summary := ARRAY[1, "jobqueue".now_ms()];
+            summary := ARRAY[1, "jobqueue".jobqueue_now_ms()];
         END IF;
     END IF;
     IF summary IS NOT NULL THEN
@@ -1417,29 +1259,26 @@ BEGIN
     END IF;
 
     IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
-        state.gap_ends := "jobqueue".shrink_key_gaps(state, keys, new_values);
+        state.gap_ends := "jobqueue".jobqueue_shrink_key_gaps(state, keys, new_values);
     END IF;
     IF 0 = ANY (entry_kinds) OR admit_groups <> '{}' THEN
-        PERFORM "jobqueue".shrink_blocked_gaps(state);
+        PERFORM "jobqueue".jobqueue_shrink_blocked_gaps(state);
     END IF;
-    PERFORM "jobqueue".write_keys_and_journal(
+    PERFORM "jobqueue".jobqueue_write_keys_and_journal(
         queue_name, keys, new_values, entry_kinds, entry_txids, entry_seqs, messages);
     IF ids <> '{}' THEN
-
-        IF num_nonnulls(VARIADIC unique_keys) > 0 THEN
-            SET LOCAL lock_timeout = '1s';
-        END IF;
         RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
-        FROM "jobqueue".push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
+        FROM "jobqueue".jobqueue_push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
             bodies, max_waits, group_names, push_flags, check_keys_first => true) p;
     END IF;
+    SET LOCAL lock_timeout TO DEFAULT;
     IF admit_groups <> '{}' THEN
-        PERFORM "jobqueue".find_blocked_gaps(queue_name, admit_groups);
-        admitted := "jobqueue".admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
+        PERFORM "jobqueue".jobqueue_find_blocked_gaps(queue_name, admit_groups);
+        admitted := "jobqueue".jobqueue_admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
         wakeups := admitted.admitted_count;
         IF admitted.recount_groups IS NOT NULL THEN
             state.recount_groups := state.recount_groups || admitted.recount_groups;
-            state.recount_at := coalesce(state.recount_at, "jobqueue".now_ms() + recount_delay_ms);
+            state.recount_at := coalesce(state.recount_at, "jobqueue".jobqueue_now_ms() + recount_delay_ms);
         END IF;
     END IF;
 
@@ -1451,31 +1290,31 @@ BEGIN
         THEN
             SET LOCAL synchronous_commit = off;
         END IF;
-        state := "jobqueue".raise_floor(state);
+        state := "jobqueue".jobqueue_raise_floor(state);
         state.claim := 0;
         state.claimed_until := 0;
         state.wake_at := new_wake_at;
         state.flags := new_flags;
     END IF;
     IF has_lock THEN
-        PERFORM "jobqueue".save_coordinator(state);
+        PERFORM "jobqueue".jobqueue_save_coordinator(state);
     END IF;
 
-    now_ms := "jobqueue".now_ms();
-    SELECT * INTO status FROM "jobqueue".queue_status(queue_name, now_ms);
+    now_ms := "jobqueue".jobqueue_now_ms();
+    SELECT * INTO status FROM "jobqueue".jobqueue_queue_status(queue_name, now_ms);
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
         OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
     THEN
         wakeups := wakeups + 1;
     END IF;
     IF wakeups > 0 THEN
-        PERFORM "jobqueue".notify_queue(queue_name, now_ms, now_ms, wakeups);
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms, wakeups);
     END IF;
     summary := ARRAY[0, now_ms, status.flags, status.due_at, status.claimed_until];
     RETURN NEXT;
 END $$;
 
-CREATE FUNCTION jobqueue.kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) RETURNS TABLE(part integer, numbers bigint[], name bytea, data bytea, id text, header bytea)
+CREATE FUNCTION jobqueue.jobqueue_kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) RETURNS TABLE(part integer, numbers bigint[], name bytea, data bytea, id text, header bytea)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1485,18 +1324,18 @@ CREATE FUNCTION jobqueue.kv_read(queue_name text, new_claim bigint, claim_ms big
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    state "jobqueue".coordinator;
+    state "jobqueue".jobqueue_coordinator;
     is_busy boolean;
     first_key bytea;
 BEGIN
     IF new_claim <> 0 THEN
-        state := "jobqueue".take_claim(queue_name, new_claim, claim_ms, by_force, range_starts, range_ends);
+        state := "jobqueue".jobqueue_take_claim(queue_name, new_claim, claim_ms, by_force, range_starts, range_ends);
     ELSE
-        SELECT * INTO state FROM "jobqueue".get_coordinator(queue_name);
+        SELECT * INTO state FROM "jobqueue".jobqueue_get_coordinator(queue_name);
     END IF;
     is_busy := new_claim <> 0 AND state.claim IS DISTINCT FROM new_claim;
     part := 0;
-    numbers := ARRAY[is_busy::int, "jobqueue".now_ms(), state.wake_at, state.flags];
+    numbers := ARRAY[is_busy::int, "jobqueue".jobqueue_now_ms(), state.wake_at, state.flags];
     RETURN NEXT;
     IF is_busy THEN
         RETURN;
@@ -1505,17 +1344,17 @@ BEGIN
     RETURN QUERY SELECT 1, ARRAY[u.ordinal], NULL::bytea, k.value, NULL::text, NULL::bytea
     FROM unnest(keys) WITH ORDINALITY u(key, ordinal),
 
-        LATERAL (SELECT * FROM "jobqueue".kv x WHERE x.queue = queue_name AND x.key = u.key OFFSET 0) k;
+        LATERAL (SELECT * FROM "jobqueue".jobqueue_kv x WHERE x.queue = queue_name AND x.key = u.key OFFSET 0) k;
 
     FOR i IN 1 .. cardinality(range_limits) LOOP
-        first_key := "jobqueue".skip_key_gap(state, range_starts[i]);
+        first_key := "jobqueue".jobqueue_skip_key_gap(state, range_starts[i]);
         RETURN QUERY SELECT 2, ARRAY[i::bigint], CASE WHEN r.fits THEN r.key END,
             CASE WHEN r.fits THEN r.value END, NULL::text, NULL::bytea
         FROM (
             SELECT k.key, k.value, row_number() OVER w <= range_limits[i]
                 AND sum(k.size) OVER w - k.size < greatest(max_bytes, 1) AS fits
             FROM (
-                SELECT x.key, x.value, length(x.key) + length(x.value) AS size FROM "jobqueue".kv x
+                SELECT x.key, x.value, length(x.key) + length(x.value) AS size FROM "jobqueue".jobqueue_kv x
                 WHERE x.queue = queue_name AND x.key >= first_key AND x.key < range_ends[i]
                 ORDER BY x.key LIMIT range_limits[i] + 1) k
             WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
@@ -1528,11 +1367,11 @@ BEGIN
     FROM (VALUES (false, max_entries), (true, max_arrivals)) v(arrivals, max_rows), LATERAL (
         SELECT x.*, sum(coalesce(length(x.header), 0) + coalesce(length(x.data), 0))
             OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
-        FROM "jobqueue".read_journal(state, v.arrivals, coalesce(arrivals_after, ''), v.max_rows) x) e
+        FROM "jobqueue".jobqueue_read_journal(state, v.arrivals, coalesce(arrivals_after, ''), v.max_rows) x) e
     WHERE v.max_rows > 0 AND coalesce(e.bytes_before, 0) < greatest(max_bytes, 1);
 END $$;
 
-CREATE FUNCTION jobqueue.list_blocked(queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint, after_group bytea, only_group bytea) RETURNS TABLE(group_name bytea, key_rank integer, key_time bigint, key_seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_list_blocked(queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint, after_group bytea, only_group bytea) RETURNS TABLE(group_name bytea, key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1547,16 +1386,16 @@ BEGIN
     after_group := coalesce(after_group, '');
     IF after_group < only_group THEN
         after_group := only_group;
-        after_place := -10 - 1;
+        after_place := -20 - 1;
     END IF;
-    RETURN QUERY SELECT e.group_name, e.place::int, e.available_at, e.seq FROM "jobqueue".blocked e
+    RETURN QUERY SELECT e.group_name, e.place::int, e.available_at, e.seq FROM "jobqueue".jobqueue_blocked e
     WHERE e.queue = queue_name AND e.group_name <= last_group
         AND (e.group_name, e.place, e.available_at, e.seq)
             > (after_group, after_place, after_time, after_seq)
     ORDER BY e.group_name, e.place, e.available_at, e.seq LIMIT max_jobs;
 END $$;
 
-CREATE FUNCTION jobqueue.list_jobs(wanted_state bigint, queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint, name_filter text, reason_filter bigint, min_age bigint, now_ms bigint) RETURNS TABLE(job_seq bigint, key_rank integer, key_time bigint, key_seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_list_jobs(wanted_state bigint, queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint, name_filter text, reason_filter bigint, min_age bigint, now_ms bigint) RETURNS TABLE(job_seq bigint, key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1567,57 +1406,64 @@ CREATE FUNCTION jobqueue.list_jobs(wanted_state bigint, queue_name text, max_job
     AS $$
 BEGIN
 
-    IF wanted_state = 1 AND after_time <= now_ms THEN
-        after_time := now_ms + 1;
-        after_seq := 0;
-    ELSIF wanted_state = 4 AND min_age > 0 AND -after_time > now_ms - min_age THEN
+    IF wanted_state = 4 AND min_age > 0 AND -after_time > now_ms - min_age THEN
         after_time := -(now_ms - min_age + 1);
         after_seq := 0;
     END IF;
 
     IF wanted_state = 0 THEN
         RETURN QUERY
-        (SELECT e.seq, e.rank::int, e.available_at, e.seq FROM "jobqueue".ready e
+        (SELECT e.seq, e.rank::int, e.available_at, e.seq FROM "jobqueue".jobqueue_ready e
             WHERE e.queue = queue_name
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        (SELECT e.seq, e.rank, e.available_at, e.seq FROM "jobqueue".rescued e
+        (SELECT e.seq, e.rank, e.available_at, e.seq FROM "jobqueue".jobqueue_rescued e
             WHERE e.queue = queue_name
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        SELECT e.seq, e.rank, e.due, e.seq FROM "jobqueue".delayed e
+        SELECT e.seq, e.rank, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
             WHERE e.queue = queue_name AND (e.queue, e.due) <= (queue_name, now_ms)
+
+                AND e.is_successor IS NOT TRUE
                 AND (e.rank, e.due, e.seq) > (after_rank, after_time, after_seq)
         UNION ALL
-        SELECT j.seq, j.rank, j.available_at, j.seq FROM "jobqueue".queue_reservations(queue_name) r,
-                LATERAL (SELECT * FROM "jobqueue".job x WHERE x.seq = r.seq OFFSET 0) j
+        SELECT j.seq, j.rank, j.available_at, j.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r,
+                LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = r.seq OFFSET 0) j
             WHERE r.lease_expires_at <= now_ms
                 AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
         ORDER BY 2, 3, 4 LIMIT max_jobs;
     ELSIF wanted_state = 1 THEN
-        RETURN QUERY SELECT e.seq, 0, e.due, e.seq FROM "jobqueue".delayed e
 
-        WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
-            AND e.queue <= queue_name
-        ORDER BY e.queue, e.due, e.seq LIMIT max_jobs;
+        RETURN QUERY (SELECT e.seq, 0, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
+            WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
+                AND e.queue || '' = queue_name
+            ORDER BY e.due, e.seq LIMIT max_jobs)
+        UNION ALL
+        (SELECT e.seq, 0, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
+
+            WHERE e.queue <= queue_name AND (e.queue, e.due, e.seq) > (queue_name,
+                greatest(after_time, now_ms + 1),
+                CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
+            ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
+        ORDER BY 3, 4 LIMIT max_jobs;
     ELSIF wanted_state = 2 THEN
-        RETURN QUERY SELECT r.seq, 0, 0::bigint, r.seq FROM "jobqueue".queue_reservations(queue_name) r
+        RETURN QUERY SELECT r.seq, 0, 0::bigint, r.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r
         WHERE r.lease_expires_at > now_ms AND r.seq > after_seq ORDER BY r.seq LIMIT max_jobs;
     ELSIF wanted_state = 3 THEN
-        RETURN QUERY SELECT j.seq, 0, 0::bigint, j.seq FROM "jobqueue".job j
+        RETURN QUERY SELECT j.seq, 0, 0::bigint, j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.state = 3 AND (j.queue, j.seq) > (queue_name, after_seq)
             AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF queue_name IS NULL THEN
-        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM "jobqueue".job j
+        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.state = 4 AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
             AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     ELSE
-        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM "jobqueue".job j
+        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.queue = queue_name AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
             AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
@@ -1625,7 +1471,7 @@ BEGIN
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.list_queues() RETURNS SETOF text
+CREATE FUNCTION jobqueue.jobqueue_list_queues() RETURNS SETOF text
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1635,45 +1481,45 @@ CREATE FUNCTION jobqueue.list_queues() RETURNS SETOF text
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    expired_minute bigint := "jobqueue".now_ms() / 60000 - 1440;
+    expired_at bigint := "jobqueue".jobqueue_now_ms() - 86400000;
 BEGIN
     RETURN QUERY WITH RECURSIVE with_jobs(queue) AS (
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_jobs previous, LATERAL (
 
-            SELECT j.queue FROM "jobqueue".job j WHERE j.rank >= 0 AND j.queue > previous.queue
+            SELECT j.queue FROM "jobqueue".jobqueue_job j WHERE j.enqueued_at >= 0 AND j.queue > previous.queue
             ORDER BY j.queue LIMIT 1) n
     ), with_metrics(queue) AS (
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_metrics previous, LATERAL (
-            SELECT m.queue FROM "jobqueue".metric m
+            SELECT m.queue FROM "jobqueue".jobqueue_activity m
 
-            WHERE m.queue > previous.queue AND m.minute + 0 > expired_minute
+            WHERE m.kind = 3 AND m.queue > previous.queue AND m.at + 0 > expired_at
             ORDER BY m.queue LIMIT 1) n
     ), with_keys(queue) AS (
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_keys previous, LATERAL (
-            SELECT k.queue FROM "jobqueue".kv k WHERE k.queue > previous.queue ORDER BY k.queue LIMIT 1) n
+            SELECT k.queue FROM "jobqueue".jobqueue_kv k WHERE k.queue > previous.queue ORDER BY k.queue LIMIT 1) n
     ), with_entries(queue) AS (
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_entries previous, LATERAL (
-            SELECT e.queue FROM "jobqueue".journal e WHERE e.queue > previous.queue
+            SELECT e.queue FROM "jobqueue".jobqueue_journal e WHERE e.queue > previous.queue
             ORDER BY e.queue LIMIT 1) n
     )
     TABLE with_jobs
     UNION TABLE with_metrics
     UNION TABLE with_keys
     UNION TABLE with_entries
-    UNION SELECT c.queue FROM "jobqueue".capacity c WHERE c.value > 0
+    UNION SELECT c.queue FROM "jobqueue".jobqueue_capacity c WHERE c.value > 0
     EXCEPT SELECT ''
     ORDER BY 1;
 END $$;
 
-CREATE FUNCTION jobqueue.list_workers() RETURNS TABLE(id text, host text, queues text, handlers text, pid bigint, processes bigint, started_at bigint, lease_expires_at bigint, lease bigint, running_count integer, reserved_count bigint)
+CREATE FUNCTION jobqueue.jobqueue_list_workers() RETURNS TABLE(id text, host text, queues text, handlers text, label text, status text, schedules text, pid bigint, processes bigint, started_at bigint, lease_expires_at bigint, lease bigint, running_count integer, reserved_count bigint)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1683,42 +1529,36 @@ CREATE FUNCTION jobqueue.list_workers() RETURNS TABLE(id text, host text, queues
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    RETURN QUERY SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at,
-        w.lease_expires_at, w.lease, cardinality(w.running_seq),
-        (SELECT count(*) FROM "jobqueue".reserved r WHERE r.worker = w.key)
-    FROM "jobqueue".worker w
-    WHERE w.lease_expires_at > (SELECT "jobqueue".now_ms())
-        OR EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.worker = w.key OFFSET 0)
+    RETURN QUERY SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid,
+        w.processes, w.started_at, w.lease_expires_at, w.lease, cardinality(w.running_seq),
+        (SELECT count(*) FROM "jobqueue".jobqueue_reserved r WHERE r.worker = w.key)
+    FROM "jobqueue".jobqueue_worker w
+    WHERE w.lease_expires_at > (SELECT "jobqueue".jobqueue_now_ms())
+        OR EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.worker = w.key OFFSET 0)
     ORDER BY w.key;
 END $$;
 
-CREATE FUNCTION jobqueue.lock_coordinator(queue_name text, OUT state jobqueue.coordinator) RETURNS jobqueue.coordinator
+CREATE FUNCTION jobqueue.jobqueue_lock_coordinator(queue_name text, OUT state jobqueue.jobqueue_coordinator) RETURNS jobqueue.jobqueue_coordinator
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    PERFORM pg_advisory_xact_lock(hashtextextended('"jobqueue".coordinator ' || queue_name, 0));
-    SELECT * INTO state FROM "jobqueue".get_coordinator(queue_name);
+    PERFORM pg_advisory_xact_lock(hashtextextended('"jobqueue".jobqueue_coordinator ' || queue_name, 0));
+    SELECT * INTO state FROM "jobqueue".jobqueue_get_coordinator(queue_name);
 END $$;
 
-CREATE FUNCTION jobqueue.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_lock_reservation(worker_id text, job_seq bigint, job_nonce bigint) RETURNS boolean
     LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    PERFORM FROM "jobqueue".reserved r
+    PERFORM FROM "jobqueue".jobqueue_reserved r
     WHERE r.seq = job_seq AND r.nonce = job_nonce
 
-        AND r.worker + 0 = (SELECT w.key FROM "jobqueue".worker w WHERE w.id = worker_id)
+        AND r.worker + 0 = (SELECT w.key FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id)
     FOR UPDATE;
     RETURN FOUND;
 END $$;
 
-CREATE FUNCTION jobqueue.maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1732,59 +1572,59 @@ DECLARE
     worker record;
     expired bigint[];
 BEGIN
-    now_ms := "jobqueue".now_ms();
+    now_ms := "jobqueue".jobqueue_now_ms();
     handled := 0;
-    next_due := "jobqueue".next_due(may_rescue, NULL, due_mark, now_ms);
-    elapsed_us := "jobqueue".microseconds_since(started);
+    next_due := "jobqueue".jobqueue_next_due(may_rescue, NULL, due_mark, now_ms);
+    elapsed_us := "jobqueue".jobqueue_microseconds_since(started);
     IF next_due IS NULL OR next_due > now_ms THEN
         RETURN;
     END IF;
 
     SET LOCAL synchronous_commit = off;
 
-    handled := "jobqueue".promote_delayed(max_jobs, due_mark, now_ms);
+    handled := "jobqueue".jobqueue_promote_delayed(max_jobs, due_mark, now_ms);
     FOR worker IN
-        SELECT w.key, convert_to(w.id, 'UTF8') AS id FROM "jobqueue".worker w
-        WHERE may_rescue AND "jobqueue".rescue_time(w.lease_expires_at, w.lease) <= now_ms
-            AND EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.worker = w.key OFFSET 0)
+        SELECT w.key, convert_to(w.id, 'UTF8') AS id FROM "jobqueue".jobqueue_worker w
+        WHERE may_rescue AND "jobqueue".jobqueue_rescue_time(w.lease_expires_at, w.lease) <= now_ms
+            AND EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.worker = w.key OFFSET 0)
         ORDER BY w.key FOR UPDATE SKIP LOCKED
     LOOP
         EXIT WHEN handled >= max_jobs;
-        handled := handled + "jobqueue".rescue(worker.key, max_jobs - handled, max_stalls,
+        handled := handled + "jobqueue".jobqueue_rescue(worker.key, max_jobs - handled, max_stalls,
             entry_head || substr(int4send(length(worker.id)), 4) || worker.id
                 || coalesce(entry_tail, ''),
             now_ms);
     END LOOP;
     expired := ARRAY(
-        SELECT j.seq FROM "jobqueue".job j
+        SELECT j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.keep_until > due_mark AND j.keep_until <= now_ms AND j.state <> 0
         ORDER BY j.keep_until LIMIT max_jobs - handled FOR UPDATE SKIP LOCKED);
-    PERFORM "jobqueue".purge_expired(expired, now_ms);
+    PERFORM "jobqueue".jobqueue_purge_expired(expired, now_ms);
     handled := handled + cardinality(expired);
-    next_due := "jobqueue".next_due(may_rescue, NULL, due_mark, now_ms);
+    next_due := "jobqueue".jobqueue_next_due(may_rescue, NULL, due_mark, now_ms);
 END $$;
 
-CREATE FUNCTION jobqueue.merge_arrivals(queue_name text) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_merge_arrivals(queue_name text) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
     WITH merged AS (
-        DELETE FROM "jobqueue".journal e WHERE e.queue = queue_name AND e.is_arrival = true
+        DELETE FROM "jobqueue".jobqueue_journal e WHERE e.queue = queue_name AND e.is_arrival = true
             AND e.txid = txid_current()
         RETURNING e.group_name, e.job_count, e.first_available_at)
-    INSERT INTO "jobqueue".journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+    INSERT INTO "jobqueue".jobqueue_journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
     SELECT queue_name, 0, true, m.group_name, sum(m.job_count),
         min(m.first_available_at)
     FROM merged m GROUP BY m.group_name;
 END $$;
 
-CREATE FUNCTION jobqueue.microseconds_since(started timestamp with time zone) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_microseconds_since(started timestamp with time zone) RETURNS bigint
     LANGUAGE sql
     AS $$
     SELECT (date_part('epoch', clock_timestamp() - started) * 1000000)::bigint
 $$;
 
-CREATE FUNCTION jobqueue.new_id() RETURNS text
+CREATE FUNCTION jobqueue.jobqueue_new_id() RETURNS text
     LANGUAGE sql
     AS $$
     SELECT concat_ws('-', substr(time_hex, 1, 8), substr(time_hex, 9, 4),
@@ -1792,28 +1632,28 @@ CREATE FUNCTION jobqueue.new_id() RETURNS text
         substr('89ab', 1 + get_byte(decode(substr(random_hex, 4, 2), 'hex'), 0) % 4, 1)
             || substr(random_hex, 6, 3),
         substr(random_hex, 9, 12))
-    FROM (SELECT lpad(to_hex("jobqueue".now_ms()), 12, '0') AS time_hex,
+    FROM (SELECT lpad(to_hex("jobqueue".jobqueue_now_ms()), 12, '0') AS time_hex,
         md5(random()::text || random()::text || clock_timestamp()::text || pg_backend_pid()::text ||
             pg_postmaster_start_time()::text) AS random_hex) parts
 $$;
 
-CREATE FUNCTION jobqueue.next_due(include_leases boolean, except_worker text, due_mark bigint, now_ms bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_next_due(include_leases boolean, except_worker text, due_mark bigint, now_ms bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
 BEGIN
     RETURN least(
-        (SELECT min("jobqueue".rescue_time(w.lease_expires_at, w.lease)) FROM "jobqueue".worker w
+        (SELECT min("jobqueue".jobqueue_rescue_time(w.lease_expires_at, w.lease)) FROM "jobqueue".jobqueue_worker w
             WHERE include_leases AND w.id IS DISTINCT FROM except_worker
                 AND (w.lease_expires_at > now_ms
 
-                    OR EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.worker = w.key OFFSET 0))),
-        (SELECT d.due FROM "jobqueue".delayed d WHERE d.due > due_mark AND d.due < 1152921504606846976
+                    OR EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.worker = w.key OFFSET 0))),
+        (SELECT d.due FROM "jobqueue".jobqueue_delayed d WHERE NOT d.is_successor AND d.due > due_mark
             ORDER BY d.due LIMIT 1),
-        (SELECT j.keep_until FROM "jobqueue".job j WHERE j.keep_until > due_mark
+        (SELECT j.keep_until FROM "jobqueue".jobqueue_job j WHERE j.keep_until > due_mark
             ORDER BY j.keep_until LIMIT 1));
 END $$;
 
-CREATE FUNCTION jobqueue.notify(payload text) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_notify(payload text) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
@@ -1822,25 +1662,25 @@ BEGIN
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.notify_control(is_restart boolean) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_notify_control(is_restart boolean) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    INSERT INTO "jobqueue".control AS c (version, generation) VALUES (1, is_restart::int)
+    INSERT INTO "jobqueue".jobqueue_control AS c (version, generation) VALUES (1, is_restart::int)
     ON CONFLICT (id) DO UPDATE
         SET version = c.version + 1, generation = c.generation + excluded.generation;
-    PERFORM "jobqueue".notify('c');
+    PERFORM "jobqueue".jobqueue_notify('c');
 END $$;
 
-CREATE FUNCTION jobqueue.notify_jobs_ended(ids text[], now_ms bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_notify_jobs_ended(ids text[], now_ms bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    PERFORM "jobqueue".notify('r' || l.queue) FROM "jobqueue".listener l
+    PERFORM "jobqueue".jobqueue_notify('r' || l.queue) FROM "jobqueue".jobqueue_listener l
     WHERE l.queue = ANY (ARRAY(SELECT chr(2) || unnest(ids))) AND l.expires_at > now_ms;
 END $$;
 
-CREATE FUNCTION jobqueue.notify_queue(queue_name text, due_at bigint, now_ms bigint, job_count bigint DEFAULT 1, always boolean DEFAULT false) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_notify_queue(queue_name text, due_at bigint, now_ms bigint, job_count bigint DEFAULT 1, always boolean DEFAULT false) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1852,7 +1692,7 @@ CREATE FUNCTION jobqueue.notify_queue(queue_name text, due_at bigint, now_ms big
 DECLARE
     max_wakeups CONSTANT int := 12;
     listeners bigint[] := ARRAY(
-        SELECT l.key FROM "jobqueue".listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
+        SELECT l.key FROM "jobqueue".jobqueue_listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
     IF listeners = '{}' AND NOT always THEN
@@ -1860,21 +1700,22 @@ BEGIN
     ELSIF due_at > now_ms THEN
 
         IF always
-            OR NOT EXISTS (SELECT FROM "jobqueue".delayed d WHERE d.due > now_ms AND d.due < due_at)
+            OR NOT EXISTS (SELECT FROM "jobqueue".jobqueue_delayed d
+                WHERE NOT d.is_successor AND d.due > now_ms AND d.due < due_at)
         THEN
-            PERFORM "jobqueue".notify('d' || queue_name);
+            PERFORM "jobqueue".jobqueue_notify('d' || queue_name);
         END IF;
     ELSIF job_count < least(cardinality(listeners), max_wakeups) THEN
         FOR i IN 1 .. job_count LOOP
-            PERFORM "jobqueue".notify('w' || concat_ws(
+            PERFORM "jobqueue".jobqueue_notify('w' || concat_ws(
                 ' ', listeners[i], txid_current(), cardinality(listeners), queue_name));
         END LOOP;
     ELSE
-        PERFORM "jobqueue".notify('r' || queue_name);
+        PERFORM "jobqueue".jobqueue_notify('r' || queue_name);
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.now_ms() RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_now_ms() RETURNS bigint
     LANGUAGE sql
     AS $$
     SELECT pg_catalog.floor(
@@ -1882,302 +1723,38 @@ CREATE FUNCTION jobqueue.now_ms() RETURNS bigint
     )::bigint
 $$;
 
-CREATE FUNCTION jobqueue.overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint) RETURNS text
+CREATE FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint) RETURNS text
     LANGUAGE plpgsql
     AS $$
 DECLARE
     job record;
 BEGIN
-    PERFORM "jobqueue".journal_changes(ARRAY[job_seq], 0);
-    UPDATE "jobqueue".job j SET
+    PERFORM "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0);
+    UPDATE "jobqueue".jobqueue_job j SET
         group_name = coalesce(j.group_name, job_group), admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
-        header = CASE WHEN "jobqueue".has_retention_flags(j.header) AND "jobqueue".has_retention_flags(job_header)
+        header = CASE WHEN "jobqueue".jobqueue_has_retention_flags(j.header) AND "jobqueue".jobqueue_has_retention_flags(job_header)
             THEN overlay(job_header PLACING substr(j.header, 4, 13)
                 || greatest(substr(j.header, 17, 1), substr(job_header, 17, 1)) FROM 4)
             ELSE job_header END,
         available_at = CASE WHEN max_wait > 0
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
-        deadline_base = "jobqueue".now_ms(), rescued = false, cancel = NULL,
+        deadline_base = "jobqueue".jobqueue_now_ms(), rescued = false, cancel = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        snoozes = NULL, snoozed_since = NULL, suspensions = NULL, awaited = NULL
+        snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
     WHERE j.seq = job_seq
     RETURNING j.id, j.queue, j.available_at, j.predecessor, j.group_name, j.has_attachments
     INTO job;
     IF job.has_attachments THEN
-        PERFORM "jobqueue".delete_attachments(job.queue, job_seq);
+        PERFORM "jobqueue".jobqueue_delete_attachments(job.queue, job_seq);
     END IF;
-    UPDATE "jobqueue".job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
-    PERFORM "jobqueue".add_entry(job_seq, job.queue, job_rank, "jobqueue".due_of(job.available_at, job.predecessor),
-        length(job_body), now_ms, job.group_name IS NOT NULL);
+    UPDATE "jobqueue".jobqueue_job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
+    PERFORM "jobqueue".jobqueue_add_entry(job_seq, job.queue, job_rank, job.available_at, length(job_body), now_ms,
+        job.group_name IS NOT NULL, "jobqueue".jobqueue_is_successor(job.predecessor));
     RETURN job.id;
 END $$;
 
-CREATE FUNCTION jobqueue.pack_array_start(size integer) RETURNS bytea
-    LANGUAGE sql IMMUTABLE
-    AS $$
-    SELECT CASE WHEN size < 16 THEN set_byte('\x00', 0, x'90'::int + size)
-        ELSE '\xdc'::bytea || int2send(size::smallint) END
-$$;
-
-CREATE FUNCTION jobqueue.pack_backoff(value jsonb) RETURNS bytea
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    list jsonb := value;
-    header_key text := 'b';
-    string text := value #>> '{}';
-    packed bytea := '';
-    entry jsonb;
-BEGIN
-    IF jsonb_typeof(value) = 'string' THEN
-        IF string LIKE 'exponential:%' THEN
-            header_key := 'e';
-            string := substr(string, length('exponential:') + 1);
-        END IF;
-        list := to_jsonb(string_to_array(replace(string, ' ', ''), ','));
-    ELSIF jsonb_typeof(value) = 'number' THEN
-        list := jsonb_build_array(value);
-    END IF;
-    IF jsonb_typeof(list) <> 'array' OR jsonb_array_length(list) NOT BETWEEN 1 AND 16
-        OR (header_key = 'e' AND jsonb_array_length(list) <> 2) THEN
-        PERFORM "jobqueue".reject('backoff', 'seconds, a list of up to 16, or exponential:BASE,CAP');
-    END IF;
-    IF header_key = 'e' AND "jobqueue".parse_duration('backoff', list->0, 315619200)
-        > "jobqueue".parse_duration('backoff', list->1, 315619200) THEN
-        PERFORM "jobqueue".reject('backoff', 'exponential:BASE,CAP with CAP >= BASE');
-    END IF;
-    FOR entry IN SELECT * FROM jsonb_array_elements(list) LOOP
-        packed := packed || "jobqueue".pack_int("jobqueue".parse_duration('backoff', entry, 315619200));
-    END LOOP;
-    RETURN "jobqueue".pack_text(header_key) || "jobqueue".pack_array_start(jsonb_array_length(list)) || packed;
-END $$;
-
-CREATE FUNCTION jobqueue.pack_context(value jsonb) RETURNS bytea
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    entry_key text;
-    entry_value jsonb;
-    entry_count int := 0;
-    bytes int := 0;
-    packed bytea := '';
-BEGIN
-    IF jsonb_typeof(value) <> 'object' THEN
-        PERFORM "jobqueue".reject('context', 'an object of strings');
-    END IF;
-    FOR entry_key, entry_value IN SELECT * FROM jsonb_each(value) LOOP
-        IF jsonb_typeof(entry_value) <> 'string' OR entry_key = '' THEN
-            PERFORM "jobqueue".reject('context', 'an object of strings');
-        END IF;
-        entry_count := entry_count + 1;
-        bytes := bytes + octet_length(convert_to(entry_key || (entry_value #>> '{}'), 'UTF8'));
-        IF bytes > 8192 THEN
-            PERFORM "jobqueue".reject('context', 'at most 8192 bytes in total');
-        END IF;
-        packed := packed || "jobqueue".pack_text(entry_key) || "jobqueue".pack_text(entry_value #>> '{}');
-    END LOOP;
-    RETURN CASE WHEN entry_count = 0 THEN NULL
-        ELSE "jobqueue".pack_text('c') || "jobqueue".pack_map_start(entry_count) || packed END;
-END $$;
-
-CREATE FUNCTION jobqueue.pack_deadline(name text, value jsonb, time_key text, duration_key text) RETURNS bytea
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    milliseconds bigint := "jobqueue".parse_time(value);
-BEGIN
-    IF milliseconds IS NOT NULL THEN
-        RETURN "jobqueue".pack_text(time_key) || "jobqueue".pack_int(milliseconds);
-    END IF;
-    milliseconds := "jobqueue".parse_duration(name, value, 315619200);
-    IF milliseconds = 0 THEN
-        PERFORM "jobqueue".reject(name, 'seconds above 0, an RFC 3339 time or @SECONDS since 1970');
-    END IF;
-    RETURN "jobqueue".pack_text(duration_key) || "jobqueue".pack_int(milliseconds);
-END $$;
-
-CREATE FUNCTION jobqueue.pack_header(is_json boolean, options jsonb) RETURNS bytea
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    fields bytea[] := '{}';
-    packed bytea := '';
-    field bytea;
-    deduplicate_ms bigint;
-    field_count int := 0;
-BEGIN
-    IF options ? 'tries' THEN
-        fields := fields || ("jobqueue".pack_text('t')
-            || "jobqueue".pack_int("jobqueue".parse_integer('tries', options->'tries', 0, 1000000)));
-    END IF;
-    IF options ? 'timeout' THEN
-        fields := fields || ("jobqueue".pack_text('o')
-            || "jobqueue".pack_int("jobqueue".parse_duration('timeout', options->'timeout', 31536000)));
-    END IF;
-    IF options ? 'backoff' THEN
-        fields := fields || "jobqueue".pack_backoff(options->'backoff');
-    END IF;
-    IF options ? 'retry_until' THEN
-        fields := fields || "jobqueue".pack_deadline('retry_until', options->'retry_until', 'r', 'R');
-    END IF;
-    IF options ? 'expires' THEN
-        fields := fields || "jobqueue".pack_deadline('expires', options->'expires', 'x', 'X');
-    END IF;
-    IF options ? 'on_expire' THEN
-        IF options->>'on_expire' IS NULL OR options->>'on_expire' NOT IN ('dead', 'drop') THEN
-            PERFORM "jobqueue".reject('on_expire', 'dead or drop');
-        END IF;
-        IF options->>'on_expire' = 'drop' THEN
-            fields := fields || ("jobqueue".pack_text('d') || '\xc3'::bytea);
-        END IF;
-    END IF;
-    IF "jobqueue".parse_boolean('track', options) AND NOT options ? 'unique' THEN
-        fields := fields || ("jobqueue".pack_text('k') || '\xc3'::bytea);
-    END IF;
-    IF options->>'unique_scope' = 'until_started' THEN
-        fields := fields || ("jobqueue".pack_text('s') || '\xc3'::bytea);
-    END IF;
-    deduplicate_ms := CASE WHEN options ? 'idempotent_for' THEN
-        "jobqueue".parse_duration('idempotent_for', options->'idempotent_for', 315619200)
-        WHEN "jobqueue".parse_boolean('idempotent', options) THEN 3600000 ELSE 0 END;
-    IF options ? 'unique' THEN
-        fields := ARRAY["jobqueue".pack_text('i') || '\xd3'::bytea || int8send(deduplicate_ms),
-            "jobqueue".pack_text('k') ||
-            CASE WHEN "jobqueue".parse_boolean('track', options) THEN '\xc3'::bytea ELSE '\xc2' END]
-                || fields;
-    ELSIF deduplicate_ms > 0 THEN
-        fields := fields || ("jobqueue".pack_text('i') || "jobqueue".pack_int(deduplicate_ms));
-    END IF;
-    IF options ? 'tags' THEN
-        fields := fields || "jobqueue".pack_tags(options->'tags');
-    END IF;
-    IF options ? 'context' THEN
-        fields := fields || "jobqueue".pack_context(options->'context');
-    END IF;
-    FOREACH field IN ARRAY fields LOOP
-        IF field IS NOT NULL THEN
-            packed := packed || field;
-            field_count := field_count + 1;
-        END IF;
-    END LOOP;
-
-    IF field_count = 0 THEN
-        RETURN CASE WHEN is_json THEN '\x016a'::bytea END;
-    END IF;
-    RETURN CASE WHEN is_json THEN '\x016a'::bytea ELSE '\x016d'::bytea END
-        || "jobqueue".pack_map_start(field_count) || packed;
-END $$;
-
-CREATE FUNCTION jobqueue.pack_int(n bigint) RETURNS bytea
-    LANGUAGE sql IMMUTABLE
-    AS $$
-    SELECT CASE
-        WHEN n < 128 THEN substr(int8send(n), 8)
-        WHEN n < 256 THEN '\xcc'::bytea || substr(int8send(n), 8)
-        WHEN n < 65536 THEN '\xcd'::bytea || substr(int8send(n), 7)
-        WHEN n < 4294967296 THEN '\xce'::bytea || substr(int8send(n), 5)
-        ELSE '\xcf'::bytea || int8send(n) END
-$$;
-
-CREATE FUNCTION jobqueue.pack_map_start(size integer) RETURNS bytea
-    LANGUAGE sql IMMUTABLE
-    AS $$
-    SELECT CASE WHEN size < 16 THEN set_byte('\x00', 0, x'80'::int + size)
-        ELSE '\xde'::bytea || int2send(size::smallint) END
-$$;
-
-CREATE FUNCTION jobqueue.pack_tags(value jsonb) RETURNS bytea
-    LANGUAGE plpgsql
-    AS $$
-DECLARE
-    tags text[];
-    tag jsonb;
-BEGIN
-    IF jsonb_typeof(value) <> 'array' OR jsonb_array_length(value) > 16 THEN
-        PERFORM "jobqueue".reject('tags', 'an array of at most 16 strings');
-    END IF;
-    FOR tag IN SELECT * FROM jsonb_array_elements(value) LOOP
-        IF jsonb_typeof(tag) <> 'string' THEN
-            PERFORM "jobqueue".reject('tags', 'an array of at most 16 strings');
-        END IF;
-        PERFORM "jobqueue".check_list_item('each tag', tag #>> '{}');
-        tags := tags || (tag #>> '{}');
-    END LOOP;
-    RETURN "jobqueue".pack_text('g') || "jobqueue".pack_text(array_to_string(tags, ','));
-END $$;
-
-CREATE FUNCTION jobqueue.pack_text(string text) RETURNS bytea
-    LANGUAGE plpgsql IMMUTABLE
-    AS $$
-DECLARE
-    bytes bytea := convert_to(string, 'UTF8');
-    size bigint := length(bytes);
-BEGIN
-    RETURN CASE WHEN size < 32 THEN substr(int8send(x'a0'::int + size), 8)
-        WHEN size < 256 THEN '\xd9'::bytea || substr(int8send(size), 8)
-        ELSE '\xda'::bytea || substr(int8send(size), 7) END || bytes;
-END $$;
-
-CREATE FUNCTION jobqueue.parse_boolean(name text, options jsonb) RETURNS boolean
-    LANGUAGE plpgsql
-    AS $$
-BEGIN
-    IF options ? name AND jsonb_typeof(options->name) <> 'boolean' THEN
-        PERFORM "jobqueue".reject(name, 'true or false');
-    END IF;
-    RETURN coalesce((options->name)::boolean, false);
-END $$;
-
-CREATE FUNCTION jobqueue.parse_duration(name text, value jsonb, max_value numeric) RETURNS bigint
-    LANGUAGE plpgsql
-    AS $_$
-DECLARE
-    seconds numeric;
-BEGIN
-    IF jsonb_typeof(value) IN ('number', 'string') AND value #>> '{}' ~ '^[0-9]+(\.[0-9]+)?$' THEN
-        seconds := (value #>> '{}')::numeric;
-    END IF;
-    IF seconds IS NULL OR seconds > max_value THEN
-        PERFORM "jobqueue".reject(name, 'seconds from 0 to ' || max_value);
-    END IF;
-    RETURN CASE WHEN seconds > 0 THEN greatest(round(seconds * 1000), 1) ELSE 0 END;
-END $_$;
-
-CREATE FUNCTION jobqueue.parse_integer(name text, value jsonb, min_value bigint, max_value bigint) RETURNS bigint
-    LANGUAGE plpgsql
-    AS $_$
-DECLARE
-    number numeric;
-BEGIN
-    IF jsonb_typeof(value) IN ('number', 'string') AND value #>> '{}' ~ '^-?[0-9]+$' THEN
-        number := (value #>> '{}')::numeric;
-    END IF;
-    IF number IS NULL OR number < min_value OR number > max_value THEN
-        PERFORM "jobqueue".reject(name, 'an integer from ' || min_value || ' to ' || max_value);
-    END IF;
-    RETURN number;
-END $_$;
-
-CREATE FUNCTION jobqueue.parse_time(value jsonb) RETURNS bigint
-    LANGUAGE plpgsql
-    AS $_$
-DECLARE
-    string text := value #>> '{}';
-BEGIN
-    IF jsonb_typeof(value) <> 'string' THEN
-        RETURN NULL;
-    ELSIF string ~ '^@[0-9]{1,11}(\.[0-9]+)?$' THEN
-        RETURN greatest(round(substr(string, 2)::numeric * 1000), 1);
-    ELSIF string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d:\d\d)$' THEN
-        RETURN greatest(trunc(extract(epoch FROM string::timestamptz) * 1000), 1);
-    END IF;
-    RETURN NULL;
-EXCEPTION WHEN data_exception THEN
-    RETURN NULL;
-END $_$;
-
-CREATE FUNCTION jobqueue.poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2189,27 +1766,28 @@ CREATE FUNCTION jobqueue.poll(queues text[], epochs bigint[], scan_modes smallin
 DECLARE
     started timestamptz := clock_timestamp();
 BEGIN
-    now_ms := "jobqueue".now_ms();
+    now_ms := "jobqueue".jobqueue_now_ms();
     IF listener_key IS NOT NULL THEN
         SET LOCAL synchronous_commit = off;
-        DELETE FROM "jobqueue".listener l WHERE l.key = listener_key;
-        INSERT INTO "jobqueue".listener (key, expires_at, queue)
+        DELETE FROM "jobqueue".jobqueue_listener l WHERE l.key = listener_key;
+        INSERT INTO "jobqueue".jobqueue_listener (key, expires_at, queue)
         SELECT listener_key, now_ms + listener_ttl, q FROM unnest(queues) q
         ON CONFLICT DO NOTHING;
     END IF;
     ready := false;
     FOR i IN 1 .. cardinality(queues) LOOP
-        ready := "jobqueue".has_ready(
-            queues[i], epochs[i], "jobqueue".queue_marks(marks_at, i), "jobqueue".queue_marks(marks_seq, i));
+        ready := "jobqueue".jobqueue_has_ready(
+            queues[i], epochs[i], "jobqueue".jobqueue_queue_marks(marks_at, i), "jobqueue".jobqueue_queue_marks(marks_seq, i));
         EXIT WHEN ready;
-        round_at := least(round_at, (SELECT s.round_at FROM "jobqueue".queue_status(queues[i], now_ms) s));
+        round_at := least(round_at, (SELECT s.round_at FROM "jobqueue".jobqueue_queue_status(queues[i], now_ms) s));
     END LOOP;
-    SELECT d.due INTO next_delayed FROM "jobqueue".delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1;
-    SELECT c.version INTO control_version FROM "jobqueue".control c;
-    elapsed_us := "jobqueue".microseconds_since(started);
+    SELECT d.due INTO next_delayed FROM "jobqueue".jobqueue_delayed d
+    WHERE NOT d.is_successor AND d.due > due_mark ORDER BY d.due LIMIT 1;
+    SELECT c.version INTO control_version FROM "jobqueue".jobqueue_control c;
+    elapsed_us := "jobqueue".jobqueue_microseconds_since(started);
 END $$;
 
-CREATE FUNCTION jobqueue.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2218,16 +1796,17 @@ DECLARE
 BEGIN
     FOR promoted IN
         WITH moved AS (
-            DELETE FROM "jobqueue".delayed d WHERE d.ctid = ANY (ARRAY(
-                SELECT x.ctid FROM "jobqueue".delayed x WHERE x.due > due_mark AND x.due <= now_ms
+            DELETE FROM "jobqueue".jobqueue_delayed d WHERE d.ctid = ANY (ARRAY(
+                SELECT x.ctid FROM "jobqueue".jobqueue_delayed x
+                WHERE NOT x.is_successor AND x.due > due_mark AND x.due <= now_ms
 
                     AND (NOT x.has_group OR (
-                        SELECT true FROM "jobqueue".job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED
-                    ) OR NOT EXISTS (SELECT FROM "jobqueue".job j WHERE j.seq = x.seq OFFSET 0))
+                        SELECT true FROM "jobqueue".jobqueue_job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED
+                    ) OR NOT EXISTS (SELECT FROM "jobqueue".jobqueue_job j WHERE j.seq = x.seq OFFSET 0))
                 ORDER BY x.due, x.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED))
             RETURNING d.queue, d.rank, d.due, d.seq, d.size, d.has_group
         ), inserted AS (
-            INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size)
+            INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size)
             SELECT m.queue, m.rank, m.due, m.seq, m.size FROM moved m WHERE NOT m.has_group
             ON CONFLICT DO NOTHING
         )
@@ -2237,43 +1816,43 @@ BEGIN
         FROM moved m GROUP BY m.queue ORDER BY m.queue
     LOOP
         IF promoted.grouped IS NOT NULL THEN
-            PERFORM "jobqueue".block_jobs(promoted.grouped);
+            PERFORM "jobqueue".jobqueue_block_jobs(promoted.grouped);
         END IF;
 
         IF promoted.earliest < now_ms - 800 THEN
-            PERFORM "jobqueue".advance_scan_epoch(ARRAY[promoted.queue]);
+            PERFORM "jobqueue".jobqueue_advance_scan_epoch(ARRAY[promoted.queue]);
         END IF;
-        PERFORM "jobqueue".notify_queue(promoted.queue, now_ms, now_ms, promoted.job_count);
+        PERFORM "jobqueue".jobqueue_notify_queue(promoted.queue, now_ms, now_ms, promoted.job_count);
         total := total + promoted.job_count;
     END LOOP;
     RETURN total;
 END $$;
 
-CREATE FUNCTION jobqueue.promote_successors(owners bigint[], successors bigint[], now_ms bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_promote_successors(owners bigint[], successors bigint[], now_ms bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
     job record;
 BEGIN
     FOR job IN
-        UPDATE "jobqueue".job j SET predecessor = NULL
+        UPDATE "jobqueue".jobqueue_job j SET predecessor = NULL
         WHERE j.seq = ANY (successors) AND j.predecessor = ANY (owners) AND j.state = 0
         RETURNING j.seq, j.queue, j.rank, j.available_at, length(j.body) AS size,
             j.group_name IS NOT NULL AS has_group
     LOOP
-        DELETE FROM "jobqueue".delayed d
-        WHERE d.due = job.available_at + 1152921504606846976 AND d.seq = job.seq;
-        PERFORM "jobqueue".add_entry(
+        DELETE FROM "jobqueue".jobqueue_delayed d
+        WHERE d.is_successor AND d.due = job.available_at AND d.seq = job.seq;
+        PERFORM "jobqueue".jobqueue_add_entry(
             job.seq, job.queue, job.rank, job.available_at, job.size, now_ms, job.has_group);
 
         IF job.available_at < now_ms - 800 AND NOT job.has_group THEN
-            PERFORM "jobqueue".advance_scan_epoch(ARRAY[job.queue]);
+            PERFORM "jobqueue".jobqueue_advance_scan_epoch(ARRAY[job.queue]);
         END IF;
-        PERFORM "jobqueue".notify_queue(job.queue, job.available_at, now_ms);
+        PERFORM "jobqueue".jobqueue_notify_queue(job.queue, job.available_at, now_ms);
     END LOOP;
 END $$;
 
-CREATE FUNCTION jobqueue.purge_expired(seqs bigint[], now_ms bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_purge_expired(seqs bigint[], now_ms bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2283,12 +1862,12 @@ DECLARE
     attached_seqs bigint[];
 BEGIN
     WITH deleted AS (
-        DELETE FROM "jobqueue".job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
+        DELETE FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
         RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header,
             j.has_attachments
     ), reported AS (
 
-        INSERT INTO "jobqueue".journal (queue, kind, event, group_name, id, header)
+        INSERT INTO "jobqueue".jobqueue_journal (queue, kind, event, group_name, id, header)
         SELECT d.queue, 1, 5, d.group_name, d.id, d.header
         FROM deleted d WHERE d.journaled AND d.state = 4
         RETURNING queue
@@ -2299,120 +1878,55 @@ BEGIN
         array_agg(d.seq) FILTER (WHERE d.has_attachments)
     INTO seqs, dead_job_queues, journaled_queues, attached_queues, attached_seqs FROM deleted d;
     FOR i IN 1 .. coalesce(cardinality(attached_seqs), 0) LOOP
-        PERFORM "jobqueue".delete_attachments(attached_queues[i], attached_seqs[i]);
+        PERFORM "jobqueue".jobqueue_delete_attachments(attached_queues[i], attached_seqs[i]);
     END LOOP;
-    PERFORM "jobqueue".notify_queue(q, now_ms, now_ms) FROM unnest(journaled_queues) q;
-    DELETE FROM "jobqueue".job_detail d WHERE d.seq = ANY (seqs);
-    PERFORM "jobqueue".free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
+    PERFORM "jobqueue".jobqueue_notify_queue(q, now_ms, now_ms) FROM unnest(journaled_queues) q;
+    DELETE FROM "jobqueue".jobqueue_job_detail d WHERE d.seq = ANY (seqs);
+    PERFORM "jobqueue".jobqueue_free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
 END $$;
 
-CREATE FUNCTION jobqueue.push(queue text, name text, payload bytea, options jsonb DEFAULT '{}'::jsonb, OUT id text, OUT result text) RETURNS record
-    LANGUAGE sql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET standard_conforming_strings TO 'on'
-    AS $$
-    SELECT p.id, p.result
-        FROM "jobqueue".push_body(queue, name, false, coalesce(payload, '\xc0'), options) p
-$$;
-
-CREATE FUNCTION jobqueue.push(queue text, name text, payload jsonb, options jsonb DEFAULT '{}'::jsonb, OUT id text, OUT result text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push(queue text, name text, payload jsonb, delay interval DEFAULT NULL::interval, at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority integer DEFAULT NULL::integer, version integer DEFAULT NULL::integer, group_name text DEFAULT NULL::text, INOUT id text DEFAULT NULL::text, OUT result text) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET standard_conforming_strings TO 'on'
-    AS $$
-BEGIN
-    PERFORM "jobqueue".check_json(coalesce(payload, 'null'));
-    SELECT p.id, p.result INTO id, result FROM "jobqueue".push_body(queue, name, true,
-        convert_to(coalesce(payload, 'null')::text, 'UTF8'), options) p;
-END $$;
-
-CREATE FUNCTION jobqueue.push(queue text, name text, payload text, options jsonb DEFAULT '{}'::jsonb, OUT id text, OUT result text) RETURNS record
-    LANGUAGE sql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET standard_conforming_strings TO 'on'
-    AS $$
-    SELECT p.id, p.result FROM "jobqueue".push(queue, name, payload::jsonb, options) p
-$$;
-
-CREATE FUNCTION jobqueue.push_body(queue text, name text, is_json boolean, body bytea, raw_options jsonb, OUT id text, OUT result text) RETURNS record
-    LANGUAGE plpgsql
     AS $_$
 DECLARE
-    options jsonb := jsonb_strip_nulls(coalesce(raw_options, '{}'));
-    now_ms bigint := "jobqueue".now_ms();
-    due bigint := 0;
-    unknown text;
-    key text;
-    pushed record;
+    json_header constant bytea := '\x016a'; -- the protocol version 1, and "j" for a JSON body
+    body bytea := convert_to(coalesce(payload, 'null')::text, 'UTF8');
+    delay_ms numeric := ceil(extract(epoch FROM delay) * 1000);
+    at_ms numeric := ceil(extract(epoch FROM at) * 1000);
 BEGIN
-    IF jsonb_typeof(options) <> 'object' THEN
-        PERFORM "jobqueue".reject('options', 'an object');
-    END IF;
-    SELECT option_name INTO unknown FROM jsonb_object_keys(raw_options) option_name
-    WHERE option_name NOT IN ('delay', 'at', 'priority', 'id', 'version', 'unique', 'tries',
-        'timeout', 'backoff', 'context', 'retry_until', 'expires', 'on_expire', 'track',
-        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for', 'group',
-        'tags')
-    LIMIT 1;
-    IF FOUND THEN
-        RAISE EXCEPTION 'jobqueue: unknown option "%" (allowed: delay, at, priority, id, '
-            'version, unique, tries, timeout, backoff, context, retry_until, expires, on_expire, '
-            'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for, group, '
-            'tags)',
-            unknown USING ERRCODE = 'invalid_parameter_value';
-    END IF;
-    PERFORM "jobqueue".check_list_item('queue', queue);
-    PERFORM "jobqueue".check_label('name', name, 255);
-    IF length(body) > 67108864 THEN
-        PERFORM "jobqueue".reject('payload', 'at most 67108864 bytes');
-    END IF;
-    id := coalesce(options->>'id', "jobqueue".new_id());
-    IF id !~ '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$' THEN
-        PERFORM "jobqueue".reject('id',
+    id := coalesce(id, "jobqueue".jobqueue_new_id());
+    PERFORM "jobqueue".jobqueue_check_label('queue', queue, 128);
+    PERFORM "jobqueue".jobqueue_check_label('name', name, 255);
+    PERFORM "jobqueue".jobqueue_check_label('group_name', group_name, 128) WHERE group_name IS NOT NULL;
+    PERFORM "jobqueue".jobqueue_check_json(coalesce(payload, 'null'));
+    IF queue ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$|,' THEN
+        PERFORM "jobqueue".jobqueue_reject('queue', 'free of commas and of leading or trailing spaces');
+    ELSIF length(body) > 67108864 THEN
+        PERFORM "jobqueue".jobqueue_reject('payload', 'at most 67108864 bytes');
+    ELSIF delay_ms NOT BETWEEN 0 AND 315619200 * 1000::bigint THEN
+        PERFORM "jobqueue".jobqueue_reject('delay', 'from 0 to ten years');
+    ELSIF at IS NOT NULL AND delay IS NOT NULL THEN
+        PERFORM "jobqueue".jobqueue_reject('at', 'used without delay');
+    ELSIF at_ms NOT BETWEEN 0 AND "jobqueue".jobqueue_now_ms() + 315619200 * 1000::bigint THEN
+        PERFORM "jobqueue".jobqueue_reject('at', 'after 1970 and within ten years from now');
+    ELSIF priority NOT BETWEEN 0 AND 9 THEN
+        PERFORM "jobqueue".jobqueue_reject('priority', 'from 0 to ' || 9);
+    ELSIF version < 1 THEN
+        PERFORM "jobqueue".jobqueue_reject('version', 'at least 1');
+    ELSIF strpos(group_name, '*') > 0 THEN
+        PERFORM "jobqueue".jobqueue_reject('group_name', 'free of *');
+    ELSIF id !~ '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$' THEN
+        PERFORM "jobqueue".jobqueue_reject('id',
             '1 to 128 characters from A-Z a-z 0-9 _ . : - and begin with a letter or digit');
     END IF;
-    key := options->>'unique';
-    IF octet_length(convert_to(key, 'UTF8')) NOT BETWEEN 1 AND 255
-        OR jsonb_typeof(options->'unique') NOT IN ('string', 'number') THEN
-        PERFORM "jobqueue".reject('unique', 'a string of 1 to 255 bytes');
-    END IF;
-    IF jsonb_typeof(options->'group') NOT IN ('string', 'number')
-        OR strpos(options->>'group', '*') > 0 THEN
-        PERFORM "jobqueue".reject('group', 'a string without *');
-    ELSIF options ? 'group' THEN
-        PERFORM "jobqueue".check_label('group', options->>'group', 128);
-    END IF;
-    IF options ? 'delay' AND options ? 'at' THEN
-        PERFORM "jobqueue".reject('at', 'used without delay');
-    END IF;
-    IF options ? 'delay' THEN
-        due := -"jobqueue".parse_duration('delay', options->'delay', 315619200);
-    ELSIF options ? 'at' THEN
-        due := CASE WHEN jsonb_typeof(options->'at') = 'number'
-            THEN CASE WHEN (options->>'at')::numeric BETWEEN 0 AND 99999999999
-                THEN greatest(round((options->>'at')::numeric * 1000), 1) END
-            ELSE "jobqueue".parse_time(options->'at') END;
-        IF due IS NULL OR due > now_ms + 315619200 * 1000::bigint THEN
-            PERFORM "jobqueue".reject('at',
-                'an RFC 3339 time or @SECONDS since 1970, within ten years from now');
-        END IF;
-    END IF;
-    SELECT * INTO pushed FROM "jobqueue".push_message(id, queue, name,
-        CASE WHEN options ? 'version'
-            THEN "jobqueue".parse_integer('version', options->'version', 1, 2147483647)
-            ELSE 1 END,
-        CASE WHEN options ? 'priority'
-            THEN "jobqueue".parse_integer('priority', options->'priority', 0, 9) ELSE 0 END,
-        due, convert_to(key, 'UTF8'), "jobqueue".pack_header(is_json, options), body,
-        "jobqueue".check_unique(options), "jobqueue".parse_boolean('idempotent', options)::int::bigint,
-        convert_to(options->>'group', 'UTF8'), is_journaled => 0);
-    result := CASE
-        WHEN pushed.result = 'conflict' AND pushed.id <> id AND options->>'on_duplicate' = 'error'
-        THEN 'duplicate' ELSE pushed.result END;
-    id := pushed.id;
+    result := ("jobqueue".jobqueue_push_message(id, queue, name, coalesce(version, 1), coalesce(priority, 0),
+        coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
+        is_journaled => 0)).result;
 END $_$;
 
-CREATE FUNCTION jobqueue.push_failure_hook(settlement_index integer, numbers bigint[], strings bytea[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_push_failure_hook(settlement_index integer, numbers bigint[], strings bytea[]) RETURNS void
     LANGUAGE plpgsql STRICT
     AS $$
 DECLARE
@@ -2421,7 +1935,7 @@ BEGIN
     FOR i IN 0 .. cardinality(numbers) / 4 - 1 LOOP
         belongs_to := numbers[i * 4 + 1];
         CONTINUE WHEN belongs_to <> settlement_index;
-        PERFORM "jobqueue".push_single(
+        PERFORM "jobqueue".jobqueue_push_single(
             job_version => numbers[i * 4 + 2],
             job_rank => numbers[i * 4 + 3],
             due => numbers[i * 4 + 4],
@@ -2435,7 +1949,7 @@ BEGIN
     END LOOP;
 END $$;
 
-CREATE FUNCTION jobqueue.push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], check_keys_first boolean DEFAULT false) RETURNS TABLE(item integer, result integer, owner_id text)
+CREATE FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], check_keys_first boolean DEFAULT false) RETURNS TABLE(item integer, result integer, owner_id text)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2445,7 +1959,7 @@ CREATE FUNCTION jobqueue.push_items(ids text[], queues text[], names text[], ver
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     has_delays boolean := delays <> '{}' OR times <> '{}';
     earliest bigint := now_ms;
     common_queue text := CASE WHEN cardinality(queues) = 1 THEN queues[1] END;
@@ -2460,7 +1974,7 @@ DECLARE
     grouped bigint[];
     item_flags smallint;
     limited_queues text[] := ARRAY(
-        SELECT c.queue FROM "jobqueue".capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
+        SELECT c.queue FROM "jobqueue".jobqueue_capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
         OR (check_keys_first AND num_nonnulls(VARIADIC keys) > 0);
     remaining bigint[];
@@ -2471,7 +1985,7 @@ BEGIN
 
         BEGIN
             WITH inserted AS (
-                INSERT INTO "jobqueue".job AS j (queue, rank, version, available_at, enqueued_at, id, name,
+                INSERT INTO "jobqueue".jobqueue_job AS j (queue, rank, version, available_at, enqueued_at, id, name,
                     unique_key, header, body, group_name, journaled)
                 SELECT coalesce(common_queue, u.queue), coalesce(common_rank, u.rank),
                     coalesce(common_version, u.version),
@@ -2489,11 +2003,11 @@ BEGIN
                 RETURNING j.queue, j.rank, j.available_at, j.seq,
                     coalesce(length(j.body), 0) AS size, j.group_name IS NOT NULL AS has_group
             ), ready_entries AS (
-                INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size)
+                INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size)
                 SELECT n.queue, n.rank, n.available_at, n.seq, n.size FROM inserted n
                 WHERE n.available_at <= now_ms AND NOT n.has_group
             ), delayed_entries AS (
-                INSERT INTO "jobqueue".delayed (queue, rank, due, seq, size, has_group)
+                INSERT INTO "jobqueue".jobqueue_delayed (queue, rank, due, seq, size, has_group)
                 SELECT * FROM inserted n WHERE has_delays AND n.available_at > now_ms
             )
             SELECT coalesce(min(n.available_at), now_ms),
@@ -2505,16 +2019,16 @@ BEGIN
     END IF;
 
     IF grouped IS NOT NULL THEN
-        PERFORM "jobqueue".block_jobs(grouped);
+        PERFORM "jobqueue".jobqueue_block_jobs(grouped);
     END IF;
 
     IF one_by_one THEN
         remaining := ARRAY(
-            SELECT "jobqueue".remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
+            SELECT "jobqueue".jobqueue_remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
-            IF check_keys_first THEN
-                RETURN QUERY SELECT i, 1, j.id FROM "jobqueue".job j
+            IF check_keys_first AND max_waits[i] IS NULL THEN
+                RETURN QUERY SELECT i, 1, j.id FROM "jobqueue".jobqueue_job j
                 WHERE j.queue = coalesce(common_queue, queues[i])
                     AND j.unique_key = coalesce(common_key, keys[i])
                     AND j.state = 0 AND j.predecessor IS NULL;
@@ -2523,7 +2037,7 @@ BEGIN
             limited_index := array_position(limited_queues, coalesce(common_queue, queues[i]));
             item_flags := coalesce(common_flags, flags[i]);
             SELECT i, p.result, p.owner_id INTO item, result, owner_id
-            FROM "jobqueue".push_one(coalesce(common_queue, queues[i]), ids[i],
+            FROM "jobqueue".jobqueue_push_one(coalesce(common_queue, queues[i]), ids[i],
                 coalesce(common_name, names[i]), coalesce(common_version, versions[i]),
                 coalesce(common_rank, ranks[i]),
                 greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
@@ -2541,38 +2055,37 @@ BEGIN
                 RETURN NEXT;
             END IF;
         END LOOP;
-        INSERT INTO "jobqueue".size_delta (queue, delta)
+        INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta)
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
         WHERE u.initial > u.final;
-        PERFORM "jobqueue".merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
+        PERFORM "jobqueue".jobqueue_merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
 
-        PERFORM "jobqueue".await_standbys();
+        PERFORM "jobqueue".jobqueue_await_standbys();
     END IF;
 
-    PERFORM "jobqueue".notify_queue(q, earliest, now_ms,
+    PERFORM "jobqueue".jobqueue_notify_queue(q, earliest, now_ms,
         CASE WHEN NOT has_delays THEN cardinality(ids) END)
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
-CREATE FUNCTION jobqueue.push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, key bytea, header bytea, body bytea, max_wait bigint, idempotent bigint, job_group bytea, is_journaled bigint, OUT id text, OUT result text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, header bytea, body bytea, job_group bytea, is_journaled bigint, OUT id text, OUT result text) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
-    pushed record := "jobqueue".push_single(message_id, queue, name, version, 9 - priority,
-        due, key, header, body, max_wait, job_group, is_journaled <> 0, from_application => true);
+    pushed record := "jobqueue".jobqueue_push_single(message_id, queue, name, version,
+        2 * (9 - priority) + 1, due, NULL, header, body, NULL, job_group,
+        is_journaled <> 0, from_application => true);
 BEGIN
-    id := coalesce(pushed.owner_id, message_id);
+    id := message_id;
     result := CASE pushed.result
         WHEN 0 THEN 'stored'
-        WHEN 1 THEN 'conflict'
-        WHEN -11 THEN CASE WHEN idempotent = 1 THEN 'conflict' ELSE 'duplicate' END
-        WHEN -15 THEN 'full'
-        WHEN 2 THEN 'replaced' END;
+        WHEN -11 THEN 'duplicate'
+        WHEN -15 THEN 'full' END;
 END $$;
 
-CREATE FUNCTION jobqueue.push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2581,32 +2094,32 @@ DECLARE
 BEGIN
     FOR attempt IN 1 .. 10 LOOP
         IF remaining IS NULL OR remaining > 0 THEN
-            INSERT INTO "jobqueue".job (queue, rank, version, available_at, enqueued_at, id, name,
+            INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name,
                 unique_key, header, body, group_name, journaled)
             VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name,
                 key, job_header, job_body, job_group, is_journaled)
             ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
             IF FOUND THEN
-                PERFORM "jobqueue".add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
+                PERFORM "jobqueue".jobqueue_add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
                     job_group IS NOT NULL);
                 result := 0;
                 RETURN;
             END IF;
         END IF;
 
-        SELECT j.seq, j.keep_until INTO existing FROM "jobqueue".job j WHERE j.id = job_id;
+        SELECT j.seq, j.keep_until INTO existing FROM "jobqueue".jobqueue_job j WHERE j.id = job_id;
         IF existing.keep_until <= now_ms THEN
 
-            PERFORM "jobqueue".purge_expired(ARRAY[existing.seq], now_ms);
+            PERFORM "jobqueue".jobqueue_purge_expired(ARRAY[existing.seq], now_ms);
             CONTINUE;
         ELSIF FOUND THEN
             result := -11;
         ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
             SELECT r.result, r.owner_id INTO result, owner_id
-            FROM "jobqueue".replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
+            FROM "jobqueue".jobqueue_replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
                 job_header, job_body, job_group, remaining, max_wait, now_ms) r;
         ELSE
-            SELECT 1, j.id INTO result, owner_id FROM "jobqueue".job j
+            SELECT 1, j.id INTO result, owner_id FROM "jobqueue".jobqueue_job j
             WHERE j.queue = job_queue AND j.unique_key = key
                 AND j.state = 0 AND j.predecessor IS NULL;
         END IF;
@@ -2622,32 +2135,32 @@ BEGIN
         USING MESSAGE = format('jobqueue: cannot push job %s: too many conflicts', job_id);
 END $$;
 
-CREATE FUNCTION jobqueue.push_plain(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, job_header bytea, job_body bytea) RETURNS integer
+CREATE FUNCTION jobqueue.jobqueue_push_plain(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, job_header bytea, job_body bytea) RETURNS integer
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     new_seq bigint;
     has_listeners boolean;
 BEGIN
-    INSERT INTO "jobqueue".job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
+    INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
     SELECT queue_name, job_rank, job_version, now_ms, now_ms, job_id, job_name, job_header, job_body
-    WHERE due = 0 AND NOT EXISTS (SELECT FROM "jobqueue".capacity c WHERE c.queue = queue_name)
+    WHERE due = 0 AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_capacity c WHERE c.queue = queue_name)
     RETURNING seq INTO new_seq;
     IF NOT FOUND THEN
-        RETURN ("jobqueue".push_single(job_id, queue_name, job_name, job_version, job_rank, due, NULL,
+        RETURN ("jobqueue".jobqueue_push_single(job_id, queue_name, job_name, job_version, job_rank, due, NULL,
             job_header, job_body, NULL)).result;
     END IF;
-    INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size)
+    INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size)
     VALUES (queue_name, job_rank, now_ms, new_seq, coalesce(length(job_body), 0))
-    RETURNING EXISTS (SELECT FROM "jobqueue".listener l WHERE l.queue = queue_name) INTO has_listeners;
+    RETURNING EXISTS (SELECT FROM "jobqueue".jobqueue_listener l WHERE l.queue = queue_name) INTO has_listeners;
     IF has_listeners THEN
-        PERFORM "jobqueue".notify_queue(queue_name, now_ms, now_ms);
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
     END IF;
     RETURN 0;
 END $$;
 
-CREATE FUNCTION jobqueue.push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea DEFAULT NULL::bytea, is_journaled boolean DEFAULT false, from_application boolean DEFAULT false, OUT result integer, OUT owner_id text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea DEFAULT NULL::bytea, is_journaled boolean DEFAULT false, from_application boolean DEFAULT false, OUT result integer, OUT owner_id text) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2657,10 +2170,10 @@ CREATE FUNCTION jobqueue.push_single(job_id text, queue_name text, job_name text
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
-    due_at bigint := "jobqueue".resolve_due(due, now_ms);
-    remaining bigint := "jobqueue".remaining_capacity(queue_name, 1);
-    pushed record := "jobqueue".push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
+    due_at bigint := "jobqueue".jobqueue_resolve_due(due, now_ms);
+    remaining bigint := "jobqueue".jobqueue_remaining_capacity(queue_name, 1);
+    pushed record := "jobqueue".jobqueue_push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
         due_at, key, job_header, job_body, job_group, is_journaled,
 
         CASE WHEN NOT (from_application AND is_journaled) THEN remaining END, max_wait, now_ms);
@@ -2669,17 +2182,17 @@ BEGIN
     owner_id := pushed.owner_id;
     IF result IN (1, -11) THEN
 
-        PERFORM "jobqueue".await_standbys();
+        PERFORM "jobqueue".jobqueue_await_standbys();
     ELSIF result IN (0, 2) THEN
 
         IF remaining IS NOT NULL AND (result = 0 OR owner_id = job_id) THEN
-            INSERT INTO "jobqueue".size_delta (queue, delta) VALUES (queue_name, 1);
+            INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;
-        PERFORM "jobqueue".notify_queue(queue_name, due_at, now_ms, always => from_application);
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, due_at, now_ms, always => from_application);
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.queue_counts(queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint, OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_queue_counts(queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint, OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint) RETURNS record
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2689,46 +2202,46 @@ CREATE FUNCTION jobqueue.queue_counts(queue_name text, OUT now_ms bigint, OUT re
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    now_ms := "jobqueue".now_ms();
+    now_ms := "jobqueue".jobqueue_now_ms();
     SELECT count(*) FILTER (WHERE live.state = 0),
         count(*) FILTER (WHERE live.state = 1),
         count(*) FILTER (WHERE live.state = 2),
-        min("jobqueue".available_time(live.available_at)) FILTER (WHERE live.state = 0)
+        min(live.available_at) FILTER (WHERE live.state = 0)
     INTO ready, delayed, reserved, oldest_ready_at
     FROM (
-        SELECT 0 AS state, e.available_at FROM "jobqueue".ready e WHERE e.queue = queue_name
+        SELECT 0 AS state, e.available_at FROM "jobqueue".jobqueue_ready e WHERE e.queue = queue_name
         UNION ALL
-        SELECT 0, e.available_at FROM "jobqueue".rescued e WHERE e.queue = queue_name
+        SELECT 0, e.available_at FROM "jobqueue".jobqueue_rescued e WHERE e.queue = queue_name
         UNION ALL
-        SELECT CASE WHEN e.due > now_ms THEN 1 ELSE 0 END, e.due
-        FROM "jobqueue".delayed e WHERE e.queue = queue_name
+        SELECT CASE WHEN e.is_successor OR e.due > now_ms THEN 1 ELSE 0 END, e.due
+        FROM "jobqueue".jobqueue_delayed e WHERE e.queue = queue_name
         UNION ALL
         SELECT CASE WHEN r.lease_expires_at > now_ms THEN 2 ELSE 0 END,
-            (SELECT j.available_at FROM "jobqueue".job j WHERE j.seq = r.seq)
-        FROM "jobqueue".queue_reservations(queue_name) r
+            (SELECT j.available_at FROM "jobqueue".jobqueue_job j WHERE j.seq = r.seq)
+        FROM "jobqueue".jobqueue_queue_reservations(queue_name) r
     ) live;
-    SELECT count(*) INTO dead FROM "jobqueue".job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
-    SELECT count(*) INTO blocked FROM "jobqueue".blocked e WHERE e.queue = queue_name;
-    capacity := "jobqueue".get_capacity(queue_name);
+    SELECT count(*) INTO dead FROM "jobqueue".jobqueue_job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
+    SELECT count(*) INTO blocked FROM "jobqueue".jobqueue_blocked e WHERE e.queue = queue_name;
+    capacity := "jobqueue".jobqueue_get_capacity(queue_name);
 END $$;
 
-CREATE FUNCTION jobqueue.queue_marks(marks bigint[], queue_index integer) RETURNS bigint[]
+CREATE FUNCTION jobqueue.jobqueue_queue_marks(marks bigint[], queue_index integer) RETURNS bigint[]
     LANGUAGE sql IMMUTABLE
     AS $$
     SELECT marks[(queue_index - 1) * 20 + 1 : queue_index * 20]
 $$;
 
-CREATE FUNCTION jobqueue.queue_reservations(queue_name text) RETURNS TABLE(seq bigint, lease_expires_at bigint)
+CREATE FUNCTION jobqueue.jobqueue_queue_reservations(queue_name text) RETURNS TABLE(seq bigint, lease_expires_at bigint)
     LANGUAGE sql STABLE
     AS $$
     SELECT r.seq, w.lease_expires_at
-    FROM "jobqueue".worker w, LATERAL (
+    FROM "jobqueue".jobqueue_worker w, LATERAL (
 
-        SELECT x.seq FROM "jobqueue".reserved x WHERE x.worker = w.key AND x.queue = queue_name OFFSET 0
+        SELECT x.seq FROM "jobqueue".jobqueue_reserved x WHERE x.worker = w.key AND x.queue = queue_name OFFSET 0
     ) r
 $$;
 
-CREATE FUNCTION jobqueue.queue_status(queue_name text, now_ms bigint) RETURNS TABLE(flags integer, due_at bigint, claimed_until bigint, round_at bigint)
+CREATE FUNCTION jobqueue.jobqueue_queue_status(queue_name text, now_ms bigint) RETURNS TABLE(flags integer, due_at bigint, claimed_until bigint, round_at bigint)
     LANGUAGE sql STABLE
     AS $$
     SELECT s.flags, s.due_at, s.claimed_until,
@@ -2738,16 +2251,16 @@ CREATE FUNCTION jobqueue.queue_status(queue_name text, now_ms bigint) RETURNS TA
             CASE WHEN c.claimed_until > now_ms THEN c.claimed_until END AS claimed_until,
             least(nullif(c.wake_at, 0), c.recount_at, (
                 SELECT now_ms FROM (VALUES (false), (true)) v(arrivals),
-                    "jobqueue".scan_journal(queue_name, v.arrivals, c.floor_txid, c.pending_txids, 1) e
+                    "jobqueue".jobqueue_scan_journal(queue_name, v.arrivals, c.floor_txid, c.pending_txids, 1) e
                 LIMIT 1)) AS due_at
 
-        FROM "jobqueue".get_coordinator(queue_name) c OFFSET 0
+        FROM "jobqueue".jobqueue_get_coordinator(queue_name) c OFFSET 0
     ) s, LATERAL (
         SELECT least(s.due_at, CASE WHEN s.flags & 1 <> 0 THEN now_ms END)
     ) r(wanted_at)
 $$;
 
-CREATE FUNCTION jobqueue.raise_floor(INOUT state jobqueue.coordinator) RETURNS jobqueue.coordinator
+CREATE FUNCTION jobqueue.jobqueue_raise_floor(INOUT state jobqueue.jobqueue_coordinator) RETURNS jobqueue.jobqueue_coordinator
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2756,7 +2269,7 @@ DECLARE
 BEGIN
     WITH unfinished(txid) AS MATERIALIZED (
         SELECT e.txid FROM (VALUES (false), (true)) v(arrivals),
-            "jobqueue".scan_journal(state.queue, v.arrivals, state.floor_txid, state.pending_txids, 1) e
+            "jobqueue".jobqueue_scan_journal(state.queue, v.arrivals, state.floor_txid, state.pending_txids, 1) e
     ), new_floor(txid) AS MATERIALIZED (
         SELECT least(own_txid, txid_snapshot_xmax(txid_current_snapshot()), min(u.txid))
         FROM unfinished u WHERE u.txid >= state.floor_txid
@@ -2768,7 +2281,7 @@ BEGIN
     INTO state.floor_txid, state.pending_txids FROM new_floor f;
 END $$;
 
-CREATE TABLE jobqueue.journal (
+CREATE TABLE jobqueue.jobqueue_journal (
     txid bigint DEFAULT txid_current() NOT NULL,
     seq bigint NOT NULL,
     job_count bigint,
@@ -2785,13 +2298,13 @@ CREATE TABLE jobqueue.journal (
     id text COLLATE pg_catalog."C",
     header bytea,
     data bytea,
-    CONSTRAINT journal_check CHECK ((is_arrival = (kind = 0))),
-    CONSTRAINT journal_check1 CHECK (((NOT is_arrival) OR ((COALESCE(length(group_name), 0) >= 1) AND (COALESCE(length(group_name), 0) <= 128)))),
-    CONSTRAINT journal_kind_check CHECK (((kind >= 0) AND (kind <= 255)))
+    CONSTRAINT jobqueue_journal_check CHECK ((is_arrival = (kind = 0))),
+    CONSTRAINT jobqueue_journal_check1 CHECK (((NOT is_arrival) OR ((COALESCE(length(group_name), 0) >= 1) AND (COALESCE(length(group_name), 0) <= 128)))),
+    CONSTRAINT jobqueue_journal_kind_check CHECK (((kind >= 0) AND (kind <= 255)))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
-CREATE FUNCTION jobqueue.read_journal(state jobqueue.coordinator, arrivals boolean, after_group bytea, max_rows bigint) RETURNS SETOF jobqueue.journal
+CREATE FUNCTION jobqueue.jobqueue_read_journal(state jobqueue.jobqueue_coordinator, arrivals boolean, after_group bytea, max_rows bigint) RETURNS SETOF jobqueue.jobqueue_journal
     LANGUAGE plpgsql STABLE
     SET enable_sort TO 'off'
     AS $$
@@ -2801,73 +2314,48 @@ DECLARE
     first_txid bigint;
 BEGIN
     SELECT count(*), min(e.txid) INTO total, first_txid
-    FROM "jobqueue".scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, max_sorted) e;
+    FROM "jobqueue".jobqueue_scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, max_sorted) e;
     IF total = 0 THEN
         RETURN;
     ELSIF total < max_sorted THEN
         RETURN QUERY SELECT e.*
-        FROM "jobqueue".scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, total) e
+        FROM "jobqueue".jobqueue_scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, total) e
         WHERE NOT arrivals OR e.group_name > after_group
         ORDER BY CASE WHEN arrivals THEN e.group_name END, e.seq LIMIT max_rows;
     ELSIF arrivals THEN
-        RETURN QUERY SELECT e.* FROM "jobqueue".journal e
+        RETURN QUERY SELECT e.* FROM "jobqueue".jobqueue_journal e
         WHERE e.queue = state.queue AND e.kind = 0 AND e.txid >= first_txid
             AND e.group_name > after_group
         ORDER BY e.group_name, e.seq LIMIT max_rows;
     ELSE
-        RETURN QUERY SELECT e.* FROM "jobqueue".journal e
+        RETURN QUERY SELECT e.* FROM "jobqueue".jobqueue_journal e
         WHERE e.queue = state.queue AND e.kind <> 0 AND e.txid >= first_txid
         ORDER BY e.seq LIMIT max_rows;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.ready_ranges(mark_at bigint[], mark_seq bigint[]) RETURNS TABLE(rank integer, after_at bigint, after_seq bigint, last_at bigint)
+CREATE FUNCTION jobqueue.jobqueue_ready_ranges(mark_at bigint[], mark_seq bigint[]) RETURNS TABLE(rank integer, after_at bigint, after_seq bigint)
     LANGUAGE sql IMMUTABLE
     AS $$
-    SELECT (n - 1) / 2, coalesce(mark_at[n], -1) - n % 2 * 1125899906842624,
-        coalesce(mark_seq[n], -1), CASE WHEN n % 2 = 1 THEN -2 ELSE 9223372036854775807 END
+    SELECT n - 1, coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1)
     FROM generate_series(1, 20) n
 $$;
 
-CREATE FUNCTION jobqueue.recorded_states(job_seq bigint) RETURNS integer[]
-    LANGUAGE plpgsql STABLE
-    AS $$
-BEGIN
-    RETURN (SELECT array_remove(ARRAY[
-        nullif(j.state, 0),
-        (SELECT 0 FROM "jobqueue".ready e
-            WHERE (e.queue, e.rank, e.available_at, e.seq)
-                = (j.queue, j.rank, j.available_at, j.seq)),
-        (SELECT 0 FROM "jobqueue".rescued e
-            WHERE (e.queue, e.rank, e.available_at, e.seq)
-                = (j.queue, j.rank, j.available_at, j.seq)),
-        (SELECT 1 FROM "jobqueue".delayed e
-            WHERE e.due = "jobqueue".due_of(j.available_at, j.predecessor) AND e.seq = j.seq
-
-                AND (e.due = j.available_at OR (
-                    SELECT p.state = 0 AND p.predecessor IS NULL AND p.successor = j.seq
-                    FROM "jobqueue".job p WHERE p.seq = j.predecessor))),
-        (SELECT 5
-            FROM "jobqueue".blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq)),
-        (SELECT 2 FROM "jobqueue".reserved r WHERE r.seq = j.seq)
-    ], NULL) FROM "jobqueue".job j WHERE j.seq = job_seq);
-END $$;
-
-CREATE FUNCTION jobqueue.recount_blocked(queue_name text, job_group bytea) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_recount_blocked(queue_name text, job_group bytea) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
 
-    DELETE FROM "jobqueue".blocked e WHERE e.ctid = ANY (ARRAY(
-        SELECT x.row_id FROM "jobqueue".scan_blocked(queue_name, job_group, 1000) x
+    DELETE FROM "jobqueue".jobqueue_blocked e WHERE e.ctid = ANY (ARRAY(
+        SELECT x.row_id FROM "jobqueue".jobqueue_scan_blocked(queue_name, job_group, 1000) x
         WHERE (SELECT j.state = 0 AND j.available_at = x.available_at
-            FROM "jobqueue".job j WHERE j.seq = x.seq) IS NOT TRUE));
-    INSERT INTO "jobqueue".journal (queue, kind, is_arrival, group_name, job_count)
+            FROM "jobqueue".jobqueue_job j WHERE j.seq = x.seq) IS NOT TRUE));
+    INSERT INTO "jobqueue".jobqueue_journal (queue, kind, is_arrival, group_name, job_count)
     SELECT queue_name, 0, true, job_group, count(*)
-    FROM "jobqueue".blocked e WHERE e.queue = queue_name AND e.group_name = job_group HAVING count(*) > 0;
+    FROM "jobqueue".jobqueue_blocked e WHERE e.queue = queue_name AND e.group_name = job_group HAVING count(*) > 0;
 END $$;
 
-CREATE FUNCTION jobqueue.reject(name text, allowed text) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_reject(name text, allowed text) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
@@ -2875,7 +2363,7 @@ BEGIN
         USING ERRCODE = 'invalid_parameter_value';
 END $$;
 
-CREATE FUNCTION jobqueue.remaining_capacity(queue_name text, wanted bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_remaining_capacity(queue_name text, wanted bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2883,65 +2371,66 @@ DECLARE
     known record;
     actual record;
 BEGIN
-    SELECT c.value INTO capacity FROM "jobqueue".capacity c WHERE c.queue = queue_name AND c.value > 0;
+    SELECT c.value INTO capacity FROM "jobqueue".jobqueue_capacity c WHERE c.queue = queue_name AND c.value > 0;
     IF NOT FOUND THEN
         RETURN NULL;
     END IF;
     SELECT sum(d.delta) AS size, bool_or(d.counted) AS counted, count(*) AS deltas,
         max(d.valid_until) AS valid_until
-    INTO known FROM "jobqueue".size_delta d WHERE d.queue = queue_name;
+    INTO known FROM "jobqueue".jobqueue_size_delta d WHERE d.queue = queue_name;
     IF known.deltas >= 100 THEN
-        PERFORM "jobqueue".compact_size_deltas(queue_name);
+        PERFORM "jobqueue".jobqueue_compact_size_deltas(queue_name);
     END IF;
-    IF known.counted AND (known.size + wanted <= capacity OR known.valid_until > "jobqueue".now_ms()) THEN
+    IF known.counted AND (known.size + wanted <= capacity OR known.valid_until > "jobqueue".jobqueue_now_ms()) THEN
         RETURN capacity - known.size;
     END IF;
 
     IF current_setting('transaction_isolation') <> 'read committed'
-        OR NOT pg_try_advisory_xact_lock(hashtextextended('"jobqueue".capacity ' || queue_name, 0))
+        OR NOT pg_try_advisory_xact_lock(hashtextextended('"jobqueue".jobqueue_capacity ' || queue_name, 0))
     THEN
-        RETURN capacity - "jobqueue".count_jobs(queue_name);
+        RETURN capacity - "jobqueue".jobqueue_count_jobs(queue_name);
     END IF;
-    SELECT "jobqueue".count_jobs(queue_name) AS size, coalesce(sum(d.delta), 0) AS recorded
-    INTO actual FROM "jobqueue".size_delta d WHERE d.queue = queue_name;
+    SELECT "jobqueue".jobqueue_count_jobs(queue_name) AS size, coalesce(sum(d.delta), 0) AS recorded
+    INTO actual FROM "jobqueue".jobqueue_size_delta d WHERE d.queue = queue_name;
 
-    INSERT INTO "jobqueue".size_delta (queue, delta, counted, valid_until)
+    INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta, counted, valid_until)
     SELECT queue_name, actual.size - actual.recorded, true,
-        CASE WHEN actual.size >= 10000 THEN "jobqueue".now_ms() + least(actual.size / 300, 1000) END
+        CASE WHEN actual.size >= 10000 THEN "jobqueue".jobqueue_now_ms() + least(actual.size / 300, 1000) END
     WHERE actual.size <> actual.recorded OR actual.size >= 10000 OR known.counted IS NOT TRUE;
     RETURN capacity - actual.size;
 END $$;
 
-CREATE FUNCTION jobqueue.remove_entry(job_seq bigint) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_remove_entry(job_seq bigint) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
 DECLARE
     job record;
 BEGIN
     SELECT j.queue, j.rank, j.available_at, j.predecessor, j.group_name INTO job
-    FROM "jobqueue".job j WHERE j.seq = job_seq;
+    FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq;
 
-    DELETE FROM "jobqueue".ready e
+    DELETE FROM "jobqueue".jobqueue_ready e
     WHERE (e.queue, e.rank, e.available_at, e.seq)
         = (job.queue, job.rank, job.available_at, job_seq);
     IF NOT FOUND THEN
-        DELETE FROM "jobqueue".rescued e
+        DELETE FROM "jobqueue".jobqueue_rescued e
         WHERE (e.queue, e.rank, e.available_at, e.seq)
             = (job.queue, job.rank, job.available_at, job_seq);
     END IF;
     IF NOT FOUND THEN
-        DELETE FROM "jobqueue".delayed e
-        WHERE e.due = "jobqueue".due_of(job.available_at, job.predecessor) AND e.seq = job_seq;
+        DELETE FROM "jobqueue".jobqueue_delayed e
+        WHERE (e.is_successor, e.due, e.seq)
+            = ("jobqueue".jobqueue_is_successor(job.predecessor), job.available_at, job_seq);
     END IF;
     IF NOT FOUND AND job.group_name IS NOT NULL THEN
-        DELETE FROM "jobqueue".blocked e WHERE e.ctid = (
+        DELETE FROM "jobqueue".jobqueue_blocked e WHERE e.ctid = (
             SELECT b.row_id
-            FROM "jobqueue".blocked_entry(job.queue, job.group_name, job.rank, job.available_at, job_seq) b);
+            FROM "jobqueue".jobqueue_blocked_entry(job.queue, job.group_name, job.rank, job.available_at, job_seq) b);
     END IF;
     RETURN FOUND;
 END $$;
 
-CREATE FUNCTION jobqueue.renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2953,81 +2442,63 @@ CREATE FUNCTION jobqueue.renew(worker_id text, lease_ms bigint, running_seqs big
 DECLARE
     worker_key int;
 BEGIN
-    now_ms := "jobqueue".now_ms();
-    SELECT w.key, w.rescued INTO worker_key, was_rescued FROM "jobqueue".worker w WHERE w.id = worker_id
+    now_ms := "jobqueue".jobqueue_now_ms();
+    SELECT w.key, w.rescued INTO worker_key, was_rescued FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
-        INSERT INTO "jobqueue".worker (id, lease_expires_at, lease, started_at)
+        INSERT INTO "jobqueue".jobqueue_worker (id, lease_expires_at, lease, started_at)
         VALUES (worker_id, now_ms + lease_ms, lease_ms, now_ms)
         RETURNING key, rescued INTO worker_key, was_rescued;
     END IF;
-    UPDATE "jobqueue".worker w SET
+    UPDATE "jobqueue".jobqueue_worker w SET
         lease_expires_at = now_ms + lease_ms, lease = lease_ms, rescued = false,
         running_seq = running_seqs, running_nonce = running_nonces,
         host = coalesce(new_host, w.host),
         pid = CASE WHEN new_host IS NULL THEN w.pid ELSE new_pid END,
         queues = CASE WHEN new_host IS NULL THEN w.queues ELSE new_queues END,
         handlers = CASE WHEN new_host IS NULL THEN w.handlers ELSE new_handlers END,
+        label = CASE WHEN new_host IS NULL THEN w.label ELSE new_label END,
+        status = CASE WHEN new_host IS NULL THEN w.status ELSE new_status END,
+        schedules = CASE WHEN new_host IS NULL THEN w.schedules ELSE new_schedules END,
         processes = CASE WHEN new_host IS NULL THEN w.processes ELSE new_processes END
     WHERE w.key = worker_key;
-    SELECT count(*) INTO reserved_count FROM "jobqueue".reserved r WHERE r.worker = worker_key;
-    SELECT c.version INTO control_version FROM "jobqueue".control c;
+    SELECT count(*) INTO reserved_count FROM "jobqueue".jobqueue_reserved r WHERE r.worker = worker_key;
+    SELECT c.version INTO control_version FROM "jobqueue".jobqueue_control c;
 END $$;
 
-CREATE FUNCTION jobqueue.repair_entries(queues text[]) RETURNS void
-    LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
-    AS $$
-BEGIN
-    DELETE FROM "jobqueue".rescued e
-    WHERE e.queue = ANY (queues) AND NOT "jobqueue".is_valid_entry(e.queue, e.rank, e.available_at, e.seq);
-    DELETE FROM "jobqueue".ready e
-    WHERE e.queue = ANY (queues) AND (
-        NOT "jobqueue".is_valid_entry(e.queue, e.rank, e.available_at, e.seq) OR EXISTS (
-            SELECT FROM "jobqueue".rescued r
-            WHERE (r.queue, r.rank, r.available_at, r.seq)
-                = (e.queue, e.rank, e.available_at, e.seq)
-            OFFSET 0));
-END $$;
-
-CREATE FUNCTION jobqueue.replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
     key_owner record;
     target bigint;
 BEGIN
-    SELECT j.seq, j.successor INTO key_owner FROM "jobqueue".job j
+    SELECT j.seq, j.successor INTO key_owner FROM "jobqueue".jobqueue_job j
     WHERE j.queue = job_queue AND j.unique_key = key AND j.state = 0 AND j.predecessor IS NULL
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
         RETURN;
     END IF;
 
-    IF EXISTS (SELECT FROM "jobqueue".job j WHERE j.id = job_id) THEN
+    IF EXISTS (SELECT FROM "jobqueue".jobqueue_job j WHERE j.id = job_id) THEN
         result := -11;
         RETURN;
     END IF;
 
-    SELECT j.seq INTO target FROM "jobqueue".job j
+    SELECT j.seq INTO target FROM "jobqueue".jobqueue_job j
     WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = 0
     FOR NO KEY UPDATE;
     target := coalesce(target, key_owner.seq);
-    IF "jobqueue".remove_entry(target) THEN
+    IF "jobqueue".jobqueue_remove_entry(target) THEN
         result := 2;
-        owner_id := "jobqueue".overwrite(target, job_name, job_version, job_rank, due_at,
+        owner_id := "jobqueue".jobqueue_overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, max_wait, now_ms);
-    ELSIF NOT EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.seq = key_owner.seq) THEN
+    ELSIF NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = key_owner.seq) THEN
         result := 3;
     ELSIF remaining <= 0 THEN
         result := -15;
     ELSE
-        INSERT INTO "jobqueue".job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
+        INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
             header, body, group_name, predecessor)
         VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
             job_header, job_body, job_group, key_owner.seq)
@@ -3037,15 +2508,15 @@ BEGIN
             RETURN;
         END IF;
 
-        UPDATE "jobqueue".job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
-        PERFORM "jobqueue".add_entry(target, job_queue, job_rank, due_at + 1152921504606846976,
-            length(job_body), now_ms, job_group IS NOT NULL);
+        UPDATE "jobqueue".jobqueue_job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
+        PERFORM "jobqueue".jobqueue_add_entry(target, job_queue, job_rank, due_at, length(job_body), now_ms,
+            job_group IS NOT NULL, successor => true);
         result := 2;
         owner_id := job_id;
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.rescue(worker_key integer, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_rescue(worker_key integer, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -3055,43 +2526,45 @@ DECLARE
     crashed boolean;
     total bigint := 0;
 BEGIN
-    SELECT w.running_seq, w.running_nonce INTO worker FROM "jobqueue".worker w WHERE w.key = worker_key;
+    SELECT w.running_seq, w.running_nonce INTO worker FROM "jobqueue".jobqueue_worker w WHERE w.key = worker_key;
     FOR reservation IN
 
-        DELETE FROM "jobqueue".reserved r WHERE r.ctid = ANY (ARRAY(
-            SELECT x.ctid FROM "jobqueue".reserved x WHERE x.worker = worker_key
+        DELETE FROM "jobqueue".jobqueue_reserved r WHERE r.ctid = ANY (ARRAY(
+            SELECT x.ctid FROM "jobqueue".jobqueue_reserved x WHERE x.worker = worker_key
+                AND ((SELECT true FROM "jobqueue".jobqueue_job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED)
+                    OR NOT EXISTS (SELECT FROM "jobqueue".jobqueue_job j WHERE j.seq = x.seq OFFSET 0))
 
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
         RETURNING r.seq, r.nonce
     LOOP
-        SELECT (max_stalls > 0 AND "jobqueue".increment(j.stalls) >= max_stalls) OR EXISTS (
+        SELECT (max_stalls > 0 AND "jobqueue".jobqueue_increment(j.stalls) >= max_stalls) OR EXISTS (
             SELECT FROM unnest(worker.running_seq, worker.running_nonce) running(seq, nonce)
             WHERE running.seq = reservation.seq AND running.nonce = reservation.nonce)
-        INTO crashed FROM "jobqueue".job j WHERE j.seq = reservation.seq AND j.state = 0;
+        INTO crashed FROM "jobqueue".jobqueue_job j WHERE j.seq = reservation.seq AND j.state = 0;
         CONTINUE WHEN NOT FOUND;
 
-        UPDATE "jobqueue".job j SET
-            rescued = true, fence = "jobqueue".increment(j.fence), deliveries = "jobqueue".increment(j.deliveries),
-            crashes = CASE WHEN crashed THEN "jobqueue".increment(j.crashes) ELSE j.crashes END,
-            stalls = CASE WHEN crashed THEN 0 ELSE "jobqueue".increment(j.stalls) END,
+        UPDATE "jobqueue".jobqueue_job j SET
+            rescued = true, fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
+            crashes = CASE WHEN crashed THEN "jobqueue".jobqueue_increment(j.crashes) ELSE j.crashes END,
+            stalls = CASE WHEN crashed THEN 0 ELSE "jobqueue".jobqueue_increment(j.stalls) END,
             has_detail = j.has_detail OR (crashed AND crash_entry IS NOT NULL)
         WHERE j.seq = reservation.seq
         RETURNING j.queue, j.rank, j.available_at, coalesce(length(j.body), 0) AS size INTO job;
-        INSERT INTO "jobqueue".rescued (queue, rank, available_at, seq, size)
+        INSERT INTO "jobqueue".jobqueue_rescued (queue, rank, available_at, seq, size)
         VALUES (job.queue, job.rank, job.available_at, reservation.seq, job.size)
         ON CONFLICT DO NOTHING;
         IF crashed THEN
-            PERFORM "jobqueue".append_history(ARRAY[reservation.seq], ARRAY[crash_entry]);
+            PERFORM "jobqueue".jobqueue_append_history(ARRAY[reservation.seq], ARRAY[crash_entry]);
         END IF;
 
-        PERFORM "jobqueue".notify_queue(job.queue, now_ms, now_ms, job_count => NULL);
+        PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms, job_count => NULL);
         total := total + 1;
     END LOOP;
-    UPDATE "jobqueue".worker w SET rescued = true WHERE w.key = worker_key AND NOT w.rescued AND total > 0;
+    UPDATE "jobqueue".jobqueue_worker w SET rescued = true WHERE w.key = worker_key AND NOT w.rescued AND total > 0;
     RETURN total;
 END $$;
 
-CREATE FUNCTION jobqueue.rescue_orphans(max_jobs bigint, now_ms bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_rescue_orphans(max_jobs bigint, now_ms bigint) RETURNS bigint
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3109,46 +2582,45 @@ DECLARE
 BEGIN
     SET LOCAL synchronous_commit = off;
     WHILE total < max_jobs LOOP
-        SELECT r.worker, EXISTS (SELECT FROM "jobqueue".worker w WHERE w.key = r.worker OFFSET 0)
+        SELECT r.worker, EXISTS (SELECT FROM "jobqueue".jobqueue_worker w WHERE w.key = r.worker OFFSET 0)
         INTO worker_key, has_record
-        FROM "jobqueue".reserved r WHERE r.worker > worker_key ORDER BY r.worker LIMIT 1;
+        FROM "jobqueue".jobqueue_reserved r WHERE r.worker > worker_key ORDER BY r.worker LIMIT 1;
         EXIT WHEN NOT FOUND;
         IF NOT has_record THEN
-            total := total + "jobqueue".rescue(worker_key, max_jobs - total, 0, NULL, now_ms);
+            total := total + "jobqueue".jobqueue_rescue(worker_key, max_jobs - total, 0, NULL, now_ms);
         END IF;
     END LOOP;
-    DELETE FROM "jobqueue".worker w WHERE w.key = ANY (ARRAY(
-        SELECT x.key FROM "jobqueue".worker x
+    DELETE FROM "jobqueue".jobqueue_worker w WHERE w.key = ANY (ARRAY(
+        SELECT x.key FROM "jobqueue".jobqueue_worker x
         WHERE x.lease_expires_at < now_ms - worker_retention_ms - x.lease
-            AND NOT EXISTS (SELECT FROM "jobqueue".reserved r WHERE r.worker = x.key OFFSET 0)
+            AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.worker = x.key OFFSET 0)
         FOR UPDATE SKIP LOCKED));
-    DELETE FROM "jobqueue".listener l WHERE l.expires_at < now_ms - listener_retention_ms;
+    DELETE FROM "jobqueue".jobqueue_listener l WHERE l.expires_at < now_ms - listener_retention_ms;
     RETURN total;
 END $$;
 
-CREATE FUNCTION jobqueue.rescue_time(lease_expires_at bigint, lease bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_rescue_time(lease_expires_at bigint, lease bigint) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$
     SELECT greatest(lease_expires_at,
         (date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint + lease)
 $$;
 
-CREATE FUNCTION jobqueue.reserve(queue_name text, worker_key integer, new_nonce bigint, mark_at bigint[], mark_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, OUT seqs bigint[], OUT bytes bigint, OUT rescued_count bigint) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_reserve(queue_name text, worker_key integer, new_nonce bigint, mark_at bigint[], mark_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, OUT seqs bigint[], OUT bytes bigint, OUT rescued_count bigint) RETURNS record
     LANGUAGE plpgsql
     AS $$
 BEGIN
     WITH from_ready AS MATERIALIZED (
-        SELECT head.* FROM "jobqueue".ready_ranges(mark_at, mark_seq) r, LATERAL (
+        SELECT head.* FROM "jobqueue".jobqueue_ready_ranges(mark_at, mark_seq) r, LATERAL (
             SELECT e.ctid AS row_id, false AS rescued, e.rank, e.available_at, e.seq, e.size
-            FROM "jobqueue".ready e
+            FROM "jobqueue".jobqueue_ready e
             WHERE e.queue = queue_name AND e.rank = r.rank
                 AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
-                AND e.available_at <= r.last_at
             ORDER BY e.available_at, e.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED) head
         LIMIT max_jobs
     ), from_rescued AS MATERIALIZED (
         SELECT e.ctid AS row_id, true AS rescued, e.rank, e.available_at, e.seq, e.size
-        FROM "jobqueue".rescued e WHERE e.queue = queue_name
+        FROM "jobqueue".jobqueue_rescued e WHERE e.queue = queue_name
         ORDER BY e.rank, e.available_at, e.seq LIMIT least(max_jobs, max_rescued)
         FOR UPDATE SKIP LOCKED
     ), candidates AS (
@@ -3159,48 +2631,49 @@ BEGIN
         SELECT * FROM candidates c
         WHERE c.ordinal <= max_jobs AND (max_bytes IS NULL OR c.bytes_before < max_bytes)
     ), delete_ready AS (
-        DELETE FROM "jobqueue".ready e
+        DELETE FROM "jobqueue".jobqueue_ready e
         WHERE e.ctid = ANY (ARRAY(SELECT c.row_id FROM chosen c WHERE NOT c.rescued))
     ), delete_rescued AS (
-        DELETE FROM "jobqueue".rescued e
+        DELETE FROM "jobqueue".jobqueue_rescued e
         WHERE e.ctid = ANY (ARRAY(SELECT c.row_id FROM chosen c WHERE c.rescued))
     ), insert_reserved AS (
-        INSERT INTO "jobqueue".reserved (worker, seq, queue, nonce)
+        INSERT INTO "jobqueue".jobqueue_reserved (worker, seq, queue, nonce)
         SELECT worker_key, c.seq, queue_name, new_nonce FROM chosen c
     )
     SELECT array_agg(c.seq ORDER BY c.ordinal), sum(c.size), count(*) FILTER (WHERE c.rescued)
     INTO seqs, bytes, rescued_count FROM chosen c;
 END $$;
 
-CREATE FUNCTION jobqueue.resolve_due(due bigint, now_ms bigint) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_resolve_due(due bigint, now_ms bigint) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$
     SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
 $$;
 
-CREATE FUNCTION jobqueue.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
     job record;
 BEGIN
-    PERFORM "jobqueue".journal_changes(ARRAY[job_seq], 4);
-    UPDATE "jobqueue".job j SET
+    PERFORM "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 4);
+    UPDATE "jobqueue".jobqueue_job j SET
         state = 0, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
+        rank = j.rank | 1,
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        snoozes = NULL, snoozed_since = NULL, suspensions = NULL, awaited = NULL
+        snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
     WHERE j.seq = job_seq
     RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name, j.has_attachments INTO job;
     IF fresh AND job.has_attachments THEN
-        PERFORM "jobqueue".delete_attachments(job.queue, job_seq);
+        PERFORM "jobqueue".jobqueue_delete_attachments(job.queue, job_seq);
     END IF;
-    PERFORM "jobqueue".add_entry(
+    PERFORM "jobqueue".jobqueue_add_entry(
         job_seq, job.queue, job.rank, now_ms, job.size, now_ms, job.group_name IS NOT NULL);
-    PERFORM "jobqueue".notify_queue(job.queue, now_ms, now_ms);
+    PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
 END $$;
 
-CREATE FUNCTION jobqueue.retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean, fresh boolean) RETURNS TABLE(result integer)
+CREATE FUNCTION jobqueue.jobqueue_retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean, fresh boolean) RETURNS TABLE(result integer)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3210,7 +2683,7 @@ CREATE FUNCTION jobqueue.retry_or_delete_dead(ids text[], is_delete boolean, dry
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    now_ms bigint := "jobqueue".now_ms();
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
     job_id text;
     job record;
 
@@ -3219,30 +2692,30 @@ BEGIN
     FOREACH job_id IN ARRAY ids LOOP
         result := 0;
         SELECT j.seq, j.queue, j.unique_key, j.keep_until INTO job
-        FROM "jobqueue".job j WHERE j.id = job_id AND j.state = 4 FOR UPDATE;
+        FROM "jobqueue".jobqueue_job j WHERE j.id = job_id AND j.state = 4 FOR UPDATE;
         IF NOT FOUND OR job_id = ANY (simulated) THEN
             result := -12;
         ELSIF NOT is_delete AND job.keep_until <= now_ms THEN
             result := -14;
 
         ELSIF NOT is_delete AND EXISTS (
-            SELECT FROM "jobqueue".job j WHERE j.queue = job.queue AND j.unique_key = job.unique_key
+            SELECT FROM "jobqueue".jobqueue_job j WHERE j.queue = job.queue AND j.unique_key = job.unique_key
                 AND j.state = 0 AND j.predecessor IS NULL)
         THEN
             result := -11;
         ELSIF dry_run THEN
             simulated := simulated || job_id;
         ELSIF is_delete THEN
-            IF "jobqueue".journal_changes(ARRAY[job.seq], 5) THEN
-                PERFORM "jobqueue".notify_queue(job.queue, now_ms, now_ms);
+            IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 5) THEN
+                PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
             END IF;
-            PERFORM "jobqueue".delete_jobs(ARRAY[job.seq], now_ms);
-            PERFORM "jobqueue".free_capacity(job.queue, 1);
+            PERFORM "jobqueue".jobqueue_delete_jobs(ARRAY[job.seq], now_ms);
+            PERFORM "jobqueue".jobqueue_free_capacity(job.queue, 1);
         ELSIF job.unique_key IS NULL THEN
-            PERFORM "jobqueue".retry_dead(job.seq, now_ms, fresh);
+            PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN
-                PERFORM "jobqueue".retry_dead(job.seq, now_ms, fresh);
+                PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
             EXCEPTION WHEN unique_violation THEN
 
                 result := -11;
@@ -3251,33 +2724,33 @@ BEGIN
         RETURN NEXT;
     END LOOP;
 
-    PERFORM "jobqueue".await_standbys() WHERE NOT dry_run;
+    PERFORM "jobqueue".jobqueue_await_standbys() WHERE NOT dry_run;
 END $$;
 
-CREATE FUNCTION jobqueue.save_coordinator(state jobqueue.coordinator) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_save_coordinator(state jobqueue.jobqueue_coordinator) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    DELETE FROM "jobqueue".coordinator c WHERE c.queue = state.queue AND c.version = state.version;
+    DELETE FROM "jobqueue".jobqueue_coordinator c WHERE c.queue = state.queue AND c.version = state.version;
     state.version := state.version + 1;
     state.txid := txid_current();
-    INSERT INTO "jobqueue".coordinator SELECT (state).* ON CONFLICT DO NOTHING;
+    INSERT INTO "jobqueue".jobqueue_coordinator SELECT (state).* ON CONFLICT DO NOTHING;
 END $$;
 
-CREATE FUNCTION jobqueue.scan_blocked(queue_name text, job_group bytea, max_rows bigint) RETURNS TABLE(row_id tid, place smallint, available_at bigint, seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group bytea, max_rows bigint) RETURNS TABLE(row_id tid, place smallint, available_at bigint, seq bigint)
     LANGUAGE sql STABLE
     AS $$
     SELECT e.* FROM (SELECT) one_row
     LEFT JOIN LATERAL (
-        SELECT * FROM "jobqueue".blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
+        SELECT * FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
         LIMIT 1) gap ON true,
     LATERAL (
-        (SELECT x.ctid, x.place, x.available_at, x.seq FROM "jobqueue".blocked x
+        (SELECT x.ctid, x.place, x.available_at, x.seq FROM "jobqueue".jobqueue_blocked x
             WHERE x.queue = queue_name AND x.group_name = job_group
-                AND x.place < coalesce(gap.place, 10)
+                AND x.place < coalesce(gap.place, 20)
             ORDER BY x.place, x.available_at, x.seq)
         UNION ALL
-        (SELECT x.ctid, x.place, x.available_at, x.seq FROM "jobqueue".blocked x
+        (SELECT x.ctid, x.place, x.available_at, x.seq FROM "jobqueue".jobqueue_blocked x
             WHERE x.queue = queue_name AND x.group_name = job_group
                 AND (x.place, x.available_at, x.seq) >= (gap.place, gap.available_at, gap.seq)
             ORDER BY x.place, x.available_at, x.seq)
@@ -3285,20 +2758,20 @@ CREATE FUNCTION jobqueue.scan_blocked(queue_name text, job_group bytea, max_rows
     LIMIT max_rows
 $$;
 
-CREATE FUNCTION jobqueue.scan_journal(queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint) RETURNS SETOF jobqueue.journal
+CREATE FUNCTION jobqueue.jobqueue_scan_journal(queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint) RETURNS SETOF jobqueue.jobqueue_journal
     LANGUAGE sql STABLE
     AS $$
-    (SELECT e.* FROM "jobqueue".journal e
+    (SELECT e.* FROM "jobqueue".jobqueue_journal e
         WHERE e.queue = queue_name AND e.is_arrival = arrivals AND e.txid >= floor_txid
         ORDER BY e.txid LIMIT max_rows)
     UNION ALL
     SELECT e.* FROM unnest(pending_txids) pending(txid), LATERAL (
-        SELECT * FROM "jobqueue".journal x
+        SELECT * FROM "jobqueue".jobqueue_journal x
         WHERE x.queue = queue_name AND x.is_arrival = arrivals AND x.txid = pending.txid
         LIMIT max_rows) e
 $$;
 
-CREATE FUNCTION jobqueue.set_capacity(queue_name text, new_value bigint, only_if_unset boolean) RETURNS bigint
+CREATE FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint, only_if_unset boolean) RETURNS bigint
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3308,22 +2781,22 @@ CREATE FUNCTION jobqueue.set_capacity(queue_name text, new_value bigint, only_if
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    old_value bigint := "jobqueue".get_capacity(queue_name);
+    old_value bigint := "jobqueue".jobqueue_get_capacity(queue_name);
 BEGIN
     IF old_value IS NOT NULL AND only_if_unset THEN
         RETURN old_value;
     END IF;
-    INSERT INTO "jobqueue".capacity AS c (queue, value) VALUES (queue_name, new_value)
+    INSERT INTO "jobqueue".jobqueue_capacity AS c (queue, value) VALUES (queue_name, new_value)
     ON CONFLICT (queue) DO UPDATE
         SET value = CASE WHEN only_if_unset THEN c.value ELSE excluded.value END
     RETURNING c.value INTO new_value;
     IF new_value = 0 OR coalesce(old_value, 0) = 0 THEN
-        DELETE FROM "jobqueue".size_delta d WHERE d.queue = queue_name;
+        DELETE FROM "jobqueue".jobqueue_size_delta d WHERE d.queue = queue_name;
     END IF;
     RETURN new_value;
 END $$;
 
-CREATE FUNCTION jobqueue.set_control(action bigint, queue_name text, ttl bigint) RETURNS TABLE(now_ms bigint, control_version bigint, generation bigint, paused_queue text, paused_until bigint)
+CREATE FUNCTION jobqueue.jobqueue_set_control(action bigint, queue_name text, ttl bigint) RETURNS TABLE(now_ms bigint, control_version bigint, generation bigint, paused_queue text, paused_until bigint)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3333,28 +2806,28 @@ CREATE FUNCTION jobqueue.set_control(action bigint, queue_name text, ttl bigint)
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    now_ms := "jobqueue".now_ms();
+    now_ms := "jobqueue".jobqueue_now_ms();
     IF action <> 0 THEN
-        PERFORM "jobqueue".notify_control(action = 3);
-        DELETE FROM "jobqueue".pause p WHERE p.until BETWEEN 1 AND now_ms;
+        PERFORM "jobqueue".jobqueue_notify_control(action = 3);
+        DELETE FROM "jobqueue".jobqueue_pause p WHERE p.until BETWEEN 1 AND now_ms;
     END IF;
     IF action = 1 THEN
-        INSERT INTO "jobqueue".pause (queue, until)
+        INSERT INTO "jobqueue".jobqueue_pause (queue, until)
         VALUES (queue_name, CASE WHEN ttl > 0 THEN now_ms + ttl ELSE 0 END)
         ON CONFLICT (queue) DO UPDATE SET until = excluded.until;
     ELSIF action = 2 THEN
-        DELETE FROM "jobqueue".pause p WHERE p.queue = queue_name;
+        DELETE FROM "jobqueue".jobqueue_pause p WHERE p.queue = queue_name;
     END IF;
-    SELECT c.version, c.generation INTO control_version, generation FROM "jobqueue".control c;
+    SELECT c.version, c.generation INTO control_version, generation FROM "jobqueue".jobqueue_control c;
     RETURN QUERY SELECT now_ms, control_version, generation, p.queue, p.until
-    FROM (SELECT) one_row LEFT JOIN "jobqueue".pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
+    FROM (SELECT) one_row LEFT JOIN "jobqueue".jobqueue_pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
 END $$;
 
-CREATE FUNCTION jobqueue.settle_many(worker_key integer, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], OUT seqs bigint[], OUT nonces bigint[]) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_settle_many(worker_key integer, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], OUT seqs bigint[], OUT nonces bigint[]) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    field_count CONSTANT int := 16;
+    field_count CONSTANT int := 17;
 
     base int;
     series_seqs bigint[];
@@ -3374,27 +2847,27 @@ BEGIN
         series_errors := series_errors || errors[i];
         series_entries := series_entries || history_entries[i];
         series_results := series_results || results[i];
-        CONTINUE WHEN numbers[base + 16] = 0;
+        CONTINUE WHEN numbers[base + 17] = 0;
 
         job_nonce := numbers[base + 2];
         op := numbers[base + 3];
         IF op IN (5, 4, 6) THEN
-            accepted := CASE WHEN "jobqueue".update_reserved_job(
+            accepted := CASE WHEN "jobqueue".jobqueue_update_reserved_job(
                 worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
         ELSE
-            accepted := "jobqueue".settle_series(worker_key, now_ms, series_seqs, job_nonce, op,
+            accepted := "jobqueue".jobqueue_settle_series(worker_key, now_ms, series_seqs, job_nonce, op,
                 dead_reason => numbers[base + 4], keep_ms => numbers[base + 6],
                 new_failures => numbers[base + 7], new_crashes => numbers[base + 8],
                 new_releases => numbers[base + 9], new_stalls => numbers[base + 10],
                 new_snoozes => numbers[base + 11], new_snoozed_since => numbers[base + 12],
                 drop_body => numbers[base + 13] <> 0, new_suspensions => numbers[base + 14],
-                awaits => numbers[base + 15] <> 0, new_group => group_names[i],
-                delays_ms => series_delays, errors => series_errors,
+                awaits => numbers[base + 15] <> 0, new_snoozed_for => numbers[base + 16],
+                new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);
         END IF;
         IF accepted IS NOT NULL THEN
             IF hook_numbers IS NOT NULL THEN
-                PERFORM "jobqueue".push_failure_hook(i, hook_numbers, hook_strings);
+                PERFORM "jobqueue".jobqueue_push_failure_hook(i, hook_numbers, hook_strings);
             END IF;
             seqs := seqs || accepted;
             nonces := nonces || array_fill(job_nonce, ARRAY[cardinality(accepted)]);
@@ -3410,12 +2883,12 @@ BEGIN
     END LOOP;
 
     IF requeued IS NOT NULL THEN
-        PERFORM "jobqueue".advance_scan_epoch(ARRAY(
-            SELECT j.queue FROM "jobqueue".job j WHERE j.seq = ANY (requeued) AND NOT j.rescued));
+        PERFORM "jobqueue".jobqueue_advance_scan_epoch(ARRAY(
+            SELECT j.queue FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (requeued) AND NOT j.rescued));
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false, history_entries bytea[] DEFAULT NULL::bytea[], results bytea[] DEFAULT NULL::bytea[], errors bytea[] DEFAULT NULL::bytea[], dead_reason bigint DEFAULT NULL::bigint, delays_ms bigint[] DEFAULT NULL::bigint[], new_failures bigint DEFAULT NULL::bigint, new_crashes bigint DEFAULT NULL::bigint, new_releases bigint DEFAULT NULL::bigint, new_stalls bigint DEFAULT NULL::bigint, new_snoozes bigint DEFAULT NULL::bigint, new_suspensions bigint DEFAULT NULL::bigint, new_snoozed_since bigint DEFAULT NULL::bigint, new_group bytea DEFAULT NULL::bytea, awaits boolean DEFAULT false) RETURNS bigint[]
+CREATE FUNCTION jobqueue.jobqueue_settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint DEFAULT 0, drop_body boolean DEFAULT false, history_entries bytea[] DEFAULT NULL::bytea[], results bytea[] DEFAULT NULL::bytea[], errors bytea[] DEFAULT NULL::bytea[], dead_reason bigint DEFAULT NULL::bigint, delays_ms bigint[] DEFAULT NULL::bigint[], new_failures bigint DEFAULT NULL::bigint, new_crashes bigint DEFAULT NULL::bigint, new_releases bigint DEFAULT NULL::bigint, new_stalls bigint DEFAULT NULL::bigint, new_snoozes bigint DEFAULT NULL::bigint, new_suspensions bigint DEFAULT NULL::bigint, new_snoozed_since bigint DEFAULT NULL::bigint, new_snoozed_for bigint DEFAULT NULL::bigint, new_group bytea DEFAULT NULL::bytea, awaits boolean DEFAULT false) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -3427,7 +2900,7 @@ DECLARE
     changed record;
 BEGIN
     WITH deleted AS (
-        DELETE FROM "jobqueue".reserved r
+        DELETE FROM "jobqueue".jobqueue_reserved r
         WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
         RETURNING r.seq, r.queue)
     SELECT array_agg(d.seq), min(d.queue) INTO accepted, queue_name FROM deleted d;
@@ -3435,26 +2908,26 @@ BEGIN
         RETURN NULL;
     ELSIF cardinality(accepted) < cardinality(seqs) THEN
         accepted := ARRAY(SELECT a FROM unnest(accepted) a ORDER BY array_position(seqs, a));
-        history_entries := "jobqueue".items_of_jobs(history_entries, seqs, accepted);
-        results := "jobqueue".items_of_jobs(results, seqs, accepted);
-        errors := "jobqueue".items_of_jobs(errors, seqs, accepted);
-        delays_ms := "jobqueue".items_of_jobs(delays_ms, seqs, accepted);
+        history_entries := "jobqueue".jobqueue_items_of_jobs(history_entries, seqs, accepted);
+        results := "jobqueue".jobqueue_items_of_jobs(results, seqs, accepted);
+        errors := "jobqueue".jobqueue_items_of_jobs(errors, seqs, accepted);
+        delays_ms := "jobqueue".jobqueue_items_of_jobs(delays_ms, seqs, accepted);
         seqs := accepted;
     END IF;
 
     CASE op
     WHEN 0 THEN
-        PERFORM "jobqueue".journal_changes(seqs, 1, results => results);
-        PERFORM "jobqueue".free_capacity(queue_name, cardinality(seqs));
+        PERFORM "jobqueue".jobqueue_journal_changes(seqs, 1, results => results);
+        PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs));
         IF keep_ms <= 0 THEN
-            PERFORM "jobqueue".delete_jobs(seqs, now_ms);
+            PERFORM "jobqueue".jobqueue_delete_jobs(seqs, now_ms);
             RETURN seqs;
         END IF;
         WITH updated AS (
-            UPDATE "jobqueue".job j SET
+            UPDATE "jobqueue".jobqueue_job j SET
                 state = 3, keep_until = now_ms + keep_ms, cancel = NULL, rescued = false,
                 admission = 0, body = CASE WHEN drop_body THEN '' ELSE j.body END,
-                fence = "jobqueue".increment(j.fence), deliveries = "jobqueue".increment(j.deliveries),
+                fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor, j.has_attachments)
         SELECT array_agg(u.seq) AS seqs, array_agg(u.id) AS ids,
@@ -3462,20 +2935,20 @@ BEGIN
             array_agg(u.seq) FILTER (WHERE u.has_attachments) AS with_attachments
         INTO changed FROM updated u;
         IF drop_body AND changed.with_attachments IS NOT NULL THEN
-            PERFORM "jobqueue".delete_attachments(queue_name, s) FROM unnest(changed.with_attachments) s;
+            PERFORM "jobqueue".jobqueue_delete_attachments(queue_name, s) FROM unnest(changed.with_attachments) s;
         END IF;
 
     WHEN 3 THEN
-        PERFORM "jobqueue".journal_changes(seqs, 2, dead_reason);
+        PERFORM "jobqueue".jobqueue_journal_changes(seqs, 2, dead_reason);
         WITH updated AS (
-            UPDATE "jobqueue".job j SET
+            UPDATE "jobqueue".jobqueue_job j SET
                 state = 4, reason = dead_reason, died_at = now_ms, cancel = NULL,
                 rescued = false, admission = 0,
                 keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-                snoozed_since = new_snoozed_since,
-                fence = "jobqueue".increment(j.fence), deliveries = "jobqueue".increment(j.deliveries),
+                snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for,
+                fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor)
         SELECT array_agg(u.seq) AS seqs, array_agg(u.id) AS ids,
@@ -3483,9 +2956,9 @@ BEGIN
         INTO changed FROM updated u;
 
     WHEN 1 THEN
-        PERFORM "jobqueue".journal_changes(seqs, 0, kept_flags => 2);
+        PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0, kept_flags => 2);
         WITH updated AS (
-            UPDATE "jobqueue".job j SET
+            UPDATE "jobqueue".jobqueue_job j SET
 
                 available_at = now_ms + CASE
                     WHEN j.cancel IS NOT NULL OR (awaits AND j.awaited IS NULL) THEN 0
@@ -3493,19 +2966,19 @@ BEGIN
                 awaited = CASE WHEN awaits THEN j.awaited END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-                snoozed_since = new_snoozed_since, rescued = false,
-                admission = j.admission & 2,
-                fence = "jobqueue".increment(j.fence), deliveries = "jobqueue".increment(j.deliveries),
+                snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for, rescued = false,
+                admission = j.admission & 2, rank = j.rank | 1,
+                fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs)
             RETURNING j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size,
                 j.group_name IS NOT NULL AS has_group, j.available_at > now_ms AS is_delayed
         ), ready_entries AS (
-            INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size)
+            INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size)
             SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
             WHERE NOT u.is_delayed AND NOT u.has_group ON CONFLICT DO NOTHING
         ), delayed_entries AS (
-            INSERT INTO "jobqueue".delayed (queue, rank, due, seq, size, has_group)
+            INSERT INTO "jobqueue".jobqueue_delayed (queue, rank, due, seq, size, has_group)
             SELECT queue_name, u.rank, u.available_at, u.seq, u.size, u.has_group FROM updated u
             WHERE u.is_delayed ON CONFLICT DO NOTHING
         )
@@ -3514,96 +2987,95 @@ BEGIN
             array_agg(u.seq) FILTER (WHERE u.has_group AND NOT u.is_delayed) AS to_block
         INTO changed FROM updated u;
         IF changed.to_block IS NOT NULL THEN
-            PERFORM "jobqueue".block_jobs(changed.to_block);
+            PERFORM "jobqueue".jobqueue_block_jobs(changed.to_block);
         END IF;
         IF changed.due_count > 0 THEN
-            PERFORM "jobqueue".notify_queue(queue_name, now_ms, now_ms, changed.due_count);
+            PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms, changed.due_count);
         END IF;
         IF changed.next_due IS NOT NULL THEN
-            PERFORM "jobqueue".notify_queue(queue_name, changed.next_due, now_ms);
+            PERFORM "jobqueue".jobqueue_notify_queue(queue_name, changed.next_due, now_ms);
         END IF;
 
     WHEN 2 THEN
         WITH updated AS (
-            UPDATE "jobqueue".job j SET
-                fence = "jobqueue".increment(j.fence), deliveries = "jobqueue".increment(j.deliveries),
+            UPDATE "jobqueue".jobqueue_job j SET
+                fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs)
             RETURNING j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size, j.rescued
         ), ready_entries AS (
-            INSERT INTO "jobqueue".ready (queue, rank, available_at, seq, size)
+            INSERT INTO "jobqueue".jobqueue_ready (queue, rank, available_at, seq, size)
             SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
             WHERE NOT u.rescued ON CONFLICT DO NOTHING
         ), rescued_entries AS (
-            INSERT INTO "jobqueue".rescued (queue, rank, available_at, seq, size)
+            INSERT INTO "jobqueue".jobqueue_rescued (queue, rank, available_at, seq, size)
             SELECT queue_name, u.rank, u.available_at, u.seq, u.size FROM updated u
             WHERE u.rescued ON CONFLICT DO NOTHING
         )
         SELECT array_agg(u.seq) AS seqs, bool_or(u.rescued) AS any_rescued
         INTO changed FROM updated u;
 
-        PERFORM "jobqueue".notify_queue(queue_name, now_ms, now_ms,
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms,
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN 7 THEN
         WITH updated AS (
-            UPDATE "jobqueue".job j SET
-                group_name = coalesce(j.group_name, new_group), rescued = false,
-                available_at = "jobqueue".available_time(j.available_at),
-                fence = "jobqueue".increment(j.fence), deliveries = "jobqueue".increment(j.deliveries),
+            UPDATE "jobqueue".jobqueue_job j SET
+                group_name = coalesce(j.group_name, new_group), rescued = false, rank = j.rank | 1,
+                fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq)
         SELECT array_agg(u.seq) AS seqs INTO changed FROM updated u;
-        PERFORM "jobqueue".block_jobs(seqs);
+        PERFORM "jobqueue".jobqueue_block_jobs(seqs);
     END CASE;
 
     IF adds_detail THEN
-        PERFORM "jobqueue".append_history(seqs, history_entries, errors, results);
+        PERFORM "jobqueue".jobqueue_append_history(seqs, history_entries, errors, results);
         IF cardinality(changed.seqs) IS DISTINCT FROM cardinality(seqs) THEN
-            DELETE FROM "jobqueue".job_detail d
+            DELETE FROM "jobqueue".jobqueue_job_detail d
             WHERE d.seq = ANY (seqs) AND d.seq <> ALL (coalesce(changed.seqs, '{}'));
         END IF;
     END IF;
     IF op IN (0, 3) THEN
-        PERFORM "jobqueue".notify_jobs_ended(changed.ids, now_ms);
+        PERFORM "jobqueue".jobqueue_notify_jobs_ended(changed.ids, now_ms);
         IF changed.successors IS NOT NULL THEN
-            PERFORM "jobqueue".promote_successors(seqs, changed.successors, now_ms);
+            PERFORM "jobqueue".jobqueue_promote_successors(seqs, changed.successors, now_ms);
         END IF;
     END IF;
     RETURN changed.seqs;
 END $$;
 
-CREATE FUNCTION jobqueue.shrink_blocked_gaps(state jobqueue.coordinator) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_shrink_blocked_gaps(state jobqueue.jobqueue_coordinator) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
     max_arrivals CONSTANT int := 2000;
     arrival record;
 BEGIN
-    IF NOT EXISTS (SELECT FROM "jobqueue".blocked_gap x WHERE x.queue = state.queue) THEN
+    IF NOT EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = state.queue) THEN
         RETURN;
     END IF;
     FOR arrival IN
         SELECT a.* FROM (
             SELECT e.group_name, min(e.first_available_at) AS available_at,
                 sum(count(*)) OVER () >= max_arrivals AS is_incomplete
-            FROM "jobqueue".scan_journal(
+            FROM "jobqueue".jobqueue_scan_journal(
                 state.queue, true, state.floor_txid, state.pending_txids, max_arrivals) e
             GROUP BY e.group_name) a
         WHERE a.is_incomplete OR a.available_at <= (
-            SELECT x.available_at FROM "jobqueue".blocked_gap x
+            SELECT x.available_at FROM "jobqueue".jobqueue_blocked_gap x
             WHERE x.queue = state.queue AND x.group_name = a.group_name)
     LOOP
         IF arrival.is_incomplete THEN
-            DELETE FROM "jobqueue".blocked_gap x WHERE x.queue = state.queue;
+            DELETE FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = state.queue;
             RETURN;
         END IF;
-        UPDATE "jobqueue".blocked_gap x SET available_at = arrival.available_at, seq = 0
+        UPDATE "jobqueue".jobqueue_blocked_gap x SET available_at = arrival.available_at, seq = 0
         WHERE x.queue = state.queue AND x.group_name = arrival.group_name;
     END LOOP;
 END $$;
 
-CREATE FUNCTION jobqueue.shrink_key_gaps(state jobqueue.coordinator, keys bytea[], new_values bytea[]) RETURNS bytea[]
+CREATE FUNCTION jobqueue.jobqueue_shrink_key_gaps(state jobqueue.jobqueue_coordinator, keys bytea[], new_values bytea[]) RETURNS bytea[]
     LANGUAGE plpgsql
     AS $$
 BEGIN
@@ -3614,33 +3086,33 @@ BEGIN
         FROM unnest(state.gap_starts, state.gap_ends) g(gap_start, gap_end));
 END $$;
 
-CREATE FUNCTION jobqueue.skip_key_gap(state jobqueue.coordinator, first_key bytea) RETURNS bytea
+CREATE FUNCTION jobqueue.jobqueue_skip_key_gap(state jobqueue.jobqueue_coordinator, first_key bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE
     AS $$
     SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
 $$;
 
-CREATE FUNCTION jobqueue.take_claim(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, range_starts bytea[], range_ends bytea[], OUT state jobqueue.coordinator) RETURNS jobqueue.coordinator
+CREATE FUNCTION jobqueue.jobqueue_take_claim(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, range_starts bytea[], range_ends bytea[], OUT state jobqueue.jobqueue_coordinator) RETURNS jobqueue.jobqueue_coordinator
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    state := "jobqueue".try_lock_coordinator(queue_name);
-    IF state IS NULL OR (state.claimed_until > "jobqueue".now_ms() AND NOT by_force) THEN
+    state := "jobqueue".jobqueue_try_lock_coordinator(queue_name);
+    IF state IS NULL OR (state.claimed_until > "jobqueue".jobqueue_now_ms() AND NOT by_force) THEN
         RETURN;
     END IF;
     SET LOCAL synchronous_commit = off;
-    IF state.recount_at <= "jobqueue".now_ms() THEN
-        PERFORM "jobqueue".recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
+    IF state.recount_at <= "jobqueue".jobqueue_now_ms() THEN
+        PERFORM "jobqueue".jobqueue_recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
         state.recount_at := NULL;
         state.recount_groups := NULL;
     END IF;
-    state := "jobqueue".find_key_gaps(state, range_starts, range_ends);
+    state := "jobqueue".jobqueue_find_key_gaps(state, range_starts, range_ends);
     state.claim := new_claim;
-    state.claimed_until := "jobqueue".now_ms() + claim_ms;
-    PERFORM "jobqueue".save_coordinator(state);
+    state.claimed_until := "jobqueue".jobqueue_now_ms() + claim_ms;
+    PERFORM "jobqueue".jobqueue_save_coordinator(state);
 END $$;
 
-CREATE FUNCTION jobqueue.trim_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint, max_expired bigint) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_trim_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint, max_expired bigint) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3651,36 +3123,36 @@ CREATE FUNCTION jobqueue.trim_activity(of_kind bigint, queue_name text, since bi
     AS $$
 BEGIN
     SET LOCAL synchronous_commit = off;
-    DELETE FROM "jobqueue".activity a WHERE a.ctid = ANY (ARRAY(
-        SELECT x.ctid FROM "jobqueue".activity x WHERE x.kind = of_kind AND x.at < since
+    DELETE FROM "jobqueue".jobqueue_activity a WHERE a.ctid = ANY (ARRAY(
+        SELECT x.ctid FROM "jobqueue".jobqueue_activity x WHERE x.kind = of_kind AND x.at < since
         ORDER BY x.at LIMIT max_expired FOR UPDATE SKIP LOCKED));
-    DELETE FROM "jobqueue".activity a WHERE a.ctid = ANY (ARRAY(
-        SELECT x.ctid FROM "jobqueue".activity x WHERE x.ctid = ANY (ARRAY(
+    DELETE FROM "jobqueue".jobqueue_activity a WHERE a.ctid = ANY (ARRAY(
+        SELECT x.ctid FROM "jobqueue".jobqueue_activity x WHERE x.ctid = ANY (ARRAY(
             SELECT w.id FROM (
                 SELECT e.ctid AS id,
                     sum(e.weight) OVER (ORDER BY e.at DESC, e.label DESC) - e.weight AS newer
-                FROM "jobqueue".activity e WHERE e.kind = of_kind AND e.queue = queue_name) w
+                FROM "jobqueue".jobqueue_activity e WHERE e.kind = of_kind AND e.queue = queue_name) w
             WHERE w.newer >= max_weight))
         FOR UPDATE SKIP LOCKED));
 END $$;
 
-CREATE FUNCTION jobqueue.try_lock_coordinator(queue_name text) RETURNS jobqueue.coordinator
+CREATE FUNCTION jobqueue.jobqueue_try_lock_coordinator(queue_name text) RETURNS jobqueue.jobqueue_coordinator
     LANGUAGE plpgsql
     SET lock_timeout TO '250ms'
     AS $$
 BEGIN
-    RETURN "jobqueue".lock_coordinator(queue_name);
+    RETURN "jobqueue".jobqueue_lock_coordinator(queue_name);
 EXCEPTION WHEN lock_not_available THEN
     RETURN NULL;
 END $$;
 
-CREATE FUNCTION jobqueue.update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
 DECLARE
     successor_seq bigint;
 BEGIN
-    PERFORM FROM "jobqueue".reserved r
+    PERFORM FROM "jobqueue".jobqueue_reserved r
     WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key FOR UPDATE;
     IF NOT FOUND THEN
         RETURN false;
@@ -3688,33 +3160,33 @@ BEGIN
 
     CASE op
     WHEN 5 THEN
-        INSERT INTO "jobqueue".job_detail (seq, history, result) VALUES (job_seq, '{}', progress)
+        INSERT INTO "jobqueue".jobqueue_job_detail (seq, history, result) VALUES (job_seq, '{}', progress)
         ON CONFLICT (seq) DO UPDATE SET result = excluded.result;
-        UPDATE "jobqueue".job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
+        UPDATE "jobqueue".jobqueue_job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
 
     WHEN 4 THEN
-        UPDATE "jobqueue".job j SET predecessor = 0
+        UPDATE "jobqueue".jobqueue_job j SET predecessor = 0
         WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
-        PERFORM "jobqueue".promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms)
+        PERFORM "jobqueue".jobqueue_promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms)
         WHERE successor_seq IS NOT NULL;
 
     WHEN 6 THEN
-        IF "jobqueue".journal_changes(ARRAY[job_seq], 0,
+        IF "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0,
             kept_flags => -1, added_flags => 8)
         THEN
-            UPDATE "jobqueue".job j SET admission = j.admission | 8 WHERE j.seq = job_seq;
+            UPDATE "jobqueue".jobqueue_job j SET admission = j.admission | 8 WHERE j.seq = job_seq;
         END IF;
     END CASE;
     RETURN true;
 END $$;
 
-CREATE FUNCTION jobqueue.were_scans_slow(started timestamp with time zone, scan_count integer) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_were_scans_slow(started timestamp with time zone, scan_count integer) RETURNS boolean
     LANGUAGE sql
     AS $$
-    SELECT "jobqueue".microseconds_since(started) > 250 + 30 * scan_count
+    SELECT "jobqueue".jobqueue_microseconds_since(started) > 250 + 30 * scan_count
 $$;
 
-CREATE FUNCTION jobqueue.worker_reservations(worker_id text) RETURNS TABLE(id text, queue text, seq bigint, fence bigint, nonce bigint, cancel smallint)
+CREATE FUNCTION jobqueue.jobqueue_worker_reservations(worker_id text) RETURNS TABLE(id text, queue text, seq bigint, nonce bigint, uses_journal boolean, cancel smallint)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -3724,41 +3196,41 @@ CREATE FUNCTION jobqueue.worker_reservations(worker_id text) RETURNS TABLE(id te
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 BEGIN
-    RETURN QUERY SELECT j.id, r.queue, r.seq, "jobqueue".increment(j.fence), r.nonce, j.cancel
-    FROM "jobqueue".reserved r, LATERAL (SELECT * FROM "jobqueue".job x WHERE x.seq = r.seq OFFSET 0) j
-    WHERE r.worker = (SELECT w.key FROM "jobqueue".worker w WHERE w.id = worker_id)
+    RETURN QUERY SELECT j.id, r.queue, r.seq, r.nonce, false, j.cancel
+    FROM "jobqueue".jobqueue_reserved r, LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = r.seq OFFSET 0) j
+    WHERE r.worker = (SELECT w.key FROM "jobqueue".jobqueue_worker w WHERE w.id = worker_id)
 
     ORDER BY r.seq + 0;
 END $$;
 
-CREATE FUNCTION jobqueue.write_keys_and_journal(queue_name text, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]) RETURNS void
+CREATE FUNCTION jobqueue.jobqueue_write_keys_and_journal(queue_name text, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]) RETURNS void
     LANGUAGE plpgsql
     AS $$
 BEGIN
     IF keys <> '{}' THEN
         WITH deleted AS (
-            DELETE FROM "jobqueue".kv k WHERE k.ctid = ANY (ARRAY(
-                SELECT (SELECT x.ctid FROM "jobqueue".kv x WHERE x.queue = queue_name AND x.key = u.key)
+            DELETE FROM "jobqueue".jobqueue_kv k WHERE k.ctid = ANY (ARRAY(
+                SELECT (SELECT x.ctid FROM "jobqueue".jobqueue_kv x WHERE x.queue = queue_name AND x.key = u.key)
                 FROM unnest(keys, new_values) u(key, value) WHERE u.value IS NULL)))
-        INSERT INTO "jobqueue".kv (queue, key, value)
+        INSERT INTO "jobqueue".jobqueue_kv (queue, key, value)
         SELECT queue_name, u.key, u.value FROM unnest(keys, new_values) u(key, value)
         WHERE u.value IS NOT NULL
         ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value;
     END IF;
     IF entry_seqs <> '{}' THEN
-        DELETE FROM "jobqueue".journal e WHERE e.ctid = ANY (ARRAY(
-            SELECT (SELECT x.ctid FROM "jobqueue".journal x
+        DELETE FROM "jobqueue".jobqueue_journal e WHERE e.ctid = ANY (ARRAY(
+            SELECT (SELECT x.ctid FROM "jobqueue".jobqueue_journal x
                 WHERE x.queue = queue_name AND x.is_arrival = (u.kind = 0)
                     AND x.txid = u.txid AND x.seq = u.seq)
             FROM unnest(entry_kinds, entry_txids, entry_seqs) u(kind, txid, seq)));
     END IF;
     IF messages <> '{}' THEN
-        INSERT INTO "jobqueue".journal (queue, kind, data)
+        INSERT INTO "jobqueue".jobqueue_journal (queue, kind, data)
         SELECT queue_name, 3, m FROM unnest(messages) m;
     END IF;
 END $$;
 
-CREATE TABLE jobqueue.attachment (
+CREATE TABLE jobqueue.jobqueue_attachment (
     seq bigint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
     key bytea NOT NULL,
@@ -3766,18 +3238,18 @@ CREATE TABLE jobqueue.attachment (
 )
 WITH (autovacuum_vacuum_scale_factor='0.05');
 
-CREATE TABLE jobqueue.blocked (
+CREATE TABLE jobqueue.jobqueue_blocked (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
     place smallint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
     group_name bytea NOT NULL,
-    CONSTRAINT blocked_group_name_check CHECK (((length(group_name) >= 1) AND (length(group_name) <= 128))),
-    CONSTRAINT blocked_place_check CHECK (((place >= '-10'::integer) AND (place <= (10 - 1))))
+    CONSTRAINT jobqueue_blocked_group_name_check CHECK (((length(group_name) >= 1) AND (length(group_name) <= 128))),
+    CONSTRAINT jobqueue_blocked_place_check CHECK (((place >= '-20'::integer) AND (place <= (20 - 1))))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
-CREATE TABLE jobqueue.blocked_gap (
+CREATE TABLE jobqueue.jobqueue_blocked_gap (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
     expires_at bigint NOT NULL,
@@ -3787,36 +3259,37 @@ CREATE TABLE jobqueue.blocked_gap (
 )
 WITH (fillfactor='50');
 
-CREATE TABLE jobqueue.capacity (
+CREATE TABLE jobqueue.jobqueue_capacity (
     queue text NOT NULL COLLATE pg_catalog."C",
     value bigint NOT NULL
 );
 
-CREATE TABLE jobqueue.commit_barrier (
+CREATE TABLE jobqueue.jobqueue_commit_barrier (
     xid bigint NOT NULL
 );
 
-CREATE TABLE jobqueue.control (
+CREATE TABLE jobqueue.jobqueue_control (
     id boolean DEFAULT true NOT NULL,
     version bigint NOT NULL,
     generation bigint NOT NULL,
-    CONSTRAINT control_generation_check CHECK (((generation >= 0) AND (generation <= ((1)::bigint << 47)))),
-    CONSTRAINT control_id_check CHECK (id),
-    CONSTRAINT control_version_check CHECK (((version >= 0) AND (version <= ((1)::bigint << 47))))
+    CONSTRAINT jobqueue_control_generation_check CHECK (((generation >= 0) AND (generation <= ((1)::bigint << 47)))),
+    CONSTRAINT jobqueue_control_id_check CHECK (id),
+    CONSTRAINT jobqueue_control_version_check CHECK (((version >= 0) AND (version <= ((1)::bigint << 47))))
 )
 WITH (fillfactor='10');
 
-CREATE TABLE jobqueue.delayed (
+CREATE TABLE jobqueue.jobqueue_delayed (
     due bigint NOT NULL,
     seq bigint NOT NULL,
     size integer NOT NULL,
     rank smallint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
-    has_group boolean DEFAULT false NOT NULL
+    has_group boolean DEFAULT false NOT NULL,
+    is_successor boolean DEFAULT false NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0.05');
 
-CREATE TABLE jobqueue.job (
+CREATE TABLE jobqueue.jobqueue_job (
     seq bigint NOT NULL,
     available_at bigint NOT NULL,
     enqueued_at bigint NOT NULL,
@@ -3837,6 +3310,7 @@ CREATE TABLE jobqueue.job (
     stalls bigint,
     snoozes bigint,
     snoozed_since bigint,
+    snoozed_for bigint,
     suspensions bigint,
     fence bigint,
     died_at bigint,
@@ -3852,20 +3326,20 @@ CREATE TABLE jobqueue.job (
     awaited bytea,
     header bytea,
     body bytea,
-    CONSTRAINT job_check CHECK (((group_name IS NULL) OR (((length(group_name) >= 1) AND (length(group_name) <= 128)) AND ((rank >= 0) AND (rank <= 9))))),
-    CONSTRAINT job_died_at_check CHECK ((died_at >= 0))
+    CONSTRAINT jobqueue_job_check CHECK (((group_name IS NULL) OR (((length(group_name) >= 1) AND (length(group_name) <= 128)) AND ((rank >= 0) AND (rank <= (20 - 1)))))),
+    CONSTRAINT jobqueue_job_died_at_check CHECK ((died_at >= 0))
 )
 WITH (autovacuum_vacuum_scale_factor='0.05', autovacuum_analyze_scale_factor='0.2');
 
-CREATE TABLE jobqueue.job_detail (
+CREATE TABLE jobqueue.jobqueue_job_detail (
     seq bigint NOT NULL,
     error bytea,
     history bytea[],
     result bytea
 );
 
-ALTER TABLE jobqueue.job ALTER COLUMN seq ADD GENERATED ALWAYS AS IDENTITY (
-    SEQUENCE NAME jobqueue.job_seq_seq
+ALTER TABLE jobqueue.jobqueue_job ALTER COLUMN seq ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME jobqueue.jobqueue_job_seq_seq
     START WITH 1
     INCREMENT BY 1
     NO MINVALUE
@@ -3873,7 +3347,7 @@ ALTER TABLE jobqueue.job ALTER COLUMN seq ADD GENERATED ALWAYS AS IDENTITY (
     CACHE 1
 );
 
-CREATE TABLE jobqueue.reserved (
+CREATE TABLE jobqueue.jobqueue_reserved (
     seq bigint NOT NULL,
     nonce bigint NOT NULL,
     worker integer NOT NULL,
@@ -3881,7 +3355,7 @@ CREATE TABLE jobqueue.reserved (
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
-CREATE TABLE jobqueue.worker (
+CREATE TABLE jobqueue.jobqueue_worker (
     key integer NOT NULL,
     id text NOT NULL COLLATE pg_catalog."C",
     lease_expires_at bigint NOT NULL,
@@ -3894,8 +3368,11 @@ CREATE TABLE jobqueue.worker (
     pid bigint,
     queues text,
     handlers text,
+    label text,
+    status text,
+    schedules text,
     processes bigint,
-    CONSTRAINT worker_lease_check CHECK ((lease < ((1)::bigint << 61)))
+    CONSTRAINT jobqueue_worker_lease_check CHECK ((lease < ((1)::bigint << 61)))
 )
 WITH (fillfactor='50');
 
@@ -3907,23 +3384,23 @@ CREATE VIEW jobqueue.jobqueue_jobs AS
             WHEN (j.state = 3) THEN 'done'::text
             WHEN (j.state = 4) THEN 'dead'::text
             WHEN (w.key IS NOT NULL) THEN 'reserved'::text
-            WHEN (d.due > t.now_ms) THEN 'delayed'::text
+            WHEN (d.is_successor OR (d.due > t.now_ms)) THEN 'delayed'::text
             WHEN ((j.group_name IS NOT NULL) AND (((j.admission)::integer & 1) = 0) AND (d.seq IS NULL)) THEN 'blocked'::text
             ELSE 'ready'::text
         END AS state,
     w.id AS reserved_by,
     to_timestamp((((w.lease_expires_at)::numeric / 1000.0))::double precision) AS reserved_until,
-    (9 - j.rank) AS priority,
+    (9 - (j.rank / 2)) AS priority,
     j.version,
-    ((jobqueue.increment(j.failures) + jobqueue.increment(j.crashes)) - 1) AS attempt,
-    (jobqueue.increment(j.deliveries) - ((r.seq IS NULL))::integer) AS deliveries,
+    ((jobqueue.jobqueue_increment(j.failures) + jobqueue.jobqueue_increment(j.crashes)) - 1) AS attempt,
+    (jobqueue.jobqueue_increment(j.deliveries) - ((r.seq IS NULL))::integer) AS deliveries,
     COALESCE(j.failures, (0)::bigint) AS failures,
     COALESCE(j.crashes, (0)::bigint) AS crashes,
     COALESCE(j.releases, (0)::bigint) AS releases,
     COALESCE(j.stalls, (0)::bigint) AS stalls,
-    (jobqueue.increment(j.fence) - ((r.seq IS NULL))::integer) AS fence,
+    (jobqueue.jobqueue_increment(j.fence) - ((r.seq IS NULL))::integer) AS fence,
     to_timestamp((((j.enqueued_at)::numeric / 1000.0))::double precision) AS enqueued_at,
-    to_timestamp((((jobqueue.available_time(j.available_at))::numeric / 1000.0))::double precision) AS available_at,
+    to_timestamp((((j.available_at)::numeric / 1000.0))::double precision) AS available_at,
     to_timestamp((((j.died_at)::numeric / 1000.0))::double precision) AS died_at,
         CASE j.reason
             WHEN 0 THEN NULL::text
@@ -3941,18 +3418,18 @@ CREATE VIEW jobqueue.jobqueue_jobs AS
             WHEN 12 THEN 'released_too_often'::text
             ELSE (j.reason)::text
         END AS reason,
-    jobqueue.as_text(j.unique_key) AS unique_key,
-    jobqueue.as_text(j.group_name) AS group_name,
-    jobqueue.as_json(j.header, j.body) AS payload
-   FROM ((((jobqueue.job j
-     CROSS JOIN jobqueue.now_ms() t(now_ms))
-     LEFT JOIN jobqueue.reserved r ON ((r.seq = j.seq)))
-     LEFT JOIN jobqueue.worker w ON (((w.key = r.worker) AND (w.lease_expires_at > t.now_ms))))
-     LEFT JOIN jobqueue.delayed d ON (((d.due = jobqueue.due_of(j.available_at, j.predecessor)) AND (d.seq = j.seq))))
-  WHERE ((NOT starts_with(j.queue, chr(1))) AND (j.rank >= 0));
+    jobqueue.jobqueue_as_text(j.unique_key) AS unique_key,
+    jobqueue.jobqueue_as_text(j.group_name) AS group_name,
+    jobqueue.jobqueue_as_json(j.header, j.body) AS payload
+   FROM ((((jobqueue.jobqueue_job j
+     CROSS JOIN jobqueue.jobqueue_now_ms() t(now_ms))
+     LEFT JOIN jobqueue.jobqueue_reserved r ON ((r.seq = j.seq)))
+     LEFT JOIN jobqueue.jobqueue_worker w ON (((w.key = r.worker) AND (w.lease_expires_at > t.now_ms))))
+     LEFT JOIN jobqueue.jobqueue_delayed d ON (((d.is_successor = jobqueue.jobqueue_is_successor(j.predecessor)) AND (d.due = j.available_at) AND (d.seq = j.seq))))
+  WHERE ((NOT starts_with(j.queue, chr(1))) AND (j.enqueued_at >= 0));
 
-ALTER TABLE jobqueue.journal ALTER COLUMN seq ADD GENERATED ALWAYS AS IDENTITY (
-    SEQUENCE NAME jobqueue.journal_seq_seq
+ALTER TABLE jobqueue.jobqueue_journal ALTER COLUMN seq ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME jobqueue.jobqueue_journal_seq_seq
     START WITH 1
     INCREMENT BY 1
     NO MINVALUE
@@ -3960,14 +3437,14 @@ ALTER TABLE jobqueue.journal ALTER COLUMN seq ADD GENERATED ALWAYS AS IDENTITY (
     CACHE 1
 );
 
-CREATE TABLE jobqueue.kv (
+CREATE TABLE jobqueue.jobqueue_kv (
     queue text NOT NULL COLLATE pg_catalog."C",
     key bytea NOT NULL,
     value bytea NOT NULL
 )
 WITH (fillfactor='70', autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
-CREATE UNLOGGED TABLE jobqueue.listener (
+CREATE UNLOGGED TABLE jobqueue.jobqueue_listener (
     key bigint NOT NULL,
     expires_at bigint NOT NULL,
     busy boolean DEFAULT false NOT NULL,
@@ -3975,19 +3452,12 @@ CREATE UNLOGGED TABLE jobqueue.listener (
 )
 WITH (fillfactor='50');
 
-CREATE TABLE jobqueue.metric (
-    minute bigint NOT NULL,
-    queue text NOT NULL COLLATE pg_catalog."C",
-    counters bigint[] NOT NULL
-)
-WITH (fillfactor='50');
-
-CREATE TABLE jobqueue.pause (
+CREATE TABLE jobqueue.jobqueue_pause (
     queue text NOT NULL COLLATE pg_catalog."C",
     until bigint NOT NULL
 );
 
-CREATE TABLE jobqueue.ready (
+CREATE TABLE jobqueue.jobqueue_ready (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
     size integer NOT NULL,
@@ -3996,7 +3466,7 @@ CREATE TABLE jobqueue.ready (
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
-CREATE TABLE jobqueue.rescued (
+CREATE TABLE jobqueue.jobqueue_rescued (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,
     size integer NOT NULL,
@@ -4005,28 +3475,29 @@ CREATE TABLE jobqueue.rescued (
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
-CREATE TABLE jobqueue.scan_epoch (
+CREATE TABLE jobqueue.jobqueue_scan_epoch (
     queue text NOT NULL COLLATE pg_catalog."C",
+    txid bigint NOT NULL,
     epoch bigint NOT NULL
 )
 WITH (fillfactor='50');
 
-CREATE TABLE jobqueue.schema_version (
+CREATE TABLE jobqueue.jobqueue_schema_version (
     version integer DEFAULT 3 NOT NULL,
     compatible_version integer DEFAULT 3
 );
 
-CREATE UNLOGGED TABLE jobqueue.size_delta (
+CREATE UNLOGGED TABLE jobqueue.jobqueue_size_delta (
     queue text NOT NULL COLLATE pg_catalog."C",
     delta bigint NOT NULL,
     counted boolean DEFAULT false NOT NULL,
     valid_until bigint,
-    CONSTRAINT size_delta_delta_check CHECK (((delta >= ((- (1)::bigint) << 47)) AND (delta <= ((1)::bigint << 47))))
+    CONSTRAINT jobqueue_size_delta_delta_check CHECK (((delta >= ((- (1)::bigint) << 47)) AND (delta <= ((1)::bigint << 47))))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
 
-ALTER TABLE jobqueue.worker ALTER COLUMN key ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME jobqueue.worker_key
+ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME jobqueue.jobqueue_worker_key
     START WITH 1
     INCREMENT BY 1
     NO MINVALUE
@@ -4035,156 +3506,167 @@ ALTER TABLE jobqueue.worker ALTER COLUMN key ADD GENERATED BY DEFAULT AS IDENTIT
     CYCLE
 );
 
-COPY jobqueue.activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-0	1433117402126	7	0	0	0	0	0	default	\\xc107d03c0b	\\x010001000000fbb9d0e3da29f5c1d0e3da29c607f80104646f6e65046e6f746506016d81a16bc300010001000000ffb9d0e3da2982c2d0e3da29f707b9010a6964656d706f74656e74046e6f74650a016d81a169ce05265c0000010001000000b0bad0e3da29dbc7d0e3da29a50dc9012430313464616337342d316431342d373263392d613934302d643935376563643737343266046e6f746539016d81a16692d929666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266a764656661756c7400010001000000bdbad0e3da29ebc7d0e3da29ac0d8a012430313464616337342d316433362d373664352d383834302d643935373432363035623836046e6f746539016d81a16692d929666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836a764656661756c7400010001000000c5bad0e3da29f5c7d0e3da29ae0d482430313464616337342d316434332d373766642d616661662d643935373562373638343236046e6f74653e016d81a16693d929666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236a764656661756c74a46c65667400010001000000dac3d0e3da2984c8d0e3da29a8044d2430313464616337342d323163652d373030382d393833662d643935373364323133363839046e6f746539016d81a16692d929666c6f777e30313464616337342d323163652d373030382d393833662d643935373364323133363839a764656661756c7400010001000000f3c7d0e3da298ec8d0e3da291a442430313464616337342d316433362d373664352d383834302d6439353734323630356237370863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836a764656661756c7400
-1	1433117400000	1	0	0	1	212108	212108	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	68	68	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	396	240	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	0	0	2	394371	201169	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	13534	13534	default	\\x72656d696e646572	\\x
-0	1433117402763	1	0	0	0	0	0	default	\\xe9f141100b	\\x010001000000e3cad0e3da298bcdd0e3da295de0012430313464616337342d323532342d373536392d383661392d643935376330373865323666046e6f746539016d81a16692d929666c6f777e30313464616337342d323532342d373536392d383661392d643935376330373865323666a764656661756c7400
-0	1433117403003	2	0	0	0	0	0	limited	\\x484604440b	\\x010001000000d1bad0e3da29b3ced0e3da2939c90109726571756573742d31046e6f746500056170693a31010001000000d3bad0e3da29fbced0e3da297ca60109726571756573742d32046e6f746500056170693a31
-1	1433117400000	1	7	0	7	1145	248	default	\\x6e6f7465	\\x
-1	1433117400000	1	2	0	2	367	201	limited	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	1	7885	7885	php	\\x696e766f696365	\\x
+COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
+3	1433117400000	1	51404	2618000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
+3	1433117400000	1	0	10	0	1	0	default	\\x02	\\x
+3	1433117400000	1	1	0	2	0	0	default	\\x03	\\x
+3	1433117400000	1	0	2	1	0	0	default	\\x09	\\x
+3	1433117400000	1	1	4	6	0	0	default	\\x0a	\\x
+3	1433117400000	1	593	43000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
+3	1433117400000	1	0	0	2	0	0	limited	\\x09	\\x
+0	1433117400547	8	0	0	0	0	0	default	\\x2ce21ad00b	\\x010001000000d4b8d0e3da29a1bad0e3da29c001fb0304646f6e65046e6f746506016d81a16bc300010001000000dab8d0e3da29aebad0e3da29c901a0030a6964656d706f74656e74046e6f74650a016d81a169ce05265c0000010001000000fab8d0e3da2986bbd0e3da298902b9032430313464616337342d316336382d373035622d626364622d643935373561363935316331046e6f746539016d81a16692d929666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331a764656661756c740001000100000084b9d0e3da2998bbd0e3da299002fb022430313464616337342d316338302d373434352d396633352d643935373932366631306564046e6f746539016d81a16692d929666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564a764656661756c740001000100000095b9d0e3da29aabbd0e3da299102e9022430313464616337342d316339322d373266392d623836392d643935376239346432353531046e6f74653e016d81a16693d929666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531a764656661756c74a46c65667400010001000000cbbad0e3da29b7bbd0e3da296a86022430313464616337342d316434342d373736642d613434392d643935373364313061646365046e6f746539016d81a16692d929666c6f777e30313464616337342d316434342d373736642d613434392d643935373364313061646365a764656661756c7400010001000000a7bbd0e3da29c7bbd0e3da291e99022430313464616337342d316338302d373434352d396633352d6439353739323666313064650863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564a764656661756c7400010001000000d4bbd0e3da29e3bbd0e3da290dc3022430313464616337342d316463662d373636612d613266322d643935376262336363626663046e6f746539016d81a16692d929666c6f777e30313464616337342d316463662d373636612d613266322d643935376262336363626663a764656661756c7400
+0	1433117400593	2	0	0	0	0	0	limited	\\x2cb718c90b	\\x010001000000aab9d0e3da2987bcd0e3da2911c90209726571756573742d31046e6f746500056170693a31010001000000aeb9d0e3da2991bcd0e3da291a880209726571756573742d32046e6f746500056170693a31
+1	1433117400000	1	0	0	1	5911	5911	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	281	281	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	1169	705	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	2689	507	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	2	37586	20166	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	3768	3768	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	593	329	limited	\\x6e6f7465	\\x
+3	1433117400000	1	6393	34000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	1	0	0	0	0	php	\\x03	\\x
+3	1433117400000	1	0	0	0	1	0	php	\\x09	\\x
+1	1433117400000	1	0	0	1	6393	6393	php	\\x696e766f696365	\\x
 \.
 
-COPY jobqueue.attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x04010000000000000000000000014dac741d0600000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01ac304eec678221df
-4	default	\\x7363617264000000000000000000	\\x00020000000000000000000000014dac7421180000014dac7421180000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff01c33d2885f5cd8010
-4	default	\\x736974656d000000000000000000	\\x00010000000000000000010000014dac7421730000014dac7421730000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff017142dee82ec7989c
-4	default	\\x736974656d000000000000000001	\\x00010000000000000000020000014dac7421c70000014dac7421c70000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff013b10a140b35901c6
-5	default	\\x736472616674000000000000000000	\\x00010000000000000000000000014dac7422950000014dac74229500000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01d16c04d1c3d16a37
-5	default	\\x73766f7465000000000000000000	\\x02010000000000000000010000014dac74229f0000014dac74229f00000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01f19438bef277e643
+COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
+4	default	\\x676561726c79000000000000000000	\\x04010000000000000000000000014dac741c6300000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01201be747fbe54649
+4	default	\\x7363617264000000000000000000	\\x00020000000000000000000000014dac741d3f0000014dac741d3f0000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff016ff5aa09930cb3e0
+4	default	\\x736974656d000000000000000000	\\x00010000000000000000010000014dac741d410000014dac741d410000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01498ad0a1756e676c
+4	default	\\x736974656d000000000000000001	\\x00010000000000000000020000014dac741d430000014dac741d430000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01004f2523db82a176
+5	default	\\x736472616674000000000000000000	\\x00010000000000000000000000014dac741d670000014dac741d6700000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01663d41258898f72f
+5	default	\\x73766f7465000000000000000000	\\x02010000000000000000010000014dac741d690000014dac741d6900000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01f9c79146dcae57d7
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x02040000000000000000020000014dac74233100000000000000000000014db19a7f31ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0191230a57a0afa493
-6	default	\\x7373656e64000000000000000000	\\x00010000000000000000000000014dac7423a40000014dac7423a40000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01ef1875816aba898e
-6	default	\\x737061757365000000000000000000	\\x01040000000000000000010000014dac7423b000000000000000000000014dad4fddb0ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff010870084c8af3d6b0
-4	default	\\x736669727374000000000000000000	\\x03010000000000000000030000014dac7421c90000014dac7424c30000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d323163652d373030382d393833662d64393537336432313336383900000000000000005700000000000000010100ffffffffffffffff000000000000002530313464616337342d323163652d373030382d393833662d64393537336432313336383900ffffffffffffffffffffffffffffffff000000000000000c01351591319bfef591
-4	default	\\x7372657374000000000000000000	\\x03040000000000000000040000014dac7424dd000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d323532342d373536392d383661392d6439353763303738653236660000000000000000a600000000000000020000ffffffffffffffff000000000000002530313464616337342d323532342d373536392d383661392d64393537633037386532366600ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d323532342d373536392d383661392d62666532633037386532373000ffffffffffffffffffffffffffffffff00000000000000010104f255dcb9d5335a
-4	default	\\x6d666c6f777e30313464616337342d323532342d373536392d383661392d643935376330373865323666000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x00010000000000000000000000014dac742c300000014dac742c300000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff017a8d531ef120ac46
-23	php	\\x736d61696c000000000000000000	\\x00020000000000000000010000014dac742c330000014dac742c330000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff01bebe66f8c09fd239
-23	php	\\x737061757365000000000000000000	\\x01040000000000000000020000014dac742c3900000000000000000000014dacab1ab9ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01e0140478d2ee4604
-44	crashed	\\x73726f7773000000000000000000	\\x00000000000000000000000000014dac7432d0000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff013f080165c7e81f40
+5	default	\\x73766f7465000000000000000001	\\x02040000000000000000020000014dac741d6b00000000000000000000014db19a796bffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0151f829b02a509fa7
+6	default	\\x7373656e64000000000000000000	\\x00010000000000000000000000014dac741d7e0000014dac741d7e0000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01942e9fd6257fe6e2
+6	default	\\x737061757365000000000000000000	\\x01040000000000000000010000014dac741d7e00000000000000000000014dad4fd77effffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff017417c314ee5bcab8
+4	default	\\x736669727374000000000000000000	\\x03010000000000000000030000014dac741d440000014dac741dcd0000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316434342d373736642d613434392d64393537336431306164636500000000000000005700000000000000010100ffffffffffffffff000000000000002530313464616337342d316434342d373736642d613434392d64393537336431306164636500ffffffffffffffffffffffffffffffff000000000000000c018356804ea3c81bf9
+4	default	\\x7372657374000000000000000000	\\x03040000000000000000040000014dac741dce000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316463662d373636612d613266322d6439353762623363636266630000000000000000a600000000000000020000ffffffffffffffff000000000000002530313464616337342d316463662d373636612d613266322d64393537626233636362666300ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316463662d373636612d613266322d62666532626233636362666400ffffffffffffffffffffffffffffffff000000000000000101c26c74a5bf1ea6d2
+4	default	\\x6d666c6f777e30313464616337342d316463662d373636612d613266322d643935376262336363626663000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x00010000000000000000000000014dac741e9e0000014dac741e9e0000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0155ea446b3c5ad58e
+23	php	\\x736d61696c000000000000000000	\\x00020000000000000000010000014dac741ea00000014dac741ea00000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff0117ea434e26df4aad
+23	php	\\x737061757365000000000000000000	\\x01040000000000000000020000014dac741ea100000000000000000000014dacab0d21ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff011cbf51d59a43130b
+44	crashed	\\x73726f7773000000000000000000	\\x00000000000000000000000000014dac741f69000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff01cf992d22551600ae
 \.
 
-COPY jobqueue.blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400403	15	9	limited	\\x6170693a31
-1433117405725	41	9	limited	\\x6163636f756e743a37
-1433117405725	42	9	limited	\\x6163636f756e743a37
+COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
+1433117400239	15	19	limited	\\x6170693a31
+1433117400893	41	19	limited	\\x6163636f756e743a37
+1433117400894	42	19	limited	\\x6163636f756e743a37
 \.
 
-COPY jobqueue.blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400401	13	1433118002872	9	limited	\\x6170693a31
-1433117405719	40	1433118005871	9	limited	\\x6163636f756e743a37
+COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
+1433117400234	13	1433118000561	19	limited	\\x6170693a31
+1433117400891	40	1433118000912	19	limited	\\x6163636f756e743a37
 \.
 
-COPY jobqueue.capacity (queue, value) FROM stdin;
+COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
 paused	1
 \.
 
-COPY jobqueue.commit_barrier (xid) FROM stdin;
+COPY jobqueue.jobqueue_commit_barrier (xid) FROM stdin;
 \.
 
-COPY jobqueue.control (id, version, generation) FROM stdin;
+COPY jobqueue.jobqueue_control (id, version, generation) FROM stdin;
 t	1	0
 \.
 
-COPY jobqueue.coordinator (version, txid, claim, claimed_until, wake_at, recount_at, floor_txid, flags, queue, pending_txids, recount_groups, gap_starts, gap_ends) FROM stdin;
+COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at, recount_at, floor_txid, flags, queue, pending_txids, recount_groups, gap_starts, gap_ends) FROM stdin;
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
-12	863	0	0	1433120400000	\N	863	0	periodic	{}	\N	\N	\N
-8	876	0	0	0	\N	876	0	later	{}	\N	\N	\N
-36	886	0	0	1433117461558	\N	886	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
-20	948	0	0	1433131802942	\N	948	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+8	871	0	0	0	\N	871	0	later	{}	\N	\N	\N
+36	879	0	0	1433117460391	\N	879	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+12	883	0	0	1433120400000	\N	883	0	periodic	{}	\N	\N	\N
+18	943	0	0	1433131800588	\N	943	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
-COPY jobqueue.delayed (due, seq, size, rank, queue, has_group) FROM stdin;
-1433203801960	5	1	9	default	f
-1433131802034	6	1	9	default	f
-1748736602500	4	1	9	default	f
-1433121004220	23	1	9	php	f
-1433131804713	29	8	9	default	f
-1433131805703	39	12	9	crashed	f
-1152922937724252876	46	10	9	crashed	f
+COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
+1433203800429	5	1	19	default	f	f
+1433131800448	6	1	19	default	f	f
+1748736600542	4	1	19	default	f	f
+1433121000739	23	1	19	php	f	f
+1433131800776	29	8	19	default	f	f
+1433131800885	39	12	19	crashed	f	f
+1433117400930	46	10	19	crashed	f	t
 \.
 
-COPY jobqueue.job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions, fence, died_at, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-41	1433117405725	1433117405725	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-10	1433117400387	1433117400387	1	9	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d36-76d5-8840-bfe242605b88	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836a764656661756c74	\\xa762617463682032
-12	1433117400392	1433117400392	1	9	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d43-77fd-afaf-bfe25b768427	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400403	1433117400403	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400315	1433117400315	1	9	3	0	f	t	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	1	\N	1433121001333	\N	\N	\N	default	done	note	\N	\N	\N	\\x016d81a16bc3	\\xa7747261636b6564
-2	1433117400319	1433117400319	1	9	3	0	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	1	\N	1433203801346	\N	\N	\N	default	idempotent	note	\N	\N	\N	\\x016d81a169ce05265c00	\\x
-3	1433117400319	1433117400319	1	9	4	9	f	t	f	0	f	\N	1	1	0	0	0	0	0	0	1	1433117401353	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-42	1433117405725	1433117405725	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-40	-1124466789436751	1433117405719	1	9	0	0	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117405900	1433117405900	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xa9737563636573736f72
-23	1433121004220	1433117404133	1	9	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-24	1433117404419	1433117404419	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-5	1433203801960	1433117400320	1	9	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-25	1433117404427	1433117404427	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-26	1433117404701	1433117404701	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-6	1433131802034	1433117400320	1	9	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-18	1433117402089	1433117402089	1	9	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d14-72c9-a940-bfe2ecd77430	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266a764656661756c74	\\x9100
-9	1433117400381	1433117400381	1	9	4	9	f	t	f	0	t	\N	1	1	0	0	0	0	0	0	1	1433117402094	\N	\N	\N	\N	default	014dac74-1d36-76d5-8840-d95742605b87	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836a764656661756c74	\\xa762617463682031
-27	1433117404712	1433117404712	1	0	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117404712	1433117404712	2	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-29	1433131804713	1433117404713	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-43	1433117405733	1433117405733	1	9	0	0	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xab7072656465636573736f72
-22	1433117402497	1433117402497	1	9	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-2524-7569-86a9-bfe2c078e270	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d323532342d373536392d383661392d643935376330373865323666a764656661756c74	\\xad77616974696e67206368696c64
-4	1748736602500	1433117400319	1	9	0	0	f	f	t	0	f	\N	2	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d323532342d373536392d383661392d643935376330373865323666000000000000000000	\N	\\xc0
-30	1433117404713	1433117404713	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117404714	1433117404714	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xa6756e69717565
-32	1433117404714	1433117404714	1	9	4	11	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117404722	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117404725	1433117404725	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-2e31-75b4-a70e-0fac86d6ca41	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac742e31
-34	1433117404787	1433117404787	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117404820	1433117404820	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117404832	1433117404832	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117404848	1433117404848	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117405578	1433117405578	1	9	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
-39	1433131805703	1433117405587	1	9	0	0	f	t	f	0	f	\N	1	1	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-44	1433117405733	1433117405733	1	9	0	0	f	f	t	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
+4	1748736600542	1433117400155	1	19	0	0	f	f	t	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316463662d373636612d613266322d643935376262336363626663000000000000000000	\N	\\xc0
+10	1433117400208	1433117400208	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c80-7445-9f35-bfe2926f10ef	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564a764656661756c74	\\xa762617463682032
+12	1433117400219	1433117400219	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c92-72f9-b869-bfe2b94d2552	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400239	1433117400239	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400148	1433117400148	1	19	3	0	f	t	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	1433121000353	\N	\N	\N	default	done	note	\N	\N	\N	\\x016d81a16bc3	\\xa7747261636b6564
+2	1433117400154	1433117400154	1	19	3	0	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	1433203800366	\N	\N	\N	default	idempotent	note	\N	\N	\N	\\x016d81a169ce05265c00	\\x
+3	1433117400155	1433117400155	1	19	4	9	f	t	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400370	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+41	1433117400893	1433117400893	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117400894	1433117400894	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+40	1433117400914	1433117400891	1	18	0	0	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117400930	1433117400930	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xa9737563636573736f72
+23	1433121000739	1433117400682	1	19	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+5	1433203800429	1433117400156	1	19	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+24	1433117400759	1433117400759	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117400762	1433117400762	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+6	1433131800448	1433117400156	1	19	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+18	1433117400468	1433117400468	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c68-705b-bcdb-bfe25a6951c2	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331a764656661756c74	\\x9100
+9	1433117400196	1433117400196	1	19	4	9	f	t	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400479	\N	\N	\N	\N	default	014dac74-1c80-7445-9f35-d957926f10ee	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564a764656661756c74	\\xa762617463682031
+26	1433117400770	1433117400770	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117400775	1433117400775	1	1	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117400776	1433117400776	2	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+43	1433117400895	1433117400895	1	19	0	0	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xab7072656465636573736f72
+22	1433117400539	1433117400539	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1dcf-766a-a2f2-bfe2bb3ccbfd	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316463662d373636612d613266322d643935376262336363626663a764656661756c74	\\xad77616974696e67206368696c64
+29	1433131800776	1433117400776	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117400777	1433117400777	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117400778	1433117400778	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xa6756e69717565
+32	1433117400779	1433117400779	1	19	4	11	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400782	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117400787	1433117400787	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1ecd-7465-b381-0facfd38973e	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741ecd
+34	1433117400793	1433117400793	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117400801	1433117400801	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117400802	1433117400802	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117400803	1433117400803	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117400853	1433117400853	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+39	1433131800885	1433117400863	1	19	0	0	f	t	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+44	1433117400896	1433117400896	1	19	0	0	f	f	t	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
 \.
 
-COPY jobqueue.job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x96d30000014dac7420c1d30000014dac7420c1db0000001a6578616d706c653a31353136353a343532323939333137646238db00000004646f6e65c0c0"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x96d30000014dac742103d30000014dac742103db0000001a6578616d706c653a31353136353a343532323939333137646238db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x96d30000014dac7423edd30000014dac7423eddb0000001a6578616d706c653a31353136353a343532323939333137646238db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031"}	\N
-32	\N	{"\\\\x96d30000014dac742e31d30000014dac742e31c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x97d30000014dac7431e0d30000014dac7431e0db0000001a6578616d706c653a31353136353a323464316532643466333064db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a"}	\N
+COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
+1	\N	{"\\\\x96d30000014dac741d14d30000014dac741d14db0000001a6578616d706c653a31333337313a316438363338643165383739db00000004646f6e65c0c0"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x96d30000014dac741d2fd30000014dac741d2fdb0000001a6578616d706c653a31333337313a316438363338643165383739db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x96d30000014dac741d9cd30000014dac741d9cdb0000001a6578616d706c653a31333337313a316438363338643165383739db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031"}	\N
+32	\N	{"\\\\x96d30000014dac741ecdd30000014dac741ecdc0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x97d30000014dac741f29d30000014dac741f2adb0000001a6578616d706c653a31333337313a643561323533363536633764db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
-COPY jobqueue.journal (txid, seq, job_count, mark, first_available_at, kind, old_admission, new_admission, event, reason, is_arrival, queue, group_name, id, header, data) FROM stdin;
+COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, kind, old_admission, new_admission, event, reason, is_arrival, queue, group_name, id, header, data) FROM stdin;
 \.
 
-COPY jobqueue.kv (queue, key, value) FROM stdin;
+COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432666f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432666e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316431342d373263392d613934302d643935376563643737343331000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000001000172ba48f49032cf72
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432666e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316431342d373263392d613934302d643935376563643737343166000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001e50032b0b4cda84b
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432666e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316431342d373263392d613934302d643935376563643737343230000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001b2d4e95954a63732
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432666e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316431342d373263392d613934302d643935376563643737343231000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001df118cb96987e85f
-default	\\x55666c6f777e30313464616337342d316431342d373263392d613934302d643935376563643737343266	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316431342d373263392d613934302d6439353765636437373432660160244fa60af1e43d
-default	\\x4630313464616337342d316433362d373664352d383834302d6439353734323630356238366e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316433362d373664352d383834302d643935373432363035623736000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000001000105a9eaeefd055bda
-default	\\x4630313464616337342d316433362d373664352d383834302d6439353734323630356238366e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316433362d373664352d383834302d643935373432363035623738000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001be1a16b36920575e
-default	\\x55666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316433362d373664352d383834302d643935373432363035623836012fc5e5d2ade1a03b
-default	\\x4630313464616337342d316434332d373766642d616661662d6439353735623736383432366f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236016ee59573095f3408
-default	\\x66cfcecb9b9e9cc8cbd2ce9bccc9d2c8c99bcad2c7c7cbcfd29bc6cac8cbcdc9cfca9dc7c9	\\x0000000000000029666c6f777e30313464616337342d316433362d373664352d383834302d64393537343236303562383600000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316433362d373664352d383834302d643935373432363035623837000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000020000014dac741d3c0000014dac741d3f000000000000000000000000000000000000014dac74249e00000000000000000000000000000000000000000000000001f2cb77e0107f4018
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163316f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163316e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316336382d373035622d626364622d643935373561363935316333000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001cfcced410e576a82
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163316e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316336382d373035622d626364622d643935373561363935316231000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100012ad9bbc7d63a499d
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163316e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316336382d373035622d626364622d643935373561363935316232000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100011530b085b6399eec
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163316e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316336382d373035622d626364622d643935373561363935316233000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000001000172d5626ded849dc1
+default	\\x55666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316336382d373035622d626364622d643935373561363935316331019b7ad1c5e848d9aa
+default	\\x4630313464616337342d316338302d373434352d396633352d6439353739323666313065646e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316338302d373434352d396633352d643935373932366631306464000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001cea9720b70de2c64
+default	\\x4630313464616337342d316338302d373434352d396633352d6439353739323666313065646e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316338302d373434352d396633352d643935373932366631306466000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000001000133759568193c836c
+default	\\x55666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316338302d373434352d396633352d643935373932366631306564017084fa7cb88ac31c
+default	\\x4630313464616337342d316339322d373266392d623836392d6439353762393464323535316f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316339322d373266392d623836392d6439353762393464323535310165e688085c74847c
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc7cfd2c8cbcbcad2c699cccad29bc6cac8c6cdc999cecf9a9b	\\x0000000000000029666c6f777e30313464616337342d316338302d373434352d396633352d64393537393236663130656400000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316338302d373434352d396633352d643935373932366631306565000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000020000014dac741c810000014dac741c87000000000000000000000000000000000000014dac741dc900000000000000000000000000000000000000000000000001e756e0d5071db1f7
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcecbd2c8cd9cc6d29ec6cbcfd29bc6cac89a9c9bc8c8cbcd99	\\x0000000000000029666c6f777e30313464616337342d316431342d373263392d613934302d64393537656364373734326600000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000000000014dac741d1b0000000000000000000000000000000000000000000000000000014dac7423e0000000000000000000000000000000000000000000000000010791d4516cc41682
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432666e0000000000000001	\\x0000000000000010000000000000000200000000000000c001a596de5d9801f08a
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc9c7d2c8cfca9dd29d9c9b9dd29bc6cac8ca9ec9c6cace9cce	\\x0000000000000029666c6f777e30313464616337342d316336382d373035622d626364622d64393537356136393531633100000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000000000014dac741c6b0000000000000000000000000000000000000000000000000000014dac741d8b0000000000000000000000000000000000000000000000000129e2eef19f547d01
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163316e0000000000000001	\\x0000000000000010000000000000000200000000000000c001a596de5d9801f08a
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316434332d373766642d616661662d6439353735623736383432366e0000000000000001	\\x0000000000000010000000000000000200000000000000cf01a5a7de5d981063bd
-default	\\x4630313464616337342d316434332d373766642d616661662d6439353735623736383432366e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316434332d373766642d616661662d643935373562373638343238000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000001000141a5109e718a953e
-default	\\x4630313464616337342d316434332d373766642d616661662d6439353735623736383432366e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316434332d373766642d616661662d643935373562373638343136000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001391a45974579fa26
-default	\\x4630313464616337342d316434332d373766642d616661662d6439353735623736383432366e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316434332d373766642d616661662d643935373562373638343137000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001fc476098958458ed
-default	\\x4630313464616337342d316434332d373766642d616661662d6439353735623736383432366e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316434332d373766642d616661662d643935373562373638343138000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001b4fe972561bce202
-default	\\x55666c6f777e30313464616337342d316434332d373766642d616661662d643935373562373638343236	\\x
+default	\\x4630313464616337342d316339322d373266392d623836392d6439353762393464323535316e0000000000000001	\\x0000000000000010000000000000000200000000000000cf01a5a7de5d981063bd
+default	\\x4630313464616337342d316339322d373266392d623836392d6439353762393464323535316e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316339322d373266392d623836392d643935376239346432353533000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001370d3a12ff944916
+default	\\x4630313464616337342d316339322d373266392d623836392d6439353762393464323535316e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316339322d373266392d623836392d643935376239346432353431000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001f812c44372508694
+default	\\x4630313464616337342d316339322d373266392d623836392d6439353762393464323535316e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316339322d373266392d623836392d643935376239346432353432000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100010acf7de7543f5e99
+default	\\x4630313464616337342d316339322d373266392d623836392d6439353762393464323535316e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316339322d373266392d623836392d643935376239346432353433000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100018cf6187344777c6c
+default	\\x55666c6f777e30313464616337342d316339322d373266392d623836392d643935376239346432353531	\\x
 limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030001ee4df26b28757c4b
 limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000201b535741c8e626b0c
 ,index	\\x73706572696f646963	\\x
@@ -4192,464 +3674,409 @@ limited	\\x6c6163636f756e743a37	\\x000000000000000000000000000000000000000000000
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
 periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001aded4624c6b6ee2a
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1fa5973696e74657276616c	\\x01e6716213760caaf0
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000030000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1fa59000000000000000000000000000000000127e2613e1a61ff6c
-default	\\x4630313464616337342d316434332d373766642d616661662d643935373562373638343236750000000000000002	\\x000000000000000101e6011d3a248d4849
+periodic	\\x740000014dace1f9bf73696e74657276616c	\\x01baa271cde8381891
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000030000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9bf000000000000000000000000000000000154e4147d5fb4aba7
+default	\\x4630313464616337342d316339322d373266392d623836392d643935376239346432353531750000000000000002	\\x000000000000000101e6011d3a248d4849
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
 periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c00000000000000000000000000000000001fd91c2d86600b371
-limited	\\x740000014dad4fe13e6c6170693a31	\\x011cc5d5a073ac97b2
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7507c00000000000000000000000000000000001a84c17290f4ecf11
-periodic	\\x53	\\x0000014dac741d62ffffffffffffffff0183fb4f69b7dd98b3
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcbccd2c8c8999bd29e999e99d29bc6cac8ca9dc8c9c7cbcdc9	\\x0000000000000029666c6f777e30313464616337342d316434332d373766642d616661662d64393537356237363834323600000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000000000014dac741d440000014dac741d46000000000000000000000000000000000000014dac7423f600000000000000000000000000000000000000000000000001a058911215527ed6
-default	\\x740000014dac750c3666500000000000000029666c6f777e30313464616337342d323163652d373030382d393833662d64393537336432313336383900000000000000000000000000000000	\\x014ef202c5da9191d9
-default	\\x4630313464616337342d316431342d373263392d613934302d6439353765636437373432667230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000017004cb8c2cebde33
-default	\\x4630313464616337342d316433362d373664352d383834302d6439353734323630356238367230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
-default	\\x4630313464616337342d316433362d373664352d383834302d6439353734323630356238367231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316433362d373664352d383834302d6439353734323630356238366430313464616337342d316433362d373664352d383834302d643935373432363035623837	\\x
-default	\\x4630313464616337342d316434332d373766642d616661662d643935373562373638343236726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
-default	\\x4630313464616337342d323163652d373030382d393833662d6439353733643231333638397230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
-default	\\x66cfcecb9b9e9cc8cbd2cdce9c9ad2c8cfcfc7d2c6c7cc99d29bc6cac8cc9bcdceccc9c7c6	\\x0000000000000029666c6f777e30313464616337342d323163652d373030382d393833662d64393537336432313336383900000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac7421d600000000000000000000014dac7424050000014db19a80060000014dac74240600000000000000000000000000000001000000000000000c015fe179a5044b1ee7
-default	\\x740000014db19a800666650000000000000029666c6f777e30313464616337342d323163652d373030382d393833662d64393537336432313336383900000000000000000000000000000000	\\x01c1895e9299df8f82
-default	\\x740000014dac750fad66500000000000000029666c6f777e30313464616337342d323532342d373536392d383661392d64393537633037386532366600000000000000000000000000000000	\\x010003d0ae3df62152
-default	\\x55666c6f777e30313464616337342d323532342d373536392d383661392d643935376330373865323666	\\x
-default	\\x66cfcecb9b9e9cc8cbd2cdcacdcbd2c8cac9c6d2c7c99ec6d29bc6cac89ccfc8c79acdc999	\\x0000000000000029666c6f777e30313464616337342d323532342d373536392d383661392d64393537633037386532366600000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac74254d0000000000000000000000000000000000000000000000000000014dac7426f100000000000000000000000000000000000000000000000f01a4be981ee903b191
-default	\\x4630313464616337342d323532342d373536392d383661392d6439353763303738653236667230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fe13e000000014dac742781000000000000000201c512949bc62ed8e1
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7507310000000000000000000000000000000001789f5cfdf349a044
+periodic	\\x53	\\x0000014dac741cd3ffffffffffffffff01c5a259328aa33049
+default	\\x66cfcecb9b9e9cc8cbd2ce9cc6cdd2c8cd99c6d29dc7c9c6d29bc6cac89dc6cb9bcdcacace	\\x0000000000000029666c6f777e30313464616337342d316339322d373266392d623836392d64393537623934643235353100000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000000000014dac741c930000014dac741c97000000000000000000000000000000000000014dac741dad00000000000000000000000000000000000000000000000001038c13e78a355925
+default	\\x740000014dac7507a766500000000000000029666c6f777e30313464616337342d316434342d373736642d613434392d64393537336431306164636500000000000000000000000000000000	\\x01f8139cb24a3e9803
+default	\\x4630313464616337342d316336382d373035622d626364622d6439353735613639353163317230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d300000000000000010170082f8c2ceebdf6
+default	\\x4630313464616337342d316338302d373434352d396633352d6439353739323666313065647230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000001013536fbeacb7ff0db
+default	\\x4630313464616337342d316338302d373434352d396633352d6439353739323666313065647231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316338302d373434352d396633352d6439353739323666313065646430313464616337342d316338302d373434352d396633352d643935373932366631306565	\\x
+default	\\x4630313464616337342d316339322d373266392d623836392d643935376239346432353531726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000010129b9ad7c04b3de9c
+default	\\x4630313464616337342d316434342d373736642d613434392d6439353733643130616463657230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
+default	\\x66cfcecb9b9e9cc8cbd2ce9bcbcbd2c8c8c99bd29ecbcbc6d29bc6cac8cc9bcecf9e9b9c9a	\\x0000000000000029666c6f777e30313464616337342d316434342d373736642d613434392d64393537336431306164636500000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d4700000000000000000000014dac741dbc0000014db19a79bf0000014dac741dbf00000000000000000000000000000001000000000000000c0196df32668587ce3e
+default	\\x740000014db19a79bf66650000000000000029666c6f777e30313464616337342d316434342d373736642d613434392d64393537336431306164636500000000000000000000000000000000	\\x01c953a7dbb31a047e
+default	\\x740000014dac75083066500000000000000029666c6f777e30313464616337342d316463662d373636612d613266322d64393537626233636362666300000000000000000000000000000000	\\x01697a4b82b435af00
+default	\\x55666c6f777e30313464616337342d316463662d373636612d613266322d643935376262336363626663	\\x
+default	\\x66cfcecb9b9e9cc8cbd2ce9b9c99d2c8c9c99ed29ecd99cdd29bc6cac89d9dcc9c9c9d999c	\\x0000000000000029666c6f777e30313464616337342d316463662d373636612d613266322d64393537626233636362666300000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741dd00000000000000000000000000000000000000000000000000000014dac741de900000000000000000000000000000000000000000000000f014fa6f66539658dcb
+default	\\x4630313464616337342d316463662d373636612d613266322d6439353762623363636266637230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fd80c000000014dac741e170000000000000002011a0a306c46ab3a8f
 limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff0000000000000000010000000000000000000000000000000000000000000000000001a9245aa5305d9ddb
 limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d5380000000000000000000000000000000010000000000000000000000000000000000000000000000000001fefc6acd4eb3b12b
+limited	\\x740000014dad4fd80c6c6170693a31	\\x015fb48438a459a533
 \.
 
-COPY jobqueue.listener (key, expires_at, busy, queue) FROM stdin;
+COPY jobqueue.jobqueue_listener (key, expires_at, busy, queue) FROM stdin;
 \.
 
-COPY jobqueue.metric (minute, queue, counters) FROM stdin;
-23885290	default	{13,8,2,0,0,0,0,621622,14805000,10,0,0,0,1,0,0,0,3,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1,0,1,1,0,3,8,0,0,0,0,0,0,0,0,0,0,0,0}
-23885290	limited	{2,2,0,0,0,0,0,367,181000,2,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1,1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0}
-23885290	php	{1,0,0,0,0,0,0,7885,62000,0,0,0,1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0}
-\.
-
-COPY jobqueue.pause (queue, until) FROM stdin;
+COPY jobqueue.jobqueue_pause (queue, until) FROM stdin;
 paused	0
 \.
 
-COPY jobqueue.ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400387	10	8	9	later
-1433117400392	12	12	9	later
-1433117402089	18	2	9	later
-1433117402497	22	14	9	later
-1433117404419	24	225	9	php
-1433117404427	25	225	9	python
-1433117404701	26	6	9	default
-1433117404712	27	7	0	default
-1433117404712	28	10	9	default
-1433117404713	30	8	9	default
-1433117404714	31	7	9	default
-1433117404725	33	45	9	default
-1433117404787	34	7	9	paused
-1433117404820	35	218	9	python
-1433117404832	36	218	9	php
-1433117404848	37	64	9	python
-1433117405578	38	33	9	python
+COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
+1433117400208	10	8	19	later
+1433117400219	12	12	19	later
+1433117400468	18	2	19	later
+1433117400539	22	14	19	later
+1433117400759	24	225	19	php
+1433117400762	25	225	19	python
+1433117400770	26	6	19	default
+1433117400775	27	7	1	default
+1433117400776	28	10	19	default
+1433117400777	30	8	19	default
+1433117400778	31	7	19	default
+1433117400787	33	45	19	default
+1433117400793	34	7	19	paused
+1433117400801	35	218	19	python
+1433117400802	36	218	19	php
+1433117400803	37	64	19	python
+1433117400853	38	33	19	python
 \.
 
-COPY jobqueue.rescued (available_at, seq, size, rank, queue) FROM stdin;
+COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
-COPY jobqueue.reserved (seq, nonce, worker, queue) FROM stdin;
-40	1545634218285302822	3	limited
-43	2538010437556620435	4	crashed
-44	2945576170108171828	5	crashed
+COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
+40	2210277864045678939	3	limited
+43	2863718081977705338	4	crashed
+44	2293587428066960708	5	crashed
 \.
 
-COPY jobqueue.scan_epoch (queue, epoch) FROM stdin;
+COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
 \.
 
-COPY jobqueue.schema_version (version, compatible_version) FROM stdin;
+COPY jobqueue.jobqueue_schema_version (version, compatible_version) FROM stdin;
 \.
 
-COPY jobqueue.size_delta (queue, delta, counted, valid_until) FROM stdin;
+COPY jobqueue.jobqueue_size_delta (queue, delta, counted, valid_until) FROM stdin;
 paused	0	t	\N
 paused	1	f	\N
 \.
 
-COPY jobqueue.worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, processes) FROM stdin;
-3	example:15165:24d1e2d4f30d	1433117408887	3000	1433117405659	f	{40}	{1545634218285302822}	\N	\N	\N	\N	\N
-4	example:15165:f36db8ccbaf3	1433117408898	3000	1433117405889	f	{43}	{2538010437556620435}	\N	\N	\N	\N	\N
-5	example:15165:9c62c0e031f1	1433117408899	3000	1433117405898	f	{44}	{2945576170108171828}	\N	\N	\N	\N	\N
+COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
+3	example:13371:d5a253656c7d	1433117403925	3000	1433117400870	f	{40}	{2210277864045678939}	\N	\N	\N	\N	\N	\N	\N	\N
+4	example:13371:b447aa0f9060	1433117403928	3000	1433117400926	f	{43}	{2863718081977705338}	\N	\N	\N	\N	\N	\N	\N	\N
+5	example:13371:b17204cf774d	1433117403930	3000	1433117400928	f	{44}	{2293587428066960708}	\N	\N	\N	\N	\N	\N	\N	\N
 \.
 
-SELECT pg_catalog.setval('jobqueue.job_seq_seq', 46, true);
+SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
 
-SELECT pg_catalog.setval('jobqueue.journal_seq_seq', 27, true);
+SELECT pg_catalog.setval('jobqueue.jobqueue_journal_seq_seq', 27, true);
 
-SELECT pg_catalog.setval('jobqueue.worker_key', 5, true);
+SELECT pg_catalog.setval('jobqueue.jobqueue_worker_key', 5, true);
 
-ALTER TABLE ONLY jobqueue.activity
-    ADD CONSTRAINT activity_pkey PRIMARY KEY (kind, queue, at, label);
+ALTER TABLE ONLY jobqueue.jobqueue_activity
+    ADD CONSTRAINT jobqueue_activity_pkey PRIMARY KEY (kind, queue, at, label);
 
-ALTER TABLE ONLY jobqueue.attachment
-    ADD CONSTRAINT attachment_pkey PRIMARY KEY (queue, seq, key);
+ALTER TABLE ONLY jobqueue.jobqueue_attachment
+    ADD CONSTRAINT jobqueue_attachment_pkey PRIMARY KEY (queue, seq, key);
 
-ALTER TABLE ONLY jobqueue.blocked_gap
-    ADD CONSTRAINT blocked_gap_pkey PRIMARY KEY (queue, group_name);
+ALTER TABLE ONLY jobqueue.jobqueue_blocked_gap
+    ADD CONSTRAINT jobqueue_blocked_gap_pkey PRIMARY KEY (queue, group_name);
 
-ALTER TABLE ONLY jobqueue.blocked
-    ADD CONSTRAINT blocked_pkey PRIMARY KEY (queue, group_name, place, available_at, seq);
+ALTER TABLE ONLY jobqueue.jobqueue_blocked
+    ADD CONSTRAINT jobqueue_blocked_pkey PRIMARY KEY (queue, group_name, place, available_at, seq);
 
-ALTER TABLE ONLY jobqueue.capacity
-    ADD CONSTRAINT capacity_pkey PRIMARY KEY (queue);
+ALTER TABLE ONLY jobqueue.jobqueue_capacity
+    ADD CONSTRAINT jobqueue_capacity_pkey PRIMARY KEY (queue);
 
-ALTER TABLE ONLY jobqueue.commit_barrier
-    ADD CONSTRAINT commit_barrier_pkey PRIMARY KEY (xid);
+ALTER TABLE ONLY jobqueue.jobqueue_commit_barrier
+    ADD CONSTRAINT jobqueue_commit_barrier_pkey PRIMARY KEY (xid);
 
-ALTER TABLE ONLY jobqueue.control
-    ADD CONSTRAINT control_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY jobqueue.jobqueue_control
+    ADD CONSTRAINT jobqueue_control_pkey PRIMARY KEY (id);
 
-ALTER TABLE ONLY jobqueue.coordinator
-    ADD CONSTRAINT coordinator_pkey PRIMARY KEY (queue, version);
+ALTER TABLE ONLY jobqueue.jobqueue_coordinator
+    ADD CONSTRAINT jobqueue_coordinator_pkey PRIMARY KEY (queue, version);
 
-ALTER TABLE ONLY jobqueue.delayed
-    ADD CONSTRAINT delayed_pkey PRIMARY KEY (due, seq);
+ALTER TABLE ONLY jobqueue.jobqueue_delayed
+    ADD CONSTRAINT jobqueue_delayed_pkey PRIMARY KEY (is_successor, due, seq);
 
-ALTER TABLE ONLY jobqueue.job_detail
-    ADD CONSTRAINT job_detail_pkey PRIMARY KEY (seq);
+ALTER TABLE ONLY jobqueue.jobqueue_job_detail
+    ADD CONSTRAINT jobqueue_job_detail_pkey PRIMARY KEY (seq);
 
-ALTER TABLE ONLY jobqueue.job
-    ADD CONSTRAINT job_pkey PRIMARY KEY (seq);
+ALTER TABLE ONLY jobqueue.jobqueue_job
+    ADD CONSTRAINT jobqueue_job_pkey PRIMARY KEY (seq);
 
-ALTER TABLE ONLY jobqueue.journal
-    ADD CONSTRAINT journal_pkey PRIMARY KEY (queue, is_arrival, txid, seq);
+ALTER TABLE ONLY jobqueue.jobqueue_journal
+    ADD CONSTRAINT jobqueue_journal_pkey PRIMARY KEY (queue, is_arrival, txid, seq);
 
-ALTER TABLE ONLY jobqueue.kv
-    ADD CONSTRAINT kv_pkey PRIMARY KEY (queue, key);
+ALTER TABLE ONLY jobqueue.jobqueue_kv
+    ADD CONSTRAINT jobqueue_kv_pkey PRIMARY KEY (queue, key);
 
-ALTER TABLE ONLY jobqueue.listener
-    ADD CONSTRAINT listener_pkey PRIMARY KEY (queue, key);
+ALTER TABLE ONLY jobqueue.jobqueue_listener
+    ADD CONSTRAINT jobqueue_listener_pkey PRIMARY KEY (queue, key);
 
-ALTER TABLE ONLY jobqueue.metric
-    ADD CONSTRAINT metric_pkey PRIMARY KEY (queue, minute);
+ALTER TABLE ONLY jobqueue.jobqueue_pause
+    ADD CONSTRAINT jobqueue_pause_pkey PRIMARY KEY (queue);
 
-ALTER TABLE ONLY jobqueue.pause
-    ADD CONSTRAINT pause_pkey PRIMARY KEY (queue);
+ALTER TABLE ONLY jobqueue.jobqueue_ready
+    ADD CONSTRAINT jobqueue_ready_pkey PRIMARY KEY (queue, rank, available_at, seq);
 
-ALTER TABLE ONLY jobqueue.ready
-    ADD CONSTRAINT ready_pkey PRIMARY KEY (queue, rank, available_at, seq);
+ALTER TABLE ONLY jobqueue.jobqueue_rescued
+    ADD CONSTRAINT jobqueue_rescued_pkey PRIMARY KEY (queue, rank, available_at, seq);
 
-ALTER TABLE ONLY jobqueue.rescued
-    ADD CONSTRAINT rescued_pkey PRIMARY KEY (queue, rank, available_at, seq);
+ALTER TABLE ONLY jobqueue.jobqueue_reserved
+    ADD CONSTRAINT jobqueue_reserved_pkey PRIMARY KEY (seq);
 
-ALTER TABLE ONLY jobqueue.reserved
-    ADD CONSTRAINT reserved_pkey PRIMARY KEY (seq);
+ALTER TABLE ONLY jobqueue.jobqueue_scan_epoch
+    ADD CONSTRAINT jobqueue_scan_epoch_pkey PRIMARY KEY (queue, txid);
 
-ALTER TABLE ONLY jobqueue.scan_epoch
-    ADD CONSTRAINT scan_epoch_pkey PRIMARY KEY (queue);
+ALTER TABLE ONLY jobqueue.jobqueue_schema_version
+    ADD CONSTRAINT jobqueue_schema_version_pkey PRIMARY KEY (version);
 
-ALTER TABLE ONLY jobqueue.schema_version
-    ADD CONSTRAINT schema_version_pkey PRIMARY KEY (version);
+ALTER TABLE ONLY jobqueue.jobqueue_worker
+    ADD CONSTRAINT jobqueue_worker_id_key UNIQUE (id);
 
-ALTER TABLE ONLY jobqueue.worker
-    ADD CONSTRAINT worker_id_key UNIQUE (id);
+ALTER TABLE ONLY jobqueue.jobqueue_worker
+    ADD CONSTRAINT jobqueue_worker_pkey PRIMARY KEY (key);
 
-ALTER TABLE ONLY jobqueue.worker
-    ADD CONSTRAINT worker_pkey PRIMARY KEY (key);
+CREATE INDEX jobqueue_activity_at ON jobqueue.jobqueue_activity USING btree (kind, at);
 
-CREATE INDEX activity_at ON jobqueue.activity USING btree (kind, at);
+CREATE INDEX jobqueue_delayed_queue ON jobqueue.jobqueue_delayed USING btree (queue, due, seq) INCLUDE (is_successor) WHERE (queue IS NOT NULL);
 
-CREATE INDEX delayed_queue ON jobqueue.delayed USING btree (queue, due, seq) WHERE (queue IS NOT NULL);
+CREATE INDEX jobqueue_job_dead ON jobqueue.jobqueue_job USING btree (died_at, seq) WHERE ((died_at IS NOT NULL) AND (state = 4));
 
-CREATE INDEX job_dead ON jobqueue.job USING btree (died_at, seq) WHERE ((died_at IS NOT NULL) AND (state = 4));
+CREATE INDEX jobqueue_job_done_by_queue ON jobqueue.jobqueue_job USING btree (queue, seq) WHERE (state = 3);
 
-CREATE INDEX job_done_by_queue ON jobqueue.job USING btree (queue, seq) WHERE (state = 3);
+CREATE INDEX jobqueue_job_expiry ON jobqueue.jobqueue_job USING btree (keep_until) WHERE (keep_until IS NOT NULL);
 
-CREATE INDEX job_expiry ON jobqueue.job USING btree (keep_until) WHERE (keep_until IS NOT NULL);
+CREATE UNIQUE INDEX jobqueue_job_id ON jobqueue.jobqueue_job USING btree (id);
 
-CREATE UNIQUE INDEX job_id ON jobqueue.job USING btree (id);
+CREATE INDEX jobqueue_job_queue ON jobqueue.jobqueue_job USING btree (queue, seq) WHERE (enqueued_at >= 0);
 
-CREATE INDEX job_queue ON jobqueue.job USING btree (queue, seq) WHERE (rank >= 0);
+CREATE INDEX jobqueue_job_queue_dead ON jobqueue.jobqueue_job USING btree (queue, died_at, seq) WHERE (died_at IS NOT NULL);
 
-CREATE INDEX job_queue_dead ON jobqueue.job USING btree (queue, died_at, seq) WHERE (died_at IS NOT NULL);
+CREATE UNIQUE INDEX jobqueue_job_unique ON jobqueue.jobqueue_job USING btree (queue, unique_key) WHERE ((unique_key IS NOT NULL) AND (state = 0) AND (predecessor IS NULL));
 
-CREATE UNIQUE INDEX job_unique ON jobqueue.job USING btree (queue, unique_key) WHERE ((unique_key IS NOT NULL) AND (state = 0) AND (predecessor IS NULL));
+CREATE INDEX jobqueue_journal_arrival ON jobqueue.jobqueue_journal USING btree (queue, group_name, seq, txid) WHERE (kind = 0);
 
-CREATE INDEX journal_arrival ON jobqueue.journal USING btree (queue, group_name, seq, txid) WHERE (kind = 0);
+CREATE INDEX jobqueue_journal_job ON jobqueue.jobqueue_journal USING btree (id) WHERE (kind = 3);
 
-CREATE INDEX journal_order ON jobqueue.journal USING btree (queue, seq, txid) WHERE (kind <> 0);
+CREATE INDEX jobqueue_journal_order ON jobqueue.jobqueue_journal USING btree (queue, seq, txid) WHERE (kind <> 0);
 
-CREATE INDEX listener_key ON jobqueue.listener USING btree (key);
+CREATE INDEX jobqueue_listener_key ON jobqueue.jobqueue_listener USING btree (key);
 
-CREATE INDEX metric_minute ON jobqueue.metric USING btree (minute);
+CREATE INDEX jobqueue_reserved_worker ON jobqueue.jobqueue_reserved USING btree (worker, queue);
 
-CREATE INDEX reserved_worker ON jobqueue.reserved USING btree (worker, queue);
+CREATE INDEX jobqueue_size_delta_queue ON jobqueue.jobqueue_size_delta USING btree (queue);
 
-CREATE INDEX size_delta_queue ON jobqueue.size_delta USING btree (queue);
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_acknowledge_wakeups(wakeups text[], listener_key bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.acknowledge_wakeups(wakeups text[], listener_key bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_add_activity(queues text[], labels bytea[], all_data bytea[], numbers bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.add_activity(queues text[], labels bytea[], all_data bytea[], numbers bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_add_entry(job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size integer, now_ms bigint, needs_admission boolean, successor boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.add_entry(job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size integer, now_ms bigint, needs_admission boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_add_message(queue_name text, job_id text, message bytea, OUT id text, OUT result text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.add_metrics(minutes bigint[], queues text[], all_counters bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_admit(queue_name text, group_names bytea[], counts bigint[], marks bigint[], admissions bigint[], OUT admitted_count bigint, OUT recount_groups bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.admit(queue_name text, group_names bytea[], counts bigint[], marks bigint[], admissions bigint[], OUT admitted_count bigint, OUT recount_groups bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_advance_scan_epoch(queues text[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.advance_scan_epoch(queues text[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_append_history(seqs bigint[], entries bytea[], errors bytea[], results bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.append_history(seqs bigint[], entries bytea[], errors bytea[], results bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_attachments(queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint, keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean, no_wait boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.attachments(queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint, keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_await_standbys() FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.audit(phase bigint, queue_name text, max_rows bigint, after_rank bigint, after_time bigint, after_seq bigint, after_group bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_block_jobs(seqs bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.audit_page(phase bigint, queue_name text, max_rows bigint, after_rank bigint, after_time bigint, after_seq bigint, after_group bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_blocked_entry(job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.available_time(stored bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_cancel(job_id text, request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.await_standbys() FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_check_json(value jsonb) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.block_jobs(seqs bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_check_label(name text, value text, max_bytes integer) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.blocked_entry(job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_clear(queue_name text, max_jobs bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.cancel(job_id text, request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_compact_size_deltas(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.check_json(value jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_complete_many(worker_key integer, now_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], OUT seqs bigint[], OUT nonces bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.check_label(name text, value text, max_bytes integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_count_jobs(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.check_list_item(name text, value text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_deferred_queues() FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.check_unique(options jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_delete_attachments(queue_name text, job_seq bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.clear(queue_name text, max_jobs bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_delete_jobs(seqs bigint[], now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.compact_size_deltas(queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_delete_stale_entries(queues text[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.complete_many(worker_key integer, now_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], OUT seqs bigint[], OUT nonces bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_deregister(worker_id text, listener_key bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.count_jobs(queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.delete_attachments(queue_name text, job_seq bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_end_delay(job_seq bigint, due_at bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.delete_jobs(seqs bigint[], now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[], skip_locked boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.deregister(worker_id text, listener_key bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_find_blocked_gaps(queue_name text, group_names bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_find_key_gaps(INOUT state jobqueue.jobqueue_coordinator, range_starts bytea[], range_ends bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.end_delay(job_seq bigint, due_at bigint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_find_seq(job_id text, queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_find_worker(worker_id text, now_ms bigint, OUT key integer, OUT expired boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.find_blocked_gaps(queue_name text, group_names bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_first_key(state jobqueue.jobqueue_coordinator, range_start bytea, range_end bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.find_key_gaps(INOUT state jobqueue.coordinator, range_starts bytea[], range_ends bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_free_capacity(queue_name text, job_count bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.find_seq(job_id text, queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_future_of_group(queue_name text, job_group bytea, job_rank smallint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.find_worker(worker_id text, now_ms bigint, OUT key integer, OUT expired boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_get_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.first_key(state jobqueue.coordinator, range_start bytea, range_end bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_get_capacity(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.free_capacity(queue_name text, job_count bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_get_coordinator(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.future_of_group(queue_name text, job_group bytea, job_rank smallint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_ended(job_id text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.get_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_key_in_gap(queue_name text, keys bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.get_capacity(queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_ready(queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.get_coordinator(queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_retention_flags(header bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.get_metrics(queue_name text, from_minute bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_is_time(string text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.has_ended(job_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_is_valid_entry(queue_name text, job_rank smallint, due_at bigint, job_seq bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.has_key_in_gap(queue_name text, keys bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], wanted bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.has_ready(queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.has_retention_flags(header bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint, results bytea[], kept_flags integer, added_flags integer) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.id_exists(job_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], expected_key bytea, expected_value bytea, no_wait boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.is_key_locked(queue_name text, key bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.is_valid_entry(queue_name text, job_rank smallint, due_at bigint, job_seq bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_list_blocked(queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint, after_group bytea, only_group bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.items_of_jobs(items anyarray, seqs bigint[], wanted bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_list_jobs(wanted_state bigint, queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint, name_filter text, reason_filter bigint, min_age bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.job_info(job_seq bigint, keys_only boolean, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_list_queues() FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.journal_changes(seqs bigint[], job_event integer, dead_reason bigint, results bytea[], kept_flags integer, added_flags integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_list_workers() FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], expected_key bytea, expected_value bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_lock_coordinator(queue_name text, OUT state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_lock_reservation(worker_id text, job_seq bigint, job_nonce bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.list_blocked(queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint, after_group bytea, only_group bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.list_jobs(wanted_state bigint, queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint, name_filter text, reason_filter bigint, min_age bigint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_merge_arrivals(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.list_queues() FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_microseconds_since(started timestamp with time zone) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.list_workers() FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_new_id() FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.lock_coordinator(queue_name text, OUT state jobqueue.coordinator) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_next_due(include_leases boolean, except_worker text, due_mark bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify(payload text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_control(is_restart boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.merge_arrivals(queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_jobs_ended(ids text[], now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.microseconds_since(started timestamp with time zone) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_queue(queue_name text, due_at bigint, now_ms bigint, job_count bigint, always boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.new_id() FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.next_due(include_leases boolean, except_worker text, due_mark bigint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.notify(payload text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.notify_control(is_restart boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_promote_successors(owners bigint[], successors bigint[], now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.notify_jobs_ended(ids text[], now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_purge_expired(seqs bigint[], now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.notify_queue(queue_name text, due_at bigint, now_ms bigint, job_count bigint, always boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push(queue text, name text, payload jsonb, delay interval, at timestamp with time zone, priority integer, version integer, group_name text, INOUT id text, OUT result text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_failure_hook(settlement_index integer, numbers bigint[], strings bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_array_start(size integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], check_keys_first boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_backoff(value jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, header bytea, body bytea, job_group bytea, is_journaled bigint, OUT id text, OUT result text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_context(value jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_deadline(name text, value jsonb, time_key text, duration_key text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_plain(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, job_header bytea, job_body bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_header(is_json boolean, options jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea, is_journaled boolean, from_application boolean, OUT result integer, OUT owner_id text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_int(n bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_queue_counts(queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint, OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_map_start(size integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_queue_marks(marks bigint[], queue_index integer) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_tags(value jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_queue_reservations(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.pack_text(string text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_queue_status(queue_name text, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.parse_boolean(name text, options jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_raise_floor(INOUT state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.parse_duration(name text, value jsonb, max_value numeric) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_read_journal(state jobqueue.jobqueue_coordinator, arrivals boolean, after_group bytea, max_rows bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.parse_integer(name text, value jsonb, min_value bigint, max_value bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_ready_ranges(mark_at bigint[], mark_seq bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.parse_time(value jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_recount_blocked(queue_name text, job_group bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_reject(name text, allowed text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_remaining_capacity(queue_name text, wanted bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.promote_successors(owners bigint[], successors bigint[], now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_remove_entry(job_seq bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.purge_expired(seqs bigint[], now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push(queue text, name text, payload bytea, options jsonb, OUT id text, OUT result text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push(queue text, name text, payload jsonb, options jsonb, OUT id text, OUT result text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_rescue(worker_key integer, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push(queue text, name text, payload text, options jsonb, OUT id text, OUT result text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_rescue_orphans(max_jobs bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_body(queue text, name text, is_json boolean, body bytea, raw_options jsonb, OUT id text, OUT result text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_rescue_time(lease_expires_at bigint, lease bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_failure_hook(settlement_index integer, numbers bigint[], strings bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_reserve(queue_name text, worker_key integer, new_nonce bigint, mark_at bigint[], mark_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, OUT seqs bigint[], OUT bytes bigint, OUT rescued_count bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], check_keys_first boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_resolve_due(due bigint, now_ms bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, key bytea, header bytea, body bytea, max_wait bigint, idempotent bigint, job_group bytea, is_journaled bigint, OUT id text, OUT result text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_retry_dead(job_seq bigint, now_ms bigint, fresh boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean, fresh boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_plain(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, job_header bytea, job_body bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_save_coordinator(state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea, is_journaled boolean, from_application boolean, OUT result integer, OUT owner_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group bytea, max_rows bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.queue_counts(queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint, OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_journal(queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.queue_marks(marks bigint[], queue_index integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_set_capacity(queue_name text, new_value bigint, only_if_unset boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.queue_reservations(queue_name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_set_control(action bigint, queue_name text, ttl bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.queue_status(queue_name text, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_many(worker_key integer, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], OUT seqs bigint[], OUT nonces bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.raise_floor(INOUT state jobqueue.coordinator) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint, drop_body boolean, history_entries bytea[], results bytea[], errors bytea[], dead_reason bigint, delays_ms bigint[], new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_snoozed_for bigint, new_group bytea, awaits boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.read_journal(state jobqueue.coordinator, arrivals boolean, after_group bytea, max_rows bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_shrink_blocked_gaps(state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.ready_ranges(mark_at bigint[], mark_seq bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_shrink_key_gaps(state jobqueue.jobqueue_coordinator, keys bytea[], new_values bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.recorded_states(job_seq bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_skip_key_gap(state jobqueue.jobqueue_coordinator, first_key bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.recount_blocked(queue_name text, job_group bytea) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_take_claim(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, range_starts bytea[], range_ends bytea[], OUT state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.reject(name text, allowed text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_trim_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint, max_expired bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.remaining_capacity(queue_name text, wanted bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_try_lock_coordinator(queue_name text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.remove_entry(job_seq bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_were_scans_slow(started timestamp with time zone, scan_count integer) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.repair_entries(queues text[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_worker_reservations(worker_id text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.rescue(worker_key integer, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.rescue_orphans(max_jobs bigint, now_ms bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.rescue_time(lease_expires_at bigint, lease bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.reserve(queue_name text, worker_key integer, new_nonce bigint, mark_at bigint[], mark_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, OUT seqs bigint[], OUT bytes bigint, OUT rescued_count bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.resolve_due(due bigint, now_ms bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean, fresh boolean) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.save_coordinator(state jobqueue.coordinator) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.scan_blocked(queue_name text, job_group bytea, max_rows bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.scan_journal(queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.set_capacity(queue_name text, new_value bigint, only_if_unset boolean) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.set_control(action bigint, queue_name text, ttl bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.settle_many(worker_key integer, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], OUT seqs bigint[], OUT nonces bigint[]) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.settle_series(worker_key integer, now_ms bigint, seqs bigint[], job_nonce bigint, op bigint, keep_ms bigint, drop_body boolean, history_entries bytea[], results bytea[], errors bytea[], dead_reason bigint, delays_ms bigint[], new_failures bigint, new_crashes bigint, new_releases bigint, new_stalls bigint, new_snoozes bigint, new_suspensions bigint, new_snoozed_since bigint, new_group bytea, awaits boolean) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.shrink_blocked_gaps(state jobqueue.coordinator) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.shrink_key_gaps(state jobqueue.coordinator, keys bytea[], new_values bytea[]) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.skip_key_gap(state jobqueue.coordinator, first_key bytea) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.take_claim(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, range_starts bytea[], range_ends bytea[], OUT state jobqueue.coordinator) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.trim_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint, max_expired bigint) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.try_lock_coordinator(queue_name text) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.were_scans_slow(started timestamp with time zone, scan_count integer) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.worker_reservations(worker_id text) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.write_keys_and_journal(queue_name text, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_write_keys_and_journal(queue_name text, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]) FROM PUBLIC;
 

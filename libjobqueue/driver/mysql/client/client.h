@@ -56,9 +56,6 @@ int jobq__mysql_fail_read_only(mysql_store *store);
 /* Handles the failure of a compound statement (BEGIN ... END). If the server or a proxy does not
  * support such statements, stops using them on this connection and returns 0. */
 int jobq__mysql_handle_compound_error(mysql_store *store, int error);
-/* Reports the failure of an application's statement as JOBQ_EINVAL, unless it is a server or
- * connection problem. `kind` names the statement in the message. */
-int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt);
 /* Changes the last error to JOBQ_EUNKNOWN if a write may have been committed. */
 int jobq__mysql_lost_reply_error(mysql_store *store);
 int jobq__mysql_missing_result_error(void); /* JOBQ_EPROTO */
@@ -125,7 +122,6 @@ int64_t jobq__mysql_max_statement_bytes(const mysql_store *store);
  * padded to such a length to keep the number of statements small. */
 size_t jobq__mysql_padded_length(size_t length);
 void jobq__mysql_free_statements(mysql_store *store);
-void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt); /* if it is not cached */
 bool jobq__mysql_supports_bulk(MYSQL *db);
 
 /* ---- rows.c ---------------------------------------------------------------------------------- */

@@ -14,7 +14,6 @@ enum {
     DEMOTED = 8     /* the server accepts no writes; its address may lead to a new primary by now */
 };
 
-enum { FIRST_SERVER_ERROR = 1000, FIRST_CLIENT_ERROR = 2000, LAST_CLIENT_ERROR = 2999 };
 enum { ROW_CHANGED = 1020, TLS_ERROR = 2026 };
 
 typedef struct {
@@ -60,6 +59,7 @@ static const error_mapping error_map[] = {
     {ROW_CHANGED, JOBQ_EBUSY, BROKEN | RETRY, NULL},  /* row changed since the snapshot */
     {1205, JOBQ_EBUSY, RETRY, NULL},                  /* lock wait timeout */
     {1213, JOBQ_EBUSY, RETRY, NULL},                  /* deadlock; Galera: certification failed */
+    {MYSQL_LOCK_NOWAIT, JOBQ_EBUSY, RETRY, NULL},     /* locked, with NOWAIT */
     {1615, JOBQ_EBUSY, BROKEN | RETRY, NULL},         /* statement must be prepared again */
     {1637, JOBQ_EBUSY, 0, NULL},                      /* too many concurrent transactions */
     {1243, JOBQ_EIO, BROKEN | RETRY, NULL},           /* unknown statement */
@@ -221,19 +221,4 @@ int jobq__mysql_handle_compound_error(mysql_store *store, int error)
     store->supports_compound = store->in_transaction = store->in_doubt = false;
     jobq__error_clear();
     return 0;
-}
-
-int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt)
-{
-    const unsigned int mysql_code = mysql_stmt_errno(stmt);
-    const error_mapping *known = find_mapping(mysql_code);
-    const bool from_client_library =
-        mysql_code < FIRST_SERVER_ERROR ||
-        (mysql_code >= FIRST_CLIENT_ERROR && mysql_code <= LAST_CLIENT_ERROR);
-
-    if (store->timed_out || from_client_library || (known && is_temporary(known->code)))
-        return jobq__error_code();
-    store->broken = false;
-    return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", mysql_code, "mysql: the %s failed: %s",
-                                  kind, mysql_stmt_error(stmt));
 }

@@ -107,16 +107,12 @@ static mysql_statement *add_to_cache(mysql_store *store)
     return s;
 }
 
-/* mysql_stmt_close() sends a command to the server, which must not happen on a broken connection.
- * The statement is then parked in the cache, which is freed after the disconnect. */
-void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt)
+/* MySQL's minimum lock timeout is a second, so only its locking reads can fail at once. */
+static bool accepts_nowait(const char *sql)
 {
-    mysql_statement *deferred = store->broken ? add_to_cache(store) : NULL;
+    const char *clause = strstr(sql, "FOR UPDATE");
 
-    if (deferred)
-        deferred->stmt = stmt;
-    else
-        mysql_stmt_close(stmt);
+    return clause && strcmp(clause, "FOR UPDATE") == 0;
 }
 
 static int prepare(mysql_store *store, mysql_statement *s, const mysql_call *call)
@@ -124,7 +120,11 @@ static int prepare(mysql_store *store, mysql_statement *s, const mysql_call *cal
     expansion e = {.call = call, .statement = s};
     int rc;
 
+    if (s->no_wait && store->supports_compound)
+        jobq__buf_adds(&e.sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
     expand(&e, call->sql, call->sql + strlen(call->sql), /* copy */ -1);
+    if (s->no_wait && !store->supports_compound && accepts_nowait(call->sql))
+        jobq__buf_adds(&e.sql, " NOWAIT");
     s->placeholders = (void *)e.placeholders.p;
     s->param_count = e.placeholders.n / sizeof(*s->placeholders);
     s->param_binds = jobq__zalloc((s->param_count + 1) * sizeof(*s->param_binds));
@@ -143,7 +143,8 @@ static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *ca
     mysql_statement *s;
 
     for (s = store->statements; s; s = s->next)
-        if (s->sql == call->sql && s->list_length == length && s->repeat == repeat)
+        if (s->sql == call->sql && s->list_length == length && s->repeat == repeat &&
+            s->no_wait == store->no_wait)
             return s;
     s = add_to_cache(store);
     if (!s) {
@@ -152,6 +153,7 @@ static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *ca
     }
     s->list_length = length;
     s->repeat = repeat;
+    s->no_wait = store->no_wait;
     if (prepare(store, s, call) < 0)
         return NULL;
     s->sql = call->sql;

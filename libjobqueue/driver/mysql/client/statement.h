@@ -22,8 +22,9 @@ typedef struct {
 struct mysql_statement {
     jobq__sql_rows rows; /* first, so that a result can be cast to its statement */
     mysql_statement *next;
-    const char *sql; /* sql, list_length and repeat form the cache key */
+    const char *sql; /* sql, list_length, repeat and no_wait form the cache key */
     size_t list_length, repeat;
+    bool no_wait; /* the statement fails instead of waiting for a row lock */
     MYSQL_STMT *stmt;
     mysql_placeholder *placeholders;
     MYSQL_BIND *param_binds;

@@ -11,8 +11,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- One of the STATE_* values in queries/common.sql. From FIRST_WORKER up, the job is reserved,
     -- and the value is jobqueue_worker.worker.
     state_or_worker BIGINT NOT NULL DEFAULT {STATE_READY},
-    -- 9 - priority, so that ascending index order is delivery order. MySQL reserves the name.
-    `rank`          TINYINT NOT NULL DEFAULT {TOP_PRIORITY},
+    -- 2 * (9 - priority), plus 1 unless the job is admitted. Ascending order is delivery order.
+    -- MySQL reserves the name.
+    `rank`          TINYINT NOT NULL DEFAULT 19,
     -- 1 if the job was rescued from a worker whose lease had expired.
     rescued         TINYINT NOT NULL DEFAULT 0,
     -- 1 if the job owns its unique key, 2 if it is the successor that waits for the key.
@@ -25,13 +26,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- Why the job is dead. JOBQ__REASON_LIST has the values.
     reason          TINYINT NOT NULL DEFAULT 0,
     -- The JOBQ_ADMISSION_* flags. They are 0 unless the job occupies a slot of its group.
-    admission       TINYINT NOT NULL DEFAULT 0,
+    admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 15),
     -- 1 if the end of the job is reported in jobqueue_journal.
     journaled       TINYINT NOT NULL DEFAULT 0,
     version         INT NOT NULL DEFAULT 1,
-    -- A random number that identifies the current reservation; 0 unless the job is reserved. It is
-    -- negative if the job has a group or is journaled, so that the lease token tells whether
-    -- settling the job writes to the journal.
+    -- A random number that identifies the current reservation; 0 unless the job is reserved.
     nonce           BIGINT NOT NULL DEFAULT 0,
     -- Counts reservations like `deliveries`, but is never reset. Handlers use it as a fencing
     -- token.
@@ -43,17 +42,20 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     suspensions     BIGINT NOT NULL DEFAULT 0,
     -- Consecutive reservations whose lease expired before the worker reported the job as started.
     stalls          BIGINT NOT NULL DEFAULT 0,
-    -- How often, and since when, the job was postponed because a worker had no handler for it.
+    -- How often the job was postponed because a worker had no handler for it. jobq_counters
+    -- describes the two times.
     snoozes         BIGINT NOT NULL DEFAULT 0,
     snoozed_since   BIGINT NOT NULL DEFAULT 0,
-    -- Negative after an admission: see ADMITTED_OFFSET in queries/common.sql.
+    snoozed_for     BIGINT NOT NULL DEFAULT 0,
     available_at    BIGINT NOT NULL,
     enqueued_at     BIGINT NOT NULL,
     -- The time that relative deadlines are measured from.
     deadline_base   BIGINT NOT NULL,
-    -- Three disjoint ranges share one index: died_at - 2^62 for dead jobs, available_at for
-    -- delayed jobs, and the expiry time + 2^61 for done jobs. NULL in all other states.
-    due             BIGINT CHECK (due >= -{DUE_DEAD}),
+    -- When a delayed job becomes ready, a done job expires, or a dead job died. NULL in all other
+    -- states. due_state is that state, or STATE_DELAYED if `due` is NULL. The index has it instead
+    -- of state_or_worker, so that reserving a job does not change the index.
+    due             BIGINT CHECK (due >= 0),
+    due_state       TINYINT NOT NULL DEFAULT {STATE_DELAYED},
     -- 0 unless the job is dead.
     died_at         BIGINT NOT NULL DEFAULT 0 CHECK (died_at >= 0),
     -- When a dead job expires; NULL keeps it indefinitely.
@@ -80,7 +82,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     UNIQUE KEY jobqueue_job_id (id),
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
     KEY jobqueue_job_state (state_or_worker, queue, block_key, `rank`, available_at, seq),
-    KEY jobqueue_job_due (due, seq),
+    KEY jobqueue_job_due (due_state, due, seq),
     KEY jobqueue_job_queue (queue, died_at, seq),
     -- A ready job with a block_key would be counted but never found.
     CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
@@ -115,6 +117,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
     pid              BIGINT NOT NULL DEFAULT 0,
     queues           LONGBLOB,
     handlers         LONGBLOB,
+    label            LONGBLOB,
+    status           LONGBLOB,
+    schedules        LONGBLOB,
     processes        BIGINT NOT NULL DEFAULT 0,
     started_at       BIGINT NOT NULL,
     UNIQUE KEY jobqueue_worker_id (id)
@@ -160,19 +165,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Per-minute metrics of the last day. Counters 0 to 8 are those of jobq_metrics_record, and the
--- buckets of the histograms start at 16.
-CREATE TABLE IF NOT EXISTS jobqueue_metric (
-    queue   VARBINARY(129) NOT NULL,
-    minute  BIGINT NOT NULL,
-    counter TINYINT NOT NULL,
-    amount  BIGINT NOT NULL,
-    PRIMARY KEY (queue, minute, counter),
-    KEY jobqueue_metric_age (minute)
-) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
-
--- The activity log: recent jobs, metrics per job name and past backlogs. The columns are the
--- members of jobq_activity.
+-- The activity log: metrics, recent jobs and past backlogs. The columns are the members of
+-- jobq_activity.
 CREATE TABLE IF NOT EXISTS jobqueue_activity (
     kind   SMALLINT NOT NULL,
     queue  VARBINARY(129) NOT NULL,
@@ -229,5 +223,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_journal (
     job_id        VARBINARY(128),
     header        LONGBLOB,
     data          LONGBLOB,
-    KEY jobqueue_journal_queue (queue, arrival_group, seq)
+    KEY jobqueue_journal_queue (queue, arrival_group, seq),
+    -- Finds deferred pushes and signals, which are messages with a job_id.
+    KEY jobqueue_journal_job (kind, job_id)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

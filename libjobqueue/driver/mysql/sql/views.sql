@@ -17,14 +17,12 @@ SELECT
         ELSE 'ready'
     END AS state,
     CONVERT(w.id USING utf8mb4) COLLATE utf8mb4_bin AS reserved_by,
-    {TOP_PRIORITY} - j.rank AS priority,
+    {TOP_PRIORITY} - j.rank DIV 2 AS priority,
     j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.fence,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.enqueued_at * 1000 MICROSECOND AS enqueued_at,
-    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL
-        (j.available_at + (j.available_at < 0) * {ADMITTED_OFFSET}) * 1000 MICROSECOND
-        AS available_at,
+    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.available_at * 1000 MICROSECOND AS available_at,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL NULLIF(j.died_at, 0) * 1000 MICROSECOND AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL

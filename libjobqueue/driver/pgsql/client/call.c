@@ -9,13 +9,12 @@
 #include <time.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/platform.h"
 #include "util/rng.h"
 
-enum { MAX_ATTEMPTS = 10, TRY_AGAIN = 1, TEXT_FORMAT = 0, BINARY_FORMAT = 1 };
+enum { MAX_ATTEMPTS = 10, TRY_AGAIN = 1, BINARY_FORMAT = 1 };
 enum { BACKOFF_STEP_NS = 2000000 };
 
 /* ---- waiting for the socket ------------------------------------------------------------------ */
@@ -237,8 +236,7 @@ static void back_off(int attempt)
 int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out)
 {
-    /* In a transaction, an error aborts everything, and a write is in doubt only at the commit. */
-    const bool is_write = lost_reply == PG_REPORT_UNKNOWN && !store->in_transaction;
+    const bool is_write = lost_reply == PG_REPORT_UNKNOWN;
     pgsql_statement *statement = find_statement(store, sql);
     pgsql_params none = {0};
     int rc;
@@ -246,8 +244,7 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
     args = args ? args : &none;
     rc = statement ? set_values(args) : jobq__error_code();
     for (int attempt = 1; rc == 0; attempt++) {
-        const bool may_retry = !store->in_transaction && attempt < MAX_ATTEMPTS &&
-                               jobq__clock_mono_us() < store->deadline_us;
+        const bool may_retry = attempt < MAX_ATTEMPTS && jobq__clock_mono_us() < store->deadline_us;
 
         rc = send_statement(store, statement, args);
         rc = rc ? rc : read_statement_result(store, is_write, may_retry, res_out);
@@ -311,61 +308,4 @@ int jobq__pgsql_command(pgsql_store *store, const char *sql)
     jobq__free(expanded);
     return queued ? expect_success(store)
                   : jobq__pgsql_connection_error(store, /* in_doubt */ false);
-}
-
-/* ---- explicit transactions ------------------------------------------------------------------- */
-
-int jobq__pgsql_begin(pgsql_store *store)
-{
-    int rc = jobq__pgsql_command(store, SQL_BEGIN_USER_SQL);
-
-    store->in_transaction = rc == 0;
-    store->broken |= rc < 0; /* BEGIN may have succeeded */
-    return rc;
-}
-
-static int commit(pgsql_store *store)
-{
-    PGresult *res = NULL;
-    int rc;
-
-    store->sent = false;
-    /* Behind a connection pooler other clients use the same session, so its settings must not be
-     * reset. */
-    if (!PQsendQuery(store->conn, store->pooled ? SQL_COMMIT : SQL_COMMIT_USER_SQL))
-        return jobq__pgsql_connection_error(store, /* in_doubt */ false);
-    rc = read_results(store, &res);
-    if (rc < 0)
-        return handle_lost_reply(store, rc, /* is_write */ true);
-    if (!is_success(res))
-        rc = jobq__pgsql_user_sql_error(store, res, "transaction", store->sent);
-    PQclear(res);
-    return rc;
-}
-
-int jobq__pgsql_finish(pgsql_store *store, int rc)
-{
-    struct jobq_error saved;
-
-    store->in_transaction = false;
-    if (rc == 0)
-        return commit(store);
-    jobq__error_save(&saved);
-    if (!store->broken)
-        store->broken = jobq__pgsql_command(store, SQL_ROLLBACK) < 0;
-    jobq__error_restore(&saved);
-    return rc;
-}
-
-int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *args,
-                             PGresult **res_out)
-{
-    int rc;
-
-    store->sent = false;
-    if (!PQsendQueryParams(store->conn, sql, args->count, args->types, args->values, args->lengths,
-                           args->formats, TEXT_FORMAT))
-        return jobq__pgsql_connection_error(store, /* in_doubt */ false);
-    rc = read_results(store, res_out);
-    return rc < 0 ? handle_lost_reply(store, rc, /* is_write */ false) : 0;
 }

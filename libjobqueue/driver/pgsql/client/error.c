@@ -3,8 +3,6 @@
  * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
  * never contains the password. `in_doubt` means that a write may have been committed.
  */
-#include <jobqueue/sys/array.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -93,33 +91,6 @@ int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_do
     store->broken |= error_map[i].disconnect || PQstatus(store->conn) == CONNECTION_BAD;
     return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",
                                   encode_state(state), "postgresql: %s (%s)",
-                                  message ? message : "no message", state);
-}
-
-/* Returns whether the SQLSTATE indicates a server problem rather than an invalid statement. Class
- * 58 is a system error and XX an internal one; error_map describes the others. */
-static bool is_server_problem(const char *state)
-{
-    static const char *const classes[] = {"08", "40", "53", "55P03", "57", "25006", "58", "XX"};
-
-    if (strcmp(state, "08P01") == 0) /* wrong number of parameters */
-        return false;
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(classes); i++)
-        if (strncmp(state, classes[i], strlen(classes[i])) == 0)
-            return true;
-    return false;
-}
-
-int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *kind,
-                               bool in_doubt)
-{
-    const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
-    const char *message = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
-
-    if (!state || is_server_problem(state))
-        return jobq__pgsql_server_error(store, res, in_doubt);
-    return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", encode_state(state),
-                                  "postgresql: the %s failed: %s (%s)", kind,
                                   message ? message : "no message", state);
 }
 

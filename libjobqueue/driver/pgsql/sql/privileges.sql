@@ -11,9 +11,9 @@ DECLARE
 BEGIN
     FOR signature IN
         SELECT p.oid FROM pg_proc p, unnest(current_setting('jobqueue.functions')::text[]) f(name)
-        WHERE p.pronamespace = '{SCHEMA}'::regnamespace AND p.proname = '{PREFIX}' || f.name
+        WHERE p.pronamespace = '{SCHEMA}'::regnamespace AND p.proname = 'jobqueue_' || f.name
             -- Readers of the view need these functions, which access no tables.
-            AND f.name NOT IN ('now_ms', 'increment', 'due_of', 'as_text', 'as_json')
+            AND f.name NOT IN ('now_ms', 'increment', 'is_successor', 'as_text', 'as_json')
     LOOP
         EXECUTE format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', signature);
         IF grantees <> '' THEN

@@ -28,13 +28,13 @@ SELECT j.id, j.queue, j.name,
     CASE WHEN j.state = {DONE} THEN 'done'
         WHEN j.state = {DEAD} THEN 'dead'
         WHEN w.key IS NOT NULL THEN 'reserved'
-        WHEN d.due > t.now_ms THEN 'delayed'
+        WHEN d.is_successor OR d.due > t.now_ms THEN 'delayed'
         WHEN j.group_name IS NOT NULL AND j.admission & {ADMISSION_ADMITTED} = 0 AND d.seq IS NULL
             THEN 'blocked'
         ELSE 'ready' END AS state,
     w.id AS reserved_by,
     to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
-    {TOP_PRIORITY} - j.rank AS priority,
+    {TOP_PRIORITY} - j.rank / 2 AS priority,
     j.version,
     -- increment() adds 1 and treats NULL as 0. The stored `deliveries` and `fence` (a delivery
     -- count that is never reset) exclude the current reservation.
@@ -46,7 +46,7 @@ SELECT j.id, j.queue, j.name,
     coalesce(j.stalls, 0) AS stalls,
     @.increment(j.fence) - (r.seq IS NULL)::int AS fence,
     to_timestamp(j.enqueued_at / 1000.0) AS enqueued_at,
-    to_timestamp(@.available_time(j.available_at) / 1000.0) AS available_at,
+    to_timestamp(j.available_at / 1000.0) AS available_at,
     to_timestamp(j.died_at / 1000.0) AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
@@ -59,7 +59,8 @@ FROM @.job j
 CROSS JOIN @.now_ms() t(now_ms)
 LEFT JOIN @.reserved r ON r.seq = j.seq
 LEFT JOIN @.worker w ON w.key = r.worker AND w.lease_expires_at > t.now_ms
-LEFT JOIN @.delayed d ON d.due = @.due_of(j.available_at, j.predecessor) AND d.seq = j.seq
--- Internal queues, which hold the jobs that run `failed` callbacks, start with chr(1). `rank >= 0`
--- is always true, and lets the planner use the partial index job_queue.
-WHERE NOT starts_with(j.queue, chr(1)) AND j.rank >= 0;
+LEFT JOIN @.delayed d
+    ON (d.is_successor, d.due, d.seq) = (@.is_successor(j.predecessor), j.available_at, j.seq)
+-- Internal queues, which hold the jobs that run `failed` callbacks, start with chr(1). The second
+-- condition is always true, and lets the planner use the partial index job_queue.
+WHERE NOT starts_with(j.queue, chr(1)) AND j.enqueued_at >= 0;

@@ -10,7 +10,7 @@
 --- @include "includes/activity"
 --- @include "includes/base"
 
-local RETENTION_MS = (JOBQ__METRIC_MINUTES + 1) * MINUTE_MS
+local RETENTION_MS = JOBQ__ACTIVITY_RETENTION_MS + MINUTE_MS
 local written = {}
 
 allow_writes_at_maxmemory(PREFIX)

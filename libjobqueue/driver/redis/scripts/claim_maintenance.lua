@@ -3,7 +3,7 @@
 -- Claims the maintenance work that is due. It is listed in four schedules, which are store-wide
 -- sorted sets scored by time:
 --
---   :queues         all queues; each is repaired periodically, and deleted if it is unused
+--   :queues         all queues; missing leases are restored, and an unused queue is deleted
 --   :due            queues with delayed jobs, expiring jobs or leases that may have expired
 --   :active_queues  queues with workers; a queue is removed when it has no workers left
 --   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone

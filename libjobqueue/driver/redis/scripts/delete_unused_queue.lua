@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes a queue that has no jobs, workers, metrics or capacity, and nothing that belongs to the
+-- Deletes a queue that has no jobs, workers or capacity, and nothing that belongs to the
 -- coordinator: no keys, journal entries, claim, flags or wake-up time.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
@@ -14,7 +14,7 @@ local queue, streams = KEYS[1], {}
 
 local flags, due_at, claimed_until = queue_status(queue, current_time())
 if flags > 0 or due_at > 0 or claimed_until > 0 or call('EXISTS', queue .. ':values') == 1 or
-    call('EXISTS', queue .. ':jobs', queue .. ':workers', queue .. ':has_metrics') > 0 or
+    call('EXISTS', queue .. ':jobs', queue .. ':workers') > 0 or
     (call('GET', queue .. ':capacity') or '0') ~= '0' then
     return 1
 end

@@ -11,6 +11,7 @@
 --
 -- Returns nothing.
 
+--- @include "includes/activity"
 --- @include "includes/base"
 --- @include "includes/routes"
 
@@ -21,6 +22,11 @@ allow_writes_at_maxmemory(PREFIX)
 for i = 3, #ARGV, 2 do
     local member, next_time = ARGV[i], tonumber(ARGV[i + 1])
     local is_unchanged = tonumber(call('ZSCORE', key, member) or 0) == claimed_until
+    -- A queue stays listed while it has metrics, which delete_unused_queue.lua cannot see.
+    if schedule == ':queues' and next_time == 0 and
+        call('EXISTS', activity_index(JOBQ_ACTIVITY_METRICS, member)) == 1 then
+        next_time = now + HOUR_MS
+    end
     if is_unchanged and next_time ~= 0 then
         -- Unfinished work is scheduled after the other members that are due.
         call('ZADD', key, math.max(next_time, now), member)

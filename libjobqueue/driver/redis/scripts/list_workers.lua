@@ -11,7 +11,7 @@
 --   - start time
 --   - lease length
 --   - number of running jobs
---   - five values that describe the worker: host, queues, handlers, pid, number of processes
+--   - the description: host, queues, handlers, label, status, schedules, pid, number of processes
 
 --- @include "includes/base"
 
@@ -22,7 +22,7 @@ local reply = {}
 for i = 1, #leases, 2 do
     local worker, expires_at = leases[i], leases[i + 1]
     local description = call('HMGET', PREFIX .. ':worker:' .. worker, 'started', 'lease', 'running',
-        'host', 'queues', 'handlers', 'pid', 'processes')
+        'host', 'queues', 'handlers', 'label', 'status', 'schedules', 'pid', 'processes')
     reply[#reply + 1] = {worker, expires_at, 0, unpack(description)}
 end
 return reply

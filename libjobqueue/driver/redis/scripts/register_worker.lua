@@ -6,14 +6,15 @@
 --   ARGV[1]     worker id
 --   ARGV[2]     lease length in milliseconds
 --   ARGV[3]     number of running jobs
---   ARGV[4..8]  optional: host, queues, handlers, pid, number of processes
+--   ARGV[4..]   optional: host, queues, handlers, label, status, schedules, pid, process count
 --
 -- Returns the current time and the control version (a counter that changes with every pause,
 -- resume, restart or cancel request).
 
 --- @include "includes/base"
 
-local worker, lease_ms, running, host, queues, handlers, pid, processes = unpack(ARGV)
+local worker, lease_ms, running, host, queues, handlers, label, status, schedules, pid, processes =
+    unpack(ARGV)
 local key, now = PREFIX .. ':worker:' .. worker, current_time()
 
 call('ZREMRANGEBYSCORE', PREFIX .. ':workers', '-inf', now)
@@ -21,8 +22,8 @@ call('ZADD', PREFIX .. ':workers', now + lease_ms, worker)
 call('HSETNX', key, 'started', now)
 call('HSET', key, 'lease', lease_ms, 'running', running)
 if host then
-    call('HSET', key, 'host', host, 'queues', queues, 'handlers', handlers, 'pid', pid,
-        'processes', processes)
+    call('HSET', key, 'host', host, 'queues', queues, 'handlers', handlers, 'label', label,
+        'status', status, 'schedules', schedules, 'pid', pid, 'processes', processes)
 end
 call('PEXPIRE', key, lease_ms + HOUR_MS)
 return {now, call('GET', PREFIX .. ':control') or 0}

@@ -22,7 +22,7 @@
 --   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
 -- The operations and their data are listed in ../constants.h (RDS_OP_*). "Changes" are an 8-byte
--- `operand`, the job's seven counters (includes/metadata.lua), and four optional strings: error,
+-- `operand`, the job's eight counters (includes/metadata.lua), and four optional strings: error,
 -- history entry, result and group. Each string is preceded by a byte that is 1 if it is present,
 -- and by its 4-byte length. settle.c writes this format.
 
@@ -41,7 +41,7 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local CHANGES = '<i8c56BI4c0BI4c0BI4c0BI4c0'
+local CHANGES = '<i8c64BI4c0BI4c0BI4c0BI4c0'
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), 4

@@ -34,7 +34,7 @@ CREATE TABLE jobqueue_job(
     state INTEGER NOT NULL DEFAULT {LIVE},
     -- KEY_OWNED, KEY_RELEASED, or KEY_AWAITED for a successor, which waits for its unique key.
     key_state INTEGER NOT NULL DEFAULT {KEY_OWNED},
-    -- 9 minus the priority, so that ascending order is execution order.
+    -- 2 * (9 - priority), plus 1 unless the job is admitted. Ascending order is delivery order.
     rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     -- The job was recovered from a worker whose lease expired.
     rescued INTEGER NOT NULL DEFAULT 0,
@@ -55,12 +55,13 @@ CREATE TABLE jobqueue_job(
     suspensions INTEGER NOT NULL DEFAULT 0,
     -- Consecutive deliveries whose lease expired before the job started.
     stalls INTEGER NOT NULL DEFAULT 0,
-    -- How often, and since when, the job was postponed because a worker had no handler for it.
+    -- How often the job was postponed because a worker had no handler for it. jobq_counters
+    -- describes the two times.
     snoozes INTEGER NOT NULL DEFAULT 0,
     snoozed_since INTEGER NOT NULL DEFAULT 0,
+    snoozed_for INTEGER NOT NULL DEFAULT 0,
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason INTEGER NOT NULL DEFAULT 0,
-    -- Negative after an admission: see ADMITTED_OFFSET in queries/common.sql.
     available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     enqueued_at INTEGER NOT NULL,
     -- Relative deadlines count from the last push, manual retry or replacement.
@@ -124,7 +125,7 @@ CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
     group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND 128),
-    -- The job's rank, minus FRONT_OF_GROUP if it goes ahead of the other jobs of its group.
+    -- The job's rank, minus RANKS if it goes ahead of the other jobs of its group.
     rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
     seq INTEGER NOT NULL,
@@ -183,6 +184,9 @@ CREATE TABLE jobqueue_worker(
     pid INTEGER,
     queues TEXT,
     handlers TEXT,
+    label TEXT,
+    status TEXT,
+    schedules TEXT,
     processes INTEGER,
     started_at INTEGER NOT NULL
 );
@@ -201,18 +205,8 @@ CREATE TABLE jobqueue_pause(
     until INTEGER NOT NULL
 ) WITHOUT ROWID;
 
-CREATE TABLE jobqueue_metric(
-    minute INTEGER NOT NULL,
-    queue INTEGER NOT NULL,
-    -- 0 to 6: the counters of jobq_metrics_record. 16 and above: its histogram buckets.
-    counter INTEGER NOT NULL,
-    value INTEGER NOT NULL,
-    PRIMARY KEY(minute, queue, counter)
-) WITHOUT ROWID;
-CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
-
--- The activity log: recent jobs, metrics per job name and past backlogs. The columns are the
--- members of jobq_activity.
+-- The activity log: metrics, recent jobs and past backlogs. The columns are the members of
+-- jobq_activity.
 CREATE TABLE jobqueue_activity(
     kind INTEGER NOT NULL,
     queue TEXT NOT NULL,
@@ -255,6 +249,8 @@ CREATE TABLE jobqueue_journal(
     data BLOB
 );
 CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);
+-- Deferred signals.
+CREATE INDEX jobqueue_journal_job ON jobqueue_journal(job_id) WHERE kind = {JOURNAL_MESSAGE};
 
 -- The rest of the journal: how many jobs of each group have become blocked. SQLite has one writer
 -- at a time, so sharing a row delays nobody.

@@ -31,15 +31,13 @@ SELECT j.id, q.name AS queue, j.name,
         WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMISSION_ADMITTED} THEN 'blocked'
         ELSE 'ready'
     END AS state,
-    w.id AS reserved_by, {TOP_PRIORITY} - j.rank AS priority, j.version,
+    w.id AS reserved_by, {TOP_PRIORITY} - j.rank / 2 AS priority, j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries + (r.seq IS NOT NULL) AS deliveries,
     j.failures, j.crashes, j.releases, j.suspensions, j.stalls,
     j.fence + (r.seq IS NOT NULL) AS fence,
     strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
-    strftime('%Y-%m-%d %H:%M:%f',
-        (j.available_at + (j.available_at < 0) * {ADMITTED_OFFSET}) / 1000.0, 'unixepoch')
-        AS available_at,
+    strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
     strftime('%Y-%m-%d %H:%M:%f', j.died_at / 1000.0, 'unixepoch') AS died_at,
     CASE j.reason
         WHEN 0 THEN NULL
@@ -75,10 +73,13 @@ FROM jobqueue_queue q;
 -- SQLite has no stored procedures. To push a job in its own transaction, the application inserts
 -- into this view, whose columns are the arguments. on_duplicate is 1 to replace the owner of the
 -- unique key, and 0 to keep it.
+--
+-- No other connection can write before the commit, so a deferred push is applied at once. It only
+-- ignores the capacity and hides its result, as it does on a server.
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
-    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, group_name, journaled
+    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, group_name, journaled, 0 AS is_deferred
 FROM jobqueue_job WHERE 0;
 
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
@@ -125,7 +126,7 @@ BEGIN
             WHEN successor.seq IS NOT NULL THEN 'replaced'
             WHEN owner.seq IS NOT NULL AND reserved.seq IS NULL THEN 'replaced'
             -- A journaled job belongs to a flow, whose creator has checked the capacity.
-            WHEN q.capacity > 0 AND NOT ifnull(new.journaled, 0)
+            WHEN q.capacity > 0 AND NOT ifnull(new.journaled, 0) AND NOT new.is_deferred
                 AND (SELECT size FROM jobqueue_size WHERE queue = q.id) >= q.capacity THEN 'full'
             WHEN owner.seq IS NOT NULL THEN 'successor'
             ELSE 'stored'
@@ -164,7 +165,7 @@ BEGIN
         FROM jobqueue_job j CROSS JOIN jobqueue_blocked b
         WHERE j.seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
             AND b.queue = j.queue AND b.group_name = j.group_name
-            AND b.rank IN (j.rank, j.rank - {FRONT_OF_GROUP})
+            AND b.rank IN (j.rank, j.rank - {RANKS})
             AND b.available_at = j.available_at AND b.seq = j.seq);
     INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission)
     SELECT queue, {JOURNAL_CHANGE}, group_name, admission FROM jobqueue_job
@@ -174,10 +175,10 @@ BEGIN
     DELETE FROM jobqueue_attachment
     WHERE (queue, seq) = (SELECT queue, seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
-        name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority,
+        name = new.name, version = new.version, rank = 2 * ({TOP_PRIORITY} - new.priority) + 1,
         body = new.body, group_name = ifnull(group_name, new.group_name), admission = 0,
         -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
-        -- header if it has the marker a169d3 (see driver/retention_flags.h).
+        -- header if it has the marker a169d3 (see doc/reference/payload.md).
         header = CASE
             WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
             THEN CAST(substr(new.header, 1, 3) || substr(header, 4, 13)
@@ -186,7 +187,7 @@ BEGIN
             ELSE new.header
         END,
         rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-        snoozes = 0, snoozed_since = 0, suspensions = 0, cancel = 0,
+        snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, cancel = 0,
         has_attachments = 0, awaited = NULL,
         deadline_base = (SELECT now FROM jobqueue_clock),
         available_at = (SELECT due FROM jobqueue_push_result)
@@ -195,8 +196,8 @@ BEGIN
     -- Store a new job.
     INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base,
         id, name, unique_key, header, body, group_name, journaled, key_state)
-    SELECT queue, {TOP_PRIORITY} - new.priority, new.version, due, now, now, new.id, new.name,
-        new.unique_key, new.header, new.body, new.group_name, ifnull(new.journaled, 0),
+    SELECT queue, 2 * ({TOP_PRIORITY} - new.priority) + 1, new.version, due, now, now, new.id,
+        new.name, new.unique_key, new.header, new.body, new.group_name, ifnull(new.journaled, 0),
         CASE result WHEN 'successor' THEN {KEY_AWAITED} ELSE {KEY_OWNED} END
     FROM jobqueue_push_result, jobqueue_clock WHERE result IN ('stored', 'successor');
     UPDATE jobqueue_queue SET remaining = max(remaining - 1, 0)
@@ -234,6 +235,7 @@ BEGIN
 
     -- 'successor' is only used within this trigger. The application sees it as 'replaced'.
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
+    UPDATE jobqueue_push_result SET job_id = new.id, result = 'stored' WHERE new.is_deferred;
 END;
 
 -- Inserting into this view completes a reserved job in the application's transaction. A lease token

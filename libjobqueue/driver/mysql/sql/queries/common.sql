@@ -22,13 +22,6 @@
 -- constant: KEY_OWNER = 1
 -- constant: KEY_SUCCESSOR = 2
 
--- One index on the column `due` serves three states, because these offsets give each its own range:
--- - dead job: died_at - DUE_DEAD (2^62), which is negative
--- - delayed job: the time at which it becomes ready
--- - done job: the end of its retention + DUE_DONE (2^61)
--- constant: DUE_DONE = 2305843009213693952
--- constant: DUE_DEAD = 4611686018427387904
-
 -- Returned instead of the control version (a counter of pauses, restarts and cancel requests) if
 -- the server accepts no writes.
 -- constant: CONTROL_READ_ONLY = -1
@@ -39,10 +32,6 @@
 -- fragment: now
 -- The server's clock in milliseconds, whatever the session's time zone is.
 (TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)
-
--- fragment: available_time(stored)
--- The time that a value of available_at stands for.
-({stored} + ({stored} < 0) * {ADMITTED_OFFSET})
 
 -- fragment: is_read_only
 -- Detects that a failover has made the server a replica. Waiting for a write to fail is not enough:
@@ -78,12 +67,13 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 
 -- fragment: counter_columns
 -- The columns that jobq__sql_read_counters() reads. ../schema.sql describes them.
-deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, fence,
+deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, fence,
 enqueued_at, deadline_base, suspensions
 
 -- fragment: reset_counters
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-snoozes = 0, snoozed_since = 0, suspensions = 0, rescued = 0, cancel = 0, awaited = NULL
+snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, rescued = 0, cancel = 0,
+awaited = NULL
 
 -- fragment: in_queue(queue)
 -- Selects a queue's jobs that are not blocked. The server can only read them in the order of
@@ -113,8 +103,9 @@ IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(admission, X'', X'00
 -- Follows the assignment that makes a job delayed, ready or blocked, and updates the columns that
 -- depend on the state. Each assignment sees the results of those before it. The caller must report
 -- a job with a group in the journal (journal.c).
-due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), block_key = {new_block_key},
-admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission)
+due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), due_state = {STATE_DELAYED},
+block_key = {new_block_key},
+admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission), `rank` = `rank` | 1
 
 -- fragment: journal_columns
 -- The columns that jobq__mysql_read_journal_job() reads.
@@ -128,7 +119,8 @@ queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reason = :reason,
 admission = 0, block_key = X'', awaited = NULL,
-died_at = {now}, due = {now} - {DUE_DEAD}, keep_until = IF(:retention > 0, {now} + :retention, NULL)
+died_at = {now}, due = {now}, due_state = {STATE_DEAD},
+keep_until = IF(:retention > 0, {now} + :retention, NULL)
 
 -- fragment: last_boundary
 -- ../schema.sql explains the two rows that enclose a job's attachments.

@@ -15,7 +15,7 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 
 -- fragment: next_delayed_due
 (SELECT MIN(due) FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
- WHERE due >= 0 AND due < {DUE_DONE})
+ WHERE due_state = {STATE_DELAYED} AND due >= 0)
 
 -- fragment: control_version
 IF({is_read_only}, {CONTROL_READ_ONLY},
@@ -36,8 +36,8 @@ IF({is_read_only}, {CONTROL_READ_ONLY},
 EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
         WHERE state_or_worker = {STATE_RESCUED}),
 {next_delayed_due},
-(SELECT MIN(due) - {DUE_DONE} FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
- WHERE due >= {DUE_DONE}),
+(SELECT MIN(due) FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+ WHERE due_state = {STATE_DONE} AND due >= 0),
 (SELECT MIN(keep_until) FROM jobqueue_expiry),
 (SELECT MIN({lease_expiry(w)}) FROM jobqueue_worker w
  WHERE w.id <> :worker_id AND (w.lease_expires_at > {now} OR {has_jobs(w)})),
@@ -146,15 +146,11 @@ ORDER BY listed.number;
 -- params: seqs
 SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
--- fragment: new_nonce(job)
--- ../schema.sql explains the sign.
-(:nonce_base + {job}.seq) * IF({job}.group_name IS NOT NULL OR {job}.journaled, -1, 1)
-
 -- fragment: mark_reserved(condition)
 -- The shared lock keeps maintenance from deleting the worker's record before the commit, which
 -- could happen if this process is suspended for a long time.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = :worker, nonce = {new_nonce(jobqueue_job)}, {increment(fence)},
+SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
     {increment(deliveries)}
 WHERE {condition}
     AND EXISTS (SELECT 1 FROM jobqueue_worker w WHERE w.worker = :worker LOCK IN SHARE MODE)
@@ -257,6 +253,8 @@ BEGIN NOT ATOMIC
                 -- @jobqueue_bytes. The tests `> 0` and `>= 0` are always true and only serve to
                 -- execute those assignments. The UPDATE below reserves the jobs in @jobqueue_seqs,
                 -- because repeating this query could select different jobs.
+                -- SKIP LOCKED never waits, but it needs a timeout above 0 (exchange.c).
+                SET STATEMENT innodb_lock_wait_timeout = 1 FOR
                 SELECT {job_columns(@jobqueue_bytes < :max_bytes)},
                     IF(@jobqueue_bytes >= :max_bytes, 0,
                         LENGTH(@jobqueue_seqs := CONCAT(@jobqueue_seqs, ',', seq)) > 0 AND
@@ -269,7 +267,7 @@ BEGIN NOT ATOMIC
                 UPDATE JSON_TABLE(CONCAT('[', SUBSTRING(@jobqueue_seqs, 2), ']'),
                     '$[*]' COLUMNS (seq BIGINT PATH '$')) chosen
                 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = chosen.seq
-                SET j.state_or_worker = v_worker, j.nonce = {new_nonce(j)},
+                SET j.state_or_worker = v_worker, j.nonce = :nonce_base + j.seq,
                     {increment(j.fence)}, {increment(j.deliveries)};
             END IF;
         END IF;

@@ -82,7 +82,7 @@ FOR UPDATE SKIP LOCKED;
 -- params: seqs, flags
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_READY}, block_key = X'', admission = :flags,
-    available_at = {now} - {ADMITTED_OFFSET}
+    `rank` = `rank` & ~1, available_at = {now}
 WHERE seq IN (:seqs);
 
 -- name: blocked_count

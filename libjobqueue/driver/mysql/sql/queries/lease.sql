@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and their leases (lease.c, user_statement.c).
+-- Worker records and their leases (lease.c).
 --
 -- If a lease expires, maintenance makes the worker's jobs ready again and sets `rescued` in its
 -- record. `running` lists the jobs that the worker has started. ../schema.sql describes the other
@@ -12,12 +12,13 @@
 -- The key is the time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT
 -- would restart at 1 after TRUNCATE and collide with the job states, which share
 -- jobqueue_job.state_or_worker with these keys.
--- params: id, lease, running, host, pid, queues, handlers, processes
+-- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
 INSERT INTO jobqueue_worker
 SET worker = LAST_INSERT_ID(
         TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) * 1024 + CONNECTION_ID() % 1024),
     id = :id, lease_expires_at = {now} + :lease, lease = :lease, running = :running, host = :host,
-    pid = :pid, queues = :queues, handlers = :handlers, processes = :processes, started_at = {now};
+    pid = :pid, queues = :queues, handlers = :handlers, processes = :processes, label = :label,
+    status = :status, schedules = :schedules, started_at = {now};
 
 -- fragment: renew
 -- If :host is NULL, the stored description of the worker is kept.
@@ -25,15 +26,17 @@ UPDATE jobqueue_worker
 SET lease_expires_at = {now} + :lease, lease = :lease, running = :running, rescued = 0,
     host = IFNULL(:host, host), pid = IF(:host IS NULL, pid, :pid),
     queues = IF(:host IS NULL, queues, :queues), handlers = IF(:host IS NULL, handlers, :handlers),
-    processes = IF(:host IS NULL, processes, :processes)
+    processes = IF(:host IS NULL, processes, :processes), label = IF(:host IS NULL, label, :label),
+    status = IF(:host IS NULL, status, :status),
+    schedules = IF(:host IS NULL, schedules, :schedules)
 WHERE id = :id
 
 -- name: worker_renew
--- params: id, lease, running, host, pid, queues, handlers, processes
+-- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
 {renew};
 
 -- name: worker_renew_unless_rescued
--- params: id, lease, running, host, pid, queues, handlers, processes
+-- params: id, lease, running, host, pid, queues, handlers, processes, label, status, schedules
 {renew} AND rescued = 0;
 
 -- name: worker_restart_lease
@@ -57,23 +60,16 @@ DELETE FROM jobqueue_worker WHERE id = :id AND NOT {has_jobs(jobqueue_worker)};
 
 -- name: worker_reservations
 -- params: id
-SELECT j.id, j.queue, j.seq, j.fence, j.nonce, j.cancel
+SELECT j.id, j.queue, j.seq, j.nonce, j.group_name IS NOT NULL OR j.journaled, j.cancel
 FROM jobqueue_worker w
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state) ON j.state_or_worker = w.worker
 WHERE w.id = :id ORDER BY j.seq;
 
 -- name: workers_list
 -- params: token_size
-SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at, w.lease_expires_at,
-    w.lease, OCTET_LENGTH(w.running) DIV :token_size,
+SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid, w.processes,
+    w.started_at, w.lease_expires_at, w.lease, OCTET_LENGTH(w.running) DIV :token_size,
     (SELECT COUNT(*) FROM jobqueue_job j FORCE INDEX (jobqueue_job_state)
      WHERE j.state_or_worker = w.worker)
 FROM jobqueue_worker w
 WHERE w.lease_expires_at > {now} OR {has_jobs(w)} ORDER BY w.worker;
-
--- name: delivery_lock
--- Returns true if the worker still has this delivery of the job.
--- params: seq, nonce, worker_id
-SELECT j.state_or_worker = (SELECT w.worker FROM jobqueue_worker w WHERE w.id = :worker_id)
-FROM jobqueue_job j WHERE j.seq = :seq AND j.nonce = :nonce AND j.state_or_worker >= {FIRST_WORKER}
-FOR UPDATE;

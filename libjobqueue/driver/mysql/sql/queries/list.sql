@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Looking up, listing and auditing jobs (list.c, audit.c).
+-- Looking up and listing jobs (list.c).
 --
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. ../schema.sql describes the columns.
@@ -22,7 +22,7 @@ IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
 {header}, {body}, {error}, {history}, {result},
-CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
+CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
                        WHEN {STATE_DEAD} THEN j.keep_until END,
 j.group_name, j.admission, j.journaled
 
@@ -70,9 +70,9 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 ORDER BY `rank`, available_at, seq LIMIT :limit
 
 -- name: page_from_ready
--- The condition `rank IN (0, ..., 9)` is always true. The index is sorted by rank (9 minus
--- the priority) before available_at, and naming each rank lets the server seek to the due jobs
--- instead of reading all delayed jobs.
+-- The condition `rank IN (1, 3, ...)` is true for every delayed job. The index is sorted by rank
+-- before available_at, and naming each rank lets the server seek to the due jobs instead of reading
+-- all delayed jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
     (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
@@ -83,7 +83,7 @@ FROM (
     UNION ALL
     (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DELAYED}
-        AND `rank` IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at <= {now}
+        AND `rank` IN (1, 3, 5, 7, 9, 11, 13, 15, 17, 19) AND available_at <= {now}
         AND {next_in_delivery_order})
     UNION ALL
     (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_worker}
@@ -100,27 +100,28 @@ FROM (
 -- name: page_from_delayed
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    {delayed_of_rank(0)} UNION ALL {delayed_of_rank(1)} UNION ALL
-    {delayed_of_rank(2)} UNION ALL {delayed_of_rank(3)} UNION ALL
-    {delayed_of_rank(4)} UNION ALL {delayed_of_rank(5)} UNION ALL
-    {delayed_of_rank(6)} UNION ALL {delayed_of_rank(7)} UNION ALL
-    {delayed_of_rank(8)} UNION ALL {delayed_of_rank(9)} UNION ALL
+    {delayed_of_rank(1)} UNION ALL {delayed_of_rank(3)} UNION ALL
+    {delayed_of_rank(5)} UNION ALL {delayed_of_rank(7)} UNION ALL
+    {delayed_of_rank(9)} UNION ALL {delayed_of_rank(11)} UNION ALL
+    {delayed_of_rank(13)} UNION ALL {delayed_of_rank(15)} UNION ALL
+    {delayed_of_rank(17)} UNION ALL {delayed_of_rank(19)} UNION ALL
     (SELECT {sort_key(0, available_at, seq)} FROM {by_state}
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_SUCCESSOR} AND {is_after_cursor}
      ORDER BY available_at, seq LIMIT :limit)
 ) page {join_page_jobs};
 
 -- fragment: cursor_block_key
-CONCAT(:after_group, IF(:after_rank < 10, X'', X'00'))
+CONCAT(:after_group, IF(:after_rank < {RANKS}, X'', X'00'))
 
 -- fragment: page_from_blocked(condition)
--- The sort rank is the rank, plus 10 unless the job goes ahead of the rest of its group.
+-- The sort rank is the rank, plus RANKS unless the job goes ahead of the rest of its group.
 FROM (
-    SELECT {sort_key(`rank` + IF(RIGHT(block_key, 1) = X'00', 10, 0), available_at, seq)}
+    SELECT {sort_key(`rank` + IF(RIGHT(block_key, 1) = X'00', {RANKS}, 0), available_at, seq)}
     FROM {by_state}
     WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {condition}
         AND (block_key > {cursor_block_key} OR (block_key = {cursor_block_key}
-            AND (`rank` > :after_rank % 10 OR (`rank` = :after_rank % 10 AND {is_after_cursor}))))
+            AND (`rank` > :after_rank % {RANKS}
+                OR (`rank` = :after_rank % {RANKS} AND {is_after_cursor}))))
     ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 ) page
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
@@ -152,66 +153,19 @@ FROM (
     ORDER BY seq LIMIT :limit
 ) page {join_page_jobs};
 
--- fragment: dead(index, condition, time, offset)
--- `time` is the column by which `index` sorts dead jobs: died_at with an `offset` of 0, or due with
--- an `offset` of DUE_DEAD. The sort key is negated to list the newest job first.
+-- fragment: dead(index, condition, time)
+-- `time` is the column by which `index` sorts dead jobs. The sort key is negated to list the newest
+-- job first.
 (SELECT {sort_key(0, -died_at, -seq)} FROM jobqueue_job FORCE INDEX ({index})
  WHERE {condition} AND (:name IS NULL OR name = :name) AND (:reason = 0 OR reason = :reason)
-    AND ({time} < -:after_time - {offset}
-        OR ({time} = -:after_time - {offset} AND seq < -:after_seq))
-    AND (:min_age = 0 OR {time} <= {now} - :min_age - {offset})
+    AND ({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))
+    AND (:min_age = 0 OR {time} <= {now} - :min_age)
  ORDER BY {time} DESC, seq DESC LIMIT :limit)
 
 -- name: page_from_dead
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
-FROM ({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at, 0)}) page {join_page_jobs};
+FROM ({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at)}) page {join_page_jobs};
 
 -- name: page_from_dead_in_all_queues
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
-FROM ({dead(jobqueue_job_due, due < 0, due, {DUE_DEAD})}) page {join_page_jobs};
-
--- name: audit_page
--- state_mask has one bit for the state that state_or_worker implies, and one for the state that
--- `due` implies. In a consistent job these are the same bit, or `due` is NULL and sets none. The
--- mask is 0 for a job that is stuck: it lacks a required due time, its block_key does not match its
--- state, or it waits for a key that has no owner. An ownerless job is reserved by a worker that has
--- no record.
--- params: queue, after_died_at, after_seq, limit
-SELECT 0, died_at, seq, id,
-    BIT_COUNT(state_mask) = 1 AND NOT is_ownerless, state_mask, is_ownerless
-FROM (
-    SELECT j.died_at, j.seq, j.id,
-        j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL AS is_ownerless,
-        CASE WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_DONE}, {STATE_DEAD})
-                 AND j.due IS NULL THEN 0
-             WHEN IF(j.state_or_worker = {STATE_BLOCKED},
-                 ({in_group(j.group_name)}) IS NOT TRUE, j.block_key <> X'') THEN 0
-             WHEN j.state_or_worker = {STATE_SUCCESSOR}
-                 AND NOT (j.key_state <=> {KEY_SUCCESSOR} AND {key_has_owner(j)}) THEN 0
-             ELSE IFNULL(1 << {api_state}, 0) | IFNULL(1 << CASE
-                 WHEN j.due < 0 THEN {DEAD}
-                 WHEN j.due < {DUE_DONE} THEN {DELAYED}
-                 WHEN j.due >= {DUE_DONE} THEN {DONE} END, 0)
-        END AS state_mask
-    FROM (SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
-          WHERE queue = :queue
-              AND (died_at > :after_died_at OR (died_at = :after_died_at AND seq > :after_seq))
-          ORDER BY died_at, seq LIMIT :limit) page
-    STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq
-    LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker
-) audited
-ORDER BY died_at, seq;
-
--- name: audit_attachments_page
--- Finds attachments without a job. The table has no index on the queue, so the page includes the
--- jobs of other queues, and counts them as valid.
--- params: queue, after_died_at, after_seq, limit
-SELECT 0, 0, page.job,
-    (SELECT value FROM jobqueue_attachment WHERE job = page.job AND name = {last_boundary}),
-    (SELECT has_attachments FROM jobqueue_job WHERE seq = page.job) IS TRUE OR
-        ((SELECT value FROM jobqueue_attachment WHERE job = page.job AND name = X'') <> :queue)
-            IS TRUE,
-    0, 0
-FROM (SELECT job FROM jobqueue_attachment WHERE job > :after_seq
-      GROUP BY job ORDER BY job LIMIT :limit) page
-ORDER BY page.job;
+FROM ({dead(jobqueue_job_due, due_state = {STATE_DEAD}, due)}) page {join_page_jobs};

@@ -3,11 +3,15 @@
 -- Maintenance (maintain.c): makes due jobs ready (promotion), makes the jobs of workers whose lease
 -- has expired ready again (rescue), and deletes jobs whose retention has ended. A rescue counts as
 -- a crash if the job was running. Otherwise it is a stall, which uses up no attempt. `due` is the
--- due time of a delayed job, or the expiry time + {DUE_DONE} of a done job. jobqueue_expiry holds
--- the expiry times of dead jobs. A reserved job has its worker's key in state_or_worker.
+-- due time of a delayed job, or the expiry time of a done job. jobqueue_expiry holds the expiry
+-- times of dead jobs. A reserved job has its worker's key in state_or_worker.
 
 -- How long a worker's record is kept after its lease has expired.
 -- constant: WORKER_RETENTION_MS = 3600000
+
+-- fragment: is_due(state)
+due_state = {state} AND due BETWEEN 0 AND :now
+    AND {try_lock(latest.due_state = {state} AND latest.due = candidate.due)}
 
 -- The queries named *_lock that take :now and :limit return a key, and whether changing that row
 -- must be reported in the coordinator's journal.
@@ -15,7 +19,7 @@
 -- name: due_jobs_lock
 -- params: now, limit
 SELECT seq, group_name IS NOT NULL FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_due)
-WHERE due >= 0 AND due <= :now AND {try_lock(latest.due = candidate.due)}
+WHERE {is_due({STATE_DELAYED})}
 ORDER BY due, seq LIMIT :limit;
 
 -- name: due_jobs_promote
@@ -26,13 +30,16 @@ SET state_or_worker = {ready_or_blocked}, {match_new_state} WHERE seq IN (:seqs)
 -- name: expired_done_lock
 -- params: now, limit
 SELECT seq, FALSE FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_due)
-WHERE due >= {DUE_DONE} AND due <= :now + {DUE_DONE} AND {try_lock(latest.due = candidate.due)}
+WHERE {is_due({STATE_DONE})}
 ORDER BY due, seq LIMIT :limit;
 
 -- name: expiries_lock
 -- params: now, limit
-SELECT seq, (SELECT j.journaled FROM jobqueue_job j WHERE j.seq = e.seq)
-FROM jobqueue_expiry e WHERE keep_until <= :now ORDER BY keep_until, seq LIMIT :limit
+SELECT seq, (SELECT j.journaled FROM jobqueue_job j WHERE j.seq = candidate.seq)
+FROM jobqueue_expiry candidate
+WHERE keep_until <= :now
+    AND ({try_lock(TRUE)} OR NOT EXISTS (SELECT 1 FROM jobqueue_job j WHERE j.seq = candidate.seq))
+ORDER BY keep_until, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: expired_dead_delete

@@ -2,10 +2,10 @@
 --
 -- Inserting jobs, and replacing the job that owns a unique key (push.c, unique.c).
 --
--- A successor is a job that waits for a reserved job to release its unique key. `rank` is 9
--- minus the priority. A section in [brackets] is repeated for each job. `key_state` says whether a
--- job owns its unique key or waits for it; NULL means neither. `deadline_base` is the time from
--- which relative deadlines, such as the expiry, count.
+-- A successor is a job that waits for a reserved job to release its unique key. `rank` encodes the
+-- priority. A section in [brackets] is repeated for each job. `key_state` says whether a job owns
+-- its unique key or waits for it; NULL means neither. `deadline_base` is the time from which
+-- relative deadlines, such as the expiry, count.
 
 -- fragment: job_columns
 id, queue, name, version, `rank`, unique_key, header, body, enqueued_at, deadline_base, key_state,
@@ -71,7 +71,7 @@ VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time}, :group,
 -- fragment: is_expired
 -- Whether the retention of a done or dead job has ended. Its id is then free for reuse, even before
 -- maintenance deletes the row.
-(IF(state_or_worker = {STATE_DONE}, due - {DUE_DONE}, keep_until) <= {now} IS TRUE)
+(IF(state_or_worker = {STATE_DONE}, due, keep_until) <= {now} IS TRUE)
 
 -- name: id_lookup
 -- Returns no row if the id is unused, the seq of an expired job, or 0 for any other job. The second
@@ -88,17 +88,11 @@ FROM jobqueue_job WHERE id = :id;
 -- params: queue, key
 SELECT id FROM jobqueue_job WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER};
 
--- name: key_owner_try_lock
--- A locking read also finds a row that is not committed, and then fails at once.
--- params: queue, key
-SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
-WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER} FOR UPDATE NOWAIT;
-
 -- name: key_jobs_get
 -- The owner and the successor of a key. The last column is how long the job has been ready.
 -- params: queue, key
 SELECT seq, key_state, state_or_worker, id, group_name IS NOT NULL, has_attachments,
-    IF(state_or_worker < {STATE_SUCCESSOR}, {now} - {available_time(available_at)}, 0)
+    IF(state_or_worker < {STATE_SUCCESSOR}, {now} - available_at, 0)
 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
 WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
 ORDER BY key_state;
@@ -112,14 +106,14 @@ SELECT state_or_worker FROM jobqueue_job WHERE seq = :seq AND key_state = {KEY_O
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET has_successor = 1 WHERE seq = :seq;
 
 -- fragment: replaced_due_time
--- Replacements can postpone a job by at most :max_wait after its original push. If :max_wait is 0,
--- DUE_DONE serves as a time that is never reached.
+-- Replacements can postpone a job by at most :max_wait after its original push (0: no limit).
 GREATEST({now}, LEAST(
-    IF(:at > 0, :at, {now} + :delay), IF(:max_wait > 0, enqueued_at + :max_wait, {DUE_DONE})))
+    IF(:at > 0, :at, {now} + :delay),
+    IF(:max_wait > 0, enqueued_at + :max_wait, 9223372036854775807)))
 
 -- fragment: merged_header(new)
 -- The new header with the row's retention flags (its deduplication window and whether its result is
--- kept). driver/retention_flags.h describes the bytes.
+-- kept). doc/reference/payload.md describes the bytes.
 IF(SUBSTRING(header, 4, 3) = X'a169d3' AND SUBSTRING({new}, 4, 3) = X'a169d3',
     INSERT({new}, 4, 14, CONCAT(
         SUBSTRING(header, 4, 13), GREATEST(SUBSTRING(header, 17, 1), SUBSTRING({new}, 17, 1)))),

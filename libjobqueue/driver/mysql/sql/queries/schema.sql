@@ -57,21 +57,6 @@ SELECT RELEASE_LOCK(CONCAT('jobqueue.', CRC32(DATABASE())));
 -- params: name
 SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = :name;
 
--- name: index_exists
--- The names in :columns may be quoted.
--- params: table, index, columns
-SELECT 1 FROM (
-    SELECT GROUP_CONCAT(column_name ORDER BY seq_in_index SEPARATOR ', ') AS names
-    FROM information_schema.statistics
-    WHERE table_schema = DATABASE() AND table_name = :table AND index_name = :index
-) found WHERE LOWER(found.names) = REPLACE(:columns, '`', '');
-
--- name: misconfigured_tables
--- params: names
-SELECT table_name, IFNULL(engine, ''), IFNULL(table_collation, '') FROM information_schema.tables
-WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE' AND table_name IN (:names)
-    AND (engine <> 'InnoDB' OR table_collation NOT LIKE 'utf8mb4%');
-
 -- name: procedures_count
 SELECT COUNT(*) FROM information_schema.routines
 WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' AND routine_name IN
@@ -85,16 +70,6 @@ SELECT COUNT(*) FROM information_schema.routines
 WHERE routine_schema = DATABASE() AND routine_type = 'FUNCTION' AND routine_name = 'jobqueue_push'
     AND (NOT @@log_bin OR @@global.binlog_format = 'ROW');
 
--- name: probe_insert
--- The probes match no rows, so they only test a privilege.
-INSERT INTO jobqueue_pause SELECT * FROM jobqueue_pause WHERE FALSE;
-
--- name: probe_update
-UPDATE jobqueue_pause SET queue = queue WHERE FALSE;
-
--- name: probe_delete
-DELETE FROM jobqueue_pause WHERE FALSE;
-
 -- name: workers_rebuild
 -- Gives every reserved job an expired worker record, so that maintenance rescues it.
 INSERT IGNORE INTO jobqueue_worker (worker, id, lease_expires_at, lease, started_at)
@@ -105,21 +80,33 @@ FROM jobqueue_job WHERE state_or_worker >= {FIRST_WORKER};
 INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
 SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
 
+-- fragment: database_id
+(1 + CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(@@datadir))))
+
+-- fragment: is_expected_database
+IFNULL(? = {database_id}, TRUE)
+
 -- name: tx_push_with_function
 -- In the statements for the application's transaction, `~` stands for the quoted database name.
 -- LIMIT makes the server materialize the derived table, so the function runs only once.
 SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id,
     CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result
-FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply
-      LIMIT 1) pushed;
+FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply
+      FROM DUAL WHERE {is_expected_database} LIMIT 1) pushed;
 
 -- name: tx_push_with_procedure
-CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?);
+CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {is_expected_database});
 
 -- name: tx_done
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);
 
 -- The remaining statements are those of jobq_tx_dialect, which describes them.
+
+-- name: tx_database_get
+SELECT {database_id} AS id, SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1) AS version,
+    CONCAT(IFNULL(DATABASE(), '(none)'), ' on ', @@hostname, ':', @@port) AS name
+FROM information_schema.tables
+WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control';
 
 -- name: tx_capacity_get
 SELECT capacity FROM ~.jobqueue_capacity WHERE queue = ?;
@@ -150,5 +137,13 @@ VALUES (?, UNHEX(SUBSTRING(?, 3)), UNHEX(SUBSTRING(?, 3)))
 ON DUPLICATE KEY UPDATE value = IF(value = UNHEX(SUBSTRING(?, 3)), VALUES(value), value);
 
 -- name: tx_message_add
-INSERT INTO ~.jobqueue_journal (queue, kind, data)
-VALUES (?, {JOURNAL_MESSAGE}, UNHEX(SUBSTRING(?, 3)));
+INSERT INTO ~.jobqueue_journal (queue, kind, mark, job_id, data)
+VALUES (?, {JOURNAL_MESSAGE}, {now}, ?, UNHEX(SUBSTRING(?, 3)));
+
+-- name: tx_job_queue_get
+SELECT CONVERT(queue USING utf8mb4) AS queue FROM ~.jobqueue_job
+WHERE id = ? AND state_or_worker <> {STATE_DONE}
+UNION ALL
+SELECT CONVERT(queue USING utf8mb4) FROM ~.jobqueue_journal FORCE INDEX (jobqueue_journal_job)
+WHERE kind = {JOURNAL_MESSAGE} AND job_id = ?
+LIMIT 1;

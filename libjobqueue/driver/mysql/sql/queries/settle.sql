@@ -14,6 +14,18 @@ DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker AND has_successor = 0
     AND has_attachments = 0;
 
+-- fragment: jobs_locked_nowait
+-- DELETE and UPDATE have no NOWAIT, so a subquery takes the locks first. The LIMIT, which no batch
+-- reaches, keeps the server from merging the subquery into the statement.
+(SELECT seq AS locked_seq FROM jobqueue_job FORCE INDEX (PRIMARY)
+ WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker
+ LIMIT 1000000 FOR UPDATE NOWAIT) locked
+STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = locked_seq
+
+-- name: complete_list_nowait
+-- params: worker, seqs, nonces
+DELETE j FROM {jobs_locked_nowait} WHERE has_successor = 0 AND has_attachments = 0;
+
 -- name: complete_range
 -- Without the LIMIT, the server would also lock the next row, which may belong to another worker.
 -- params: worker, first, last, nonce_base, count
@@ -30,6 +42,10 @@ state_or_worker = IF(rescued, {STATE_RESCUED}, {STATE_READY})
 -- params: worker, seqs, nonces
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {requeue}, nonce = 0
 WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker;
+
+-- name: requeue_list_nowait
+-- params: worker, seqs, nonces
+UPDATE {jobs_locked_nowait} SET {requeue}, nonce = 0;
 
 -- name: settled_jobs_lock
 -- params: seqs
@@ -51,7 +67,8 @@ result = IFNULL({of_this_job(:results)}, result)
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
-snoozes = :snoozes, snoozed_since = :snoozed_since, suspensions = :suspensions
+snoozes = :snoozes, snoozed_since = :snoozed_since, snoozed_for = :snoozed_for,
+suspensions = :suspensions
 
 -- name: jobs_start
 -- params: seqs
@@ -62,7 +79,6 @@ SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (
 -- params: seqs, group
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET group_name = IFNULL(group_name, :group), rescued = 0, nonce = 0,
-    available_at = {available_time(available_at)},
     state_or_worker = {ready_or_blocked}, {match_new_state}
 WHERE seq IN (:seqs);
 
@@ -79,18 +95,18 @@ UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {requeue}, {end_delivery} WHERE seq IN (:seqs);
 
 -- name: jobs_retain
--- Keeps completed jobs for :retention ms instead of deleting them. Adding DUE_DONE to `due`
--- distinguishes this expiry time from the due time of a delayed job.
+-- Keeps completed jobs for :retention ms instead of deleting them.
 -- params: seqs, group, results, errors, histories, retention, drop_body
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = {STATE_DONE}, due = {now} + :retention + {DUE_DONE}, key_state = NULL,
-    rescued = 0, cancel = 0, {set_result}, body = IF(:drop_body, '', body), admission = 0,
-    {end_delivery}
+SET state_or_worker = {STATE_DONE}, due = {now} + :retention, due_state = {STATE_DONE},
+    key_state = NULL, rescued = 0, cancel = 0, {set_result}, body = IF(:drop_body, '', body),
+    admission = 0, {end_delivery}
 WHERE seq IN (:seqs);
 
 -- name: jobs_retry
 -- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
--- params: failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions, awaits
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
+-- params: awaits
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
     awaited = IF(:awaits, awaited, NULL),
@@ -102,7 +118,7 @@ WHERE seq IN (:seqs);
 -- name: jobs_bury
 -- Marks the jobs as dead.
 -- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
--- params: failures, crashes, releases, stalls, snoozes, snoozed_since, suspensions
+-- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters}, {end_delivery}, {mark_dead}, {set_result}
 WHERE seq IN (:seqs);

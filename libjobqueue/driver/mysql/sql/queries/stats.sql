@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Job counts, queue names and metrics (stats.c, metrics.c).
+-- Job counts and queue names (stats.c).
 --
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. The column state_or_worker holds a
 -- job's state or, for a reserved job, the primary key of its worker's row (FIRST_WORKER or higher).
--- A rank is 9 minus the priority.
+-- A rank encodes the priority.
 
 -- fragment: queue_jobs
 jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE queue = :queue
@@ -31,33 +31,26 @@ SELECT {now},
     (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_BLOCKED})
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
--- fragment: oldest_of_rank(rank)
+-- fragment: oldest_of(state, rank)
+SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
+    AND state_or_worker = {state}
+
+-- fragment: oldest_of_ranks(even, odd)
 -- jobqueue_job_state is sorted by rank before available_at, so the earliest time takes one index
--- lookup for each state and rank. Admitted jobs, whose times are negative, need their own.
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
-    AND state_or_worker = {STATE_READY} AND available_at < 0
-UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
-    AND state_or_worker = {STATE_READY} AND available_at >= 0
-UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
-    AND state_or_worker = {STATE_RESCUED} AND available_at < 0
-UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
-    AND state_or_worker = {STATE_RESCUED} AND available_at >= 0
-UNION ALL
-SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
-    AND state_or_worker = {STATE_DELAYED} AND available_at <= {now}
+-- lookup for each state and rank.
+{oldest_of({STATE_READY}, {even})} UNION ALL {oldest_of({STATE_READY}, {odd})} UNION ALL
+{oldest_of({STATE_RESCUED}, {even})} UNION ALL {oldest_of({STATE_RESCUED}, {odd})} UNION ALL
+{oldest_of({STATE_DELAYED}, {odd})} AND available_at <= {now}
 
 -- name: oldest_ready
 -- params: server_start, queue
-SELECT MIN({available_time(ready_at)}) FROM (
-    {oldest_of_rank(0)} UNION ALL {oldest_of_rank(1)} UNION ALL
-    {oldest_of_rank(2)} UNION ALL {oldest_of_rank(3)} UNION ALL
-    {oldest_of_rank(4)} UNION ALL {oldest_of_rank(5)} UNION ALL
-    {oldest_of_rank(6)} UNION ALL {oldest_of_rank(7)} UNION ALL
-    {oldest_of_rank(8)} UNION ALL {oldest_of_rank(9)} UNION ALL
-    SELECT MIN({available_time(j.available_at)}) FROM {reserved_jobs}
+SELECT MIN(ready_at) FROM (
+    {oldest_of_ranks(0, 1)} UNION ALL {oldest_of_ranks(2, 3)} UNION ALL
+    {oldest_of_ranks(4, 5)} UNION ALL {oldest_of_ranks(6, 7)} UNION ALL
+    {oldest_of_ranks(8, 9)} UNION ALL {oldest_of_ranks(10, 11)} UNION ALL
+    {oldest_of_ranks(12, 13)} UNION ALL {oldest_of_ranks(14, 15)} UNION ALL
+    {oldest_of_ranks(16, 17)} UNION ALL {oldest_of_ranks(18, 19)} UNION ALL
+    SELECT MIN(j.available_at) FROM {reserved_jobs}
     WHERE {lease_expiry(w)} <= {now}
 ) candidates;
 
@@ -66,8 +59,8 @@ SELECT MIN({available_time(ready_at)}) FROM (
 -- coordinator.
 (SELECT {distinct} queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
  WHERE queue > :previous ORDER BY queue LIMIT {limit})
-UNION (SELECT {distinct} queue FROM jobqueue_metric FORCE INDEX (PRIMARY)
-       WHERE queue > :previous ORDER BY queue LIMIT {limit})
+UNION (SELECT {distinct} queue FROM jobqueue_activity FORCE INDEX (PRIMARY)
+       WHERE kind = {ACTIVITY_METRICS} AND queue > :previous ORDER BY queue LIMIT {limit})
 UNION (SELECT {distinct} queue FROM jobqueue_kv FORCE INDEX (PRIMARY)
        WHERE queue > :previous ORDER BY queue LIMIT {limit})
 UNION (SELECT {distinct} queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)
@@ -85,17 +78,6 @@ ORDER BY queue LIMIT {limit}
 -- params: previous
 {queues_after(DISTINCT, 500)};
 
--- name: metrics_add
--- params: queue, minute, counter, amount
-INSERT INTO jobqueue_metric (queue, minute, counter, amount)
-VALUES [(:queue, :minute, :counter, :amount),]
-ON DUPLICATE KEY UPDATE amount = amount + VALUES(amount);
-
--- name: metrics_get
--- params: queue, first_minute
-SELECT minute, counter, amount FROM jobqueue_metric
-WHERE queue = :queue AND minute >= :first_minute ORDER BY minute, counter;
-
--- name: old_metrics_delete
--- params: first_minute
-DELETE FROM jobqueue_metric WHERE minute < :first_minute LIMIT 10000;
+-- name: deferred_queues
+SELECT DISTINCT queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_job)
+WHERE kind = {JOURNAL_MESSAGE} AND job_id IS NOT NULL;

@@ -65,7 +65,7 @@ BEGIN
     IF p_keep_ms > 0 THEN
         UPDATE jobqueue_job
         SET state_or_worker = {STATE_DONE}, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
-            due = v_now + p_keep_ms + {DUE_DONE}, result = IFNULL(p_result, result),
+            due = v_now + p_keep_ms, due_state = {STATE_DONE}, result = IFNULL(p_result, result),
             admission = 0, history = v_history, body = IF(p_drop_body, '', body),
             has_attachments = v_has_attachments
         WHERE seq = p_seq;

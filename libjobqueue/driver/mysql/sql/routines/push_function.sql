@@ -10,18 +10,15 @@
 -- (tx_statement.c).
 CREATE FUNCTION jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
-    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,
-    p_reject BOOLEAN, p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_group VARBINARY(128),
-    p_journaled BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
+    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,
+    p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN
 )
 RETURNS VARBINARY(145)
 SQL SECURITY INVOKER NOT DETERMINISTIC READS SQL DATA
 BEGIN
-    DECLARE v_id VARBINARY(128);
     DECLARE v_result VARBINARY(16);
 
-    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_key,
-        p_replace, p_reject, p_max_wait_ms, p_idempotent, p_group, p_journaled, p_header, p_body,
-        v_id, v_result);
-    RETURN CONCAT(v_result, ' ', v_id);
+    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_group,
+        p_journaled, p_header, p_body, p_deferred, v_result);
+    RETURN CONCAT(v_result, ' ', p_id);
 END

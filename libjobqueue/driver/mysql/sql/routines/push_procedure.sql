@@ -1,16 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Pushes a job atomically, in the caller's transaction if there is one, and returns one row: id and
--- result. store_job.sql describes the parameters and the results.
+-- result. store_job.sql describes the parameters and the results. Unless p_is_expected_database is
+-- true, it does nothing and returns no row.
 CREATE PROCEDURE jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
-    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,
-    p_reject BOOLEAN, p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_group VARBINARY(128),
-    p_journaled BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
+    p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,
+    p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN, p_is_expected_database BOOLEAN
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
-BEGIN
-    DECLARE v_id VARBINARY(128);
+push: BEGIN
     DECLARE v_result VARBINARY(16);
     DECLARE v_own_transaction BOOLEAN;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
@@ -18,10 +17,12 @@ BEGIN
         RESIGNAL;
     END;
 
+    IF NOT p_is_expected_database THEN
+        LEAVE push;
+    END IF;
     CALL jobqueue_begin(v_own_transaction);
-    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_key,
-        p_replace, p_reject, p_max_wait_ms, p_idempotent, p_group, p_journaled, p_header, p_body,
-        v_id, v_result);
+    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_group,
+        p_journaled, p_header, p_body, p_deferred, v_result);
     CALL jobqueue_end(v_own_transaction, TRUE);
-    SELECT CONVERT(v_id USING utf8mb4) AS id, CONVERT(v_result USING utf8mb4) AS result;
+    SELECT CONVERT(p_id USING utf8mb4) AS id, CONVERT(v_result USING utf8mb4) AS result;
 END

@@ -15,7 +15,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     entry record;
 BEGIN
-    DELETE FROM @.delayed d WHERE d.due = due_at AND d.seq = job_seq
+    DELETE FROM @.delayed d WHERE NOT d.is_successor AND d.due = due_at AND d.seq = job_seq
     RETURNING d.queue, d.rank, d.size, d.has_group INTO entry;
     IF FOUND THEN
         due_at := least(due_at, now_ms);
@@ -35,7 +35,8 @@ END $$;
 -- With read_all, the attachments follow in key order.
 CREATE OR REPLACE FUNCTION @.attachments(
     queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint,
-    keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean
+    keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean,
+    no_wait boolean DEFAULT false
 ) RETURNS TABLE (result int, now_ms bigint, item_key bytea, item_value bytea)
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -49,9 +50,13 @@ BEGIN
     ELSIF NOT @.lock_reservation(worker_id, job_seq, job_nonce) THEN
         job_seq := NULL;
     END IF;
+    IF no_wait THEN
+        SET LOCAL lock_timeout = '10ms';
+    END IF;
     IF is_change THEN
         SELECT j.queue, j.available_at, j.awaited INTO job FROM @.job j
         WHERE j.seq = job_seq AND j.state <> {DONE} FOR NO KEY UPDATE;
+        SET LOCAL lock_timeout TO DEFAULT;
     ELSE
         -- Only the lock on the reservation is written, so the commit need not wait for the disk.
         SET LOCAL synchronous_commit = off;

@@ -22,18 +22,10 @@ CREATE OR REPLACE FUNCTION @.increment(counter bigint) RETURNS bigint LANGUAGE s
     SELECT least(coalesce(counter, 0), {MAX_COUNTER}) OPERATOR(pg_catalog.+) 1
 $$;
 
--- Returns the time that a value of job.available_at stands for.
-CREATE OR REPLACE FUNCTION @.available_time(stored bigint) RETURNS bigint
+-- Returns the value of delayed.is_successor for a job.
+CREATE OR REPLACE FUNCTION @.is_successor(predecessor bigint) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN stored OPERATOR(pg_catalog.<) 0
-        THEN stored OPERATOR(pg_catalog.+) {ADMITTED_OFFSET} ELSE stored END
-$$;
-
--- Returns the value of delayed.due for a job.
-CREATE OR REPLACE FUNCTION @.due_of(available_at bigint, predecessor bigint) RETURNS bigint
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN predecessor OPERATOR(pg_catalog.<>) {KEY_RELEASED}
-        THEN available_at OPERATOR(pg_catalog.+) {SUCCESSOR_DELAY} ELSE available_at END
+    SELECT coalesce(predecessor OPERATOR(pg_catalog.<>) {KEY_RELEASED}, false)
 $$;
 
 CREATE OR REPLACE FUNCTION @.microseconds_since(started timestamptz) RETURNS bigint
@@ -62,12 +54,13 @@ END $$;
 -- admitted.
 CREATE OR REPLACE FUNCTION @.add_entry(
     job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint,
-    needs_admission boolean
+    needs_admission boolean, successor boolean DEFAULT false
 ) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    IF due_at > now_ms THEN
-        INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
-        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0), needs_admission)
+    IF successor OR due_at > now_ms THEN
+        INSERT INTO @.delayed (queue, rank, due, seq, size, has_group, is_successor)
+        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0), needs_admission,
+            successor)
         ON CONFLICT DO NOTHING;
     ELSIF needs_admission THEN
         PERFORM @.block_jobs(ARRAY[job_seq]);
@@ -81,11 +74,9 @@ END $$;
 -- Returns the ranges of `ready` that follow a queue's low-water marks (scan_start.c), in delivery
 -- order. mark_at is NULL to start at the beginning. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.ready_ranges(mark_at bigint[], mark_seq bigint[])
-RETURNS TABLE (rank int, after_at bigint, after_seq bigint, last_at bigint)
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT (n - 1) / 2, coalesce(mark_at[n], -1) - n % 2 * {ADMITTED_OFFSET},
-        coalesce(mark_seq[n], -1), CASE WHEN n % 2 = 1 THEN -2 ELSE 9223372036854775807 END
-    FROM generate_series(1, {MARKS}) n
+RETURNS TABLE (rank int, after_at bigint, after_seq bigint) LANGUAGE sql IMMUTABLE AS $$
+    SELECT n - 1, coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1)
+    FROM generate_series(1, {RANKS}) n
 $$;
 
 -- Finds a job's row in `blocked`, which is in one of two places. The planner inlines this function.
@@ -119,7 +110,8 @@ BEGIN
     END IF;
     IF NOT FOUND THEN
         DELETE FROM @.delayed e
-        WHERE e.due = @.due_of(job.available_at, job.predecessor) AND e.seq = job_seq;
+        WHERE (e.is_successor, e.due, e.seq)
+            = (@.is_successor(job.predecessor), job.available_at, job_seq);
     END IF;
     IF NOT FOUND AND job.group_name IS NOT NULL THEN
         DELETE FROM @.blocked e WHERE e.ctid = (
@@ -130,12 +122,15 @@ BEGIN
 END $$;
 
 -- Makes workers scan these queues from the start instead of from their remembered position
--- (scan_start.c). Sorting the names prevents deadlocks.
+-- (scan_start.c). It never waits, because an application's transaction may have called it too.
 CREATE OR REPLACE FUNCTION @.advance_scan_epoch(queues text[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    INSERT INTO @.scan_epoch AS s (queue, epoch)
-    SELECT DISTINCT q, 1 FROM unnest(queues) q ORDER BY q
-    ON CONFLICT (queue) DO UPDATE SET epoch = s.epoch + 1;
+    INSERT INTO @.scan_epoch AS s (queue, txid, epoch)
+    SELECT q, coalesce(
+        (SELECT x.txid FROM @.scan_epoch x WHERE x.queue = q LIMIT 1 FOR UPDATE SKIP LOCKED),
+        txid_current()), 1
+    FROM (SELECT DISTINCT unnest(queues) AS q) names
+    ON CONFLICT (queue, txid) DO UPDATE SET epoch = s.epoch + 1;
 END $$;
 
 -- Appends a history entry to each job and stores its error and result. A NULL changes nothing.

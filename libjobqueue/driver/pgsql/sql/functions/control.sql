@@ -117,8 +117,8 @@ BEGIN
                 DELETE FROM %1$s WHERE ctid = ANY (ARRAY(
                     SELECT e.ctid FROM %1$s e
                     -- BETWEEN is used instead of `=` for the table `delayed`. With `=`, the planner
-                    -- could take the sort order from the primary key (due, seq) and read the jobs
-                    -- of all queues instead of using the index delayed_queue.
+                    -- could take the sort order from the primary key and read the jobs of all
+                    -- queues instead of using the index delayed_queue.
                     WHERE e.queue BETWEEN $1 AND $1 AND EXISTS (
                         SELECT FROM @.job j WHERE j.seq = e.seq FOR UPDATE SKIP LOCKED)
                     ORDER BY queue, %2$s, seq LIMIT $2 FOR UPDATE SKIP LOCKED))

@@ -14,9 +14,10 @@ BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
+        rank = j.rank | 1,
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        snoozes = NULL, snoozed_since = NULL, suspensions = NULL, awaited = NULL
+        snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
     WHERE j.seq = job_seq
     RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name, j.has_attachments INTO job;
     IF fresh AND job.has_attachments THEN

@@ -5,7 +5,7 @@
 --
 -- A low-water mark is the index position at which a scan starts, so that it skips deleted rows
 -- (scan_start.c). The marks are valid while the queue's scan epoch, a counter, is unchanged.
--- due_mark is the time at which the scan of delayed jobs starts. A rank is 9 minus the priority.
+-- due_mark is the time at which the scan of delayed jobs starts. A rank encodes the priority.
 -- new_nonce is a random number that identifies the new reservations.
 --
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
@@ -31,11 +31,13 @@ CREATE OR REPLACE FUNCTION @.exchange(
     -- the notifications that this call acts on (wakeup.c).
     listener_key bigint, deregister boolean, wakeups text[],
     -- The jobs that the worker has started. They count as crashed if its lease expires.
-    running_seqs bigint[], running_nonces bigint[]
+    running_seqs bigint[], running_nonces bigint[],
+    -- Raise lock_not_available instead of waiting for a transaction that blocks a settlement.
+    skip_locked boolean DEFAULT false
 ) RETURNS TABLE (
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
     name text, version int, unique_key bytea, deliveries bigint, failures bigint, crashes bigint,
-    releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint,
+    releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint,
     fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint,
     rescued boolean, cancel smallint,
     header bytea, body bytea, group_name bytea, admission smallint, journaled boolean
@@ -72,6 +74,11 @@ BEGIN
         running_stored := FOUND;
     END IF;
 
+    -- Unlike NOWAIT, a timeout covers every row that a settlement changes, and costs no extra
+    -- statement. It is long enough for the commit of another worker or producer.
+    IF skip_locked AND settlement_count > 0 THEN
+        SET LOCAL lock_timeout = '10ms';
+    END IF;
     IF done_seqs IS NOT NULL THEN
         settled := @.complete_many(worker_key, now_ms, done_seqs, done_nonces, done_results);
         settled_seqs := settled_seqs || settled.seqs;
@@ -83,6 +90,9 @@ BEGIN
         settled_seqs := settled_seqs || settled.seqs;
         settled_nonces := settled_nonces || settled.nonces;
     END IF;
+    IF skip_locked AND settlement_count > 0 THEN
+        SET LOCAL lock_timeout TO DEFAULT;
+    END IF;
     IF cardinality(settled_seqs) < settlement_count THEN
         -- A settlement was rejected. The worker may be repeating one that was committed but has not
         -- reached the synchronous standbys. Do not answer until it has reached them.
@@ -92,7 +102,8 @@ BEGIN
     -- One statement examines all queues, so that a queue without jobs costs only a few lookups.
     FOR status IN
         SELECT s.*, q.index,
-            coalesce((SELECT e.epoch FROM @.scan_epoch e WHERE e.queue = q.name), 0) AS epoch,
+            (SELECT coalesce(sum(e.epoch), 0)::bigint FROM @.scan_epoch e WHERE e.queue = q.name)
+                AS epoch,
             clock_timestamp() AS check_started,
             CASE WHEN max_jobs > 0
                 AND coalesce(scan_modes[q.index], {SCAN_CHECK_EMPTY}) = {SCAN_CHECK_EMPTY}
@@ -167,7 +178,8 @@ BEGIN
         now_ms,
         @.next_due(true, worker_id, due_mark, now_ms),
         least(round_at,
-            (SELECT d.due FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1)),
+            (SELECT d.due FROM @.delayed d WHERE NOT d.is_successor AND d.due > due_mark
+                ORDER BY d.due LIMIT 1)),
         (SELECT c.version FROM @.control c),
         running_stored::int
     ] || statuses || scans || settled_seqs || settled_nonces;
@@ -179,7 +191,7 @@ BEGIN
     RETURN QUERY
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
-        j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
+        j.snoozes, j.snoozed_since, j.snoozed_for, @.increment(j.fence), j.enqueued_at,
         j.deadline_base, j.suspensions, j.rescued, j.cancel, j.header, j.body, j.group_name,
         j.admission, j.journaled
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),

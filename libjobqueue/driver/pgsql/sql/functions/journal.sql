@@ -104,6 +104,14 @@ END $$;
 
 -- ---- reading ------------------------------------------------------------------------------------
 
+-- Returns the queues that have deferred pushes or signals.
+CREATE OR REPLACE FUNCTION @.deferred_queues() RETURNS SETOF text
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    RETURN QUERY SELECT DISTINCT e.queue FROM @.journal e
+    WHERE e.kind = {JOURNAL_MESSAGE} AND e.id IS NOT NULL;
+END $$;
+
 -- Returns the queue's row of `coordinator`, or initial values. The planner inlines this function.
 --
 -- Transaction ids mean nothing in another cluster. If the row was copied by a restore or by logical

@@ -70,7 +70,7 @@ END $$;
 
 -- Applies jobq_admission records, given as one array per field.
 --
--- A job's row may be locked by an application's transaction that replaces it. Waiting for the lock
+-- A job's row may be locked by another transaction, such as one that replaces it. Waiting for that
 -- would stop all groups of the queue, so the job is left blocked. An ordered group admits no other
 -- job in its place. If this causes a shortfall, the coordinator will believe that the group has no
 -- blocked jobs. Such groups are returned, and recount_blocked() later reports their jobs again.
@@ -125,7 +125,7 @@ BEGIN
         GROUP BY c.flags
     LOOP
         WITH updated AS (
-            UPDATE @.job j SET admission = batch.flags, available_at = now_ms - {ADMITTED_OFFSET}
+            UPDATE @.job j SET admission = batch.flags, rank = j.rank & ~1, available_at = now_ms
             WHERE j.seq = ANY (batch.seqs)
             RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0))
         INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE updated
@@ -251,7 +251,8 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
     group_names bytea[], push_flags smallint[],
-    expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL
+    expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
+    no_wait boolean DEFAULT false
 ) RETURNS TABLE (result int, owner_id text, item int, summary bigint[])
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -271,6 +272,9 @@ BEGIN
     IF has_lock THEN
         state := @.lock_coordinator(queue_name);
         old_wake_at := state.wake_at;
+    END IF;
+    IF no_wait THEN
+        SET LOCAL lock_timeout = '10ms';
     END IF;
     IF own_claim <> 0 AND own_claim <> state.claim THEN
         summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
@@ -298,14 +302,11 @@ BEGIN
     PERFORM @.write_keys_and_journal(
         queue_name, keys, new_values, entry_kinds, entry_txids, entry_seqs, messages);
     IF ids <> '{}' THEN
-        -- An application may have locked a unique key since the round called is_key_locked().
-        IF num_nonnulls(VARIADIC unique_keys) > 0 THEN
-            SET LOCAL lock_timeout = '1s';
-        END IF;
         RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
         FROM @.push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
             bodies, max_waits, group_names, push_flags, check_keys_first => true) p;
     END IF;
+    SET LOCAL lock_timeout TO DEFAULT;
     IF admit_groups <> '{}' THEN
         PERFORM @.find_blocked_gaps(queue_name, admit_groups);
         admitted := @.admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);

@@ -24,6 +24,7 @@ END $$;
 CREATE OR REPLACE FUNCTION @.renew(
     worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[],
     new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint,
+    new_label text, new_status text, new_schedules text,
     OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean,
     OUT control_version bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -45,6 +46,9 @@ BEGIN
         pid = CASE WHEN new_host IS NULL THEN w.pid ELSE new_pid END,
         queues = CASE WHEN new_host IS NULL THEN w.queues ELSE new_queues END,
         handlers = CASE WHEN new_host IS NULL THEN w.handlers ELSE new_handlers END,
+        label = CASE WHEN new_host IS NULL THEN w.label ELSE new_label END,
+        status = CASE WHEN new_host IS NULL THEN w.status ELSE new_status END,
+        schedules = CASE WHEN new_host IS NULL THEN w.schedules ELSE new_schedules END,
         processes = CASE WHEN new_host IS NULL THEN w.processes ELSE new_processes END
     WHERE w.key = worker_key;
     SELECT count(*) INTO reserved_count FROM @.reserved r WHERE r.worker = worker_key;
@@ -64,10 +68,10 @@ END $$;
 -- The fence is a delivery count that is never reset. Its stored value excludes the current
 -- delivery.
 CREATE OR REPLACE FUNCTION @.worker_reservations(worker_id text)
-RETURNS TABLE (id text, queue text, seq bigint, fence bigint, nonce bigint, cancel smallint)
+RETURNS TABLE (id text, queue text, seq bigint, nonce bigint, uses_journal boolean, cancel smallint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY SELECT j.id, r.queue, r.seq, @.increment(j.fence), r.nonce, j.cancel
+    RETURN QUERY SELECT j.id, r.queue, r.seq, r.nonce, false, j.cancel
     FROM @.reserved r, LATERAL (SELECT * FROM @.job x WHERE x.seq = r.seq OFFSET 0) j
     WHERE r.worker = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
     -- `+ 0` keeps the planner from reading the reservations of all workers in primary key order
@@ -76,13 +80,13 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION @.list_workers() RETURNS TABLE (
-    id text, host text, queues text, handlers text, pid bigint, processes bigint,
-    started_at bigint, lease_expires_at bigint, lease bigint, running_count int,
-    reserved_count bigint
+    id text, host text, queues text, handlers text, label text, status text, schedules text,
+    pid bigint, processes bigint, started_at bigint, lease_expires_at bigint, lease bigint,
+    running_count int, reserved_count bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
-    RETURN QUERY SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at,
-        w.lease_expires_at, w.lease, cardinality(w.running_seq),
+    RETURN QUERY SELECT w.id, w.host, w.queues, w.handlers, w.label, w.status, w.schedules, w.pid,
+        w.processes, w.started_at, w.lease_expires_at, w.lease, cardinality(w.running_seq),
         (SELECT count(*) FROM @.reserved r WHERE r.worker = w.key)
     FROM @.worker w
     WHERE w.lease_expires_at > (SELECT @.now_ms())

@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Finding and listing jobs. A job that is due or whose lease has expired counts as ready, even
--- before maintenance has moved it. `rank` is 9 minus the priority, and `seq` is the job's primary
--- key.
+-- before maintenance has moved it. `rank` encodes the priority, and `seq` is the job's primary key.
 --
 -- The functions are STABLE, so all calls in one statement share its snapshot.
 --
@@ -24,7 +23,7 @@ CREATE OR REPLACE FUNCTION @.job_info(job_seq bigint, keys_only boolean, now_ms 
 RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
-    stalls bigint, snoozes bigint, snoozed_since bigint, fence bigint,
+    stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint,
     enqueued_at bigint, deadline_base bigint, suspensions bigint,
     died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
@@ -35,8 +34,8 @@ BEGIN
     RETURN QUERY SELECT j.queue,
         CASE WHEN j.state <> {LIVE} THEN j.state
             WHEN w.id IS NOT NULL THEN {RESERVED}
-            WHEN now_ms < (SELECT e.due FROM @.delayed e
-                WHERE e.due = @.due_of(j.available_at, j.predecessor) AND e.seq = job_seq)
+            WHEN @.is_successor(j.predecessor) OR now_ms < (SELECT e.due FROM @.delayed e
+                WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = job_seq)
             THEN {DELAYED}
             WHEN j.group_name IS NOT NULL AND EXISTS (
                 SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, job_seq)
@@ -45,7 +44,7 @@ BEGIN
             ELSE {READY} END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
-        j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since,
+        j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
         CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
         j.died_at, j.reason, j.rescued,
@@ -73,11 +72,8 @@ CREATE OR REPLACE FUNCTION @.list_jobs(
 ) RETURNS TABLE (job_seq bigint, key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
-    -- Move the cursor past delayed jobs that are due, or past dead jobs younger than min_age.
-    IF wanted_state = {DELAYED} AND after_time <= now_ms THEN
-        after_time := now_ms + 1;
-        after_seq := 0;
-    ELSIF wanted_state = {DEAD} AND min_age > 0 AND -after_time > now_ms - min_age THEN
+    -- Move the cursor past dead jobs younger than min_age.
+    IF wanted_state = {DEAD} AND min_age > 0 AND -after_time > now_ms - min_age THEN
         after_time := -(now_ms - min_age + 1);
         after_seq := 0;
     END IF;
@@ -96,6 +92,8 @@ BEGIN
         UNION ALL
         SELECT e.seq, e.rank, e.due, e.seq FROM @.delayed e
             WHERE e.queue = queue_name AND (e.queue, e.due) <= (queue_name, now_ms)
+                -- Unlike NOT, this test cannot make the planner choose the primary key.
+                AND e.is_successor IS NOT TRUE
                 AND (e.rank, e.due, e.seq) > (after_rank, after_time, after_seq)
         UNION ALL
         SELECT j.seq, j.rank, j.available_at, j.seq FROM @.queue_reservations(queue_name) r,
@@ -104,12 +102,21 @@ BEGIN
                 AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
         ORDER BY 2, 3, 4 LIMIT max_jobs;
     ELSIF wanted_state = {DELAYED} THEN
-        RETURN QUERY SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
-        -- The two conditions on the queue together mean `queue = queue_name`. Written this way,
-        -- they match only an index that starts with the queue.
-        WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
-            AND e.queue <= queue_name
-        ORDER BY e.queue, e.due, e.seq LIMIT max_jobs;
+        -- Of the jobs that are due, only successors are delayed. `|| ''` keeps the planner from
+        -- looking for them in the index delayed_queue.
+        RETURN QUERY (SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
+            WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
+                AND e.queue || '' = queue_name
+            ORDER BY e.due, e.seq LIMIT max_jobs)
+        UNION ALL
+        (SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
+            -- The two conditions on the queue together mean `queue = queue_name`. Written this way,
+            -- they match only an index that starts with the queue.
+            WHERE e.queue <= queue_name AND (e.queue, e.due, e.seq) > (queue_name,
+                greatest(after_time, now_ms + 1),
+                CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
+            ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
+        ORDER BY 3, 4 LIMIT max_jobs;
     ELSIF wanted_state = {RESERVED} THEN
         RETURN QUERY SELECT r.seq, 0, 0::bigint, r.seq FROM @.queue_reservations(queue_name) r
         WHERE r.lease_expires_at > now_ms AND r.seq > after_seq ORDER BY r.seq LIMIT max_jobs;

@@ -16,7 +16,6 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Returns when maintenance has work next, or NULL.
--- A `due` of SUCCESSOR_DELAY or more belongs to a job that waits for a unique key, not for a time.
 CREATE OR REPLACE FUNCTION @.next_due(
     include_leases boolean, except_worker text, due_mark bigint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -28,7 +27,7 @@ BEGIN
                     -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into
                     -- a join, so it stays one index lookup per row.
                     OR EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0))),
-        (SELECT d.due FROM @.delayed d WHERE d.due > due_mark AND d.due < {SUCCESSOR_DELAY}
+        (SELECT d.due FROM @.delayed d WHERE NOT d.is_successor AND d.due > due_mark
             ORDER BY d.due LIMIT 1),
         (SELECT j.keep_until FROM @.job j WHERE j.keep_until > due_mark
             ORDER BY j.keep_until LIMIT 1));
@@ -44,7 +43,8 @@ BEGIN
     FOR promoted IN
         WITH moved AS (
             DELETE FROM @.delayed d WHERE d.ctid = ANY (ARRAY(
-                SELECT x.ctid FROM @.delayed x WHERE x.due > due_mark AND x.due <= now_ms
+                SELECT x.ctid FROM @.delayed x
+                WHERE NOT x.is_successor AND x.due > due_mark AND x.due <= now_ms
                     -- block_jobs() may update the job. Cancel and replace lock the job first, so
                     -- waiting for that lock later could cause a deadlock.
                     AND (NOT x.has_group OR (
@@ -94,6 +94,8 @@ BEGIN
         -- depends on the reservation (lock_reservation() and done() in settle.sql).
         DELETE FROM @.reserved r WHERE r.ctid = ANY (ARRAY(
             SELECT x.ctid FROM @.reserved x WHERE x.worker = worker_key
+                AND ((SELECT true FROM @.job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED)
+                    OR NOT EXISTS (SELECT FROM @.job j WHERE j.seq = x.seq OFFSET 0))
             -- `+ 0` keeps the planner from reading the reservations of all workers in primary key
             -- order instead of using the index reserved_worker.
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))

@@ -36,7 +36,8 @@ BEGIN
     ELSIF due_at > now_ms THEN
         -- A delayed job needs a notification only if no other delayed job is due before it.
         IF always
-            OR NOT EXISTS (SELECT FROM @.delayed d WHERE d.due > now_ms AND d.due < due_at)
+            OR NOT EXISTS (SELECT FROM @.delayed d
+                WHERE NOT d.is_successor AND d.due > now_ms AND d.due < due_at)
         THEN
             PERFORM @.notify({NOTIFY_DELAYED} || queue_name);
         END IF;
@@ -77,10 +78,10 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns the low-water marks of one queue, two per priority, out of the marks of all queues.
+-- Returns the low-water marks of one queue, one per rank, out of the marks of all queues.
 CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT marks[(queue_index - 1) * {MARKS} + 1 : queue_index * {MARKS}]
+    SELECT marks[(queue_index - 1) * {RANKS} + 1 : queue_index * {RANKS}]
 $$;
 
 -- Checks for a ready job, locked or not. The marks are ignored unless `known_epoch` is current.
@@ -89,7 +90,8 @@ CREATE OR REPLACE FUNCTION @.has_ready(
     queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
-    IF known_epoch <> coalesce((SELECT s.epoch FROM @.scan_epoch s WHERE s.queue = queue_name), 0)
+    IF known_epoch
+        <> (SELECT coalesce(sum(s.epoch), 0) FROM @.scan_epoch s WHERE s.queue = queue_name)
     THEN
         mark_at := NULL;
     END IF;
@@ -98,7 +100,6 @@ BEGIN
             SELECT FROM @.ready e
             WHERE e.queue = queue_name AND e.rank = r.rank
                 AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
-                AND e.available_at <= r.last_at
             LIMIT 1) head);
 END $$;
 
@@ -129,7 +130,8 @@ BEGIN
         EXIT WHEN ready;
         round_at := least(round_at, (SELECT s.round_at FROM @.queue_status(queues[i], now_ms) s));
     END LOOP;
-    SELECT d.due INTO next_delayed FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1;
+    SELECT d.due INTO next_delayed FROM @.delayed d
+    WHERE NOT d.is_successor AND d.due > due_mark ORDER BY d.due LIMIT 1;
     SELECT c.version INTO control_version FROM @.control c;
     elapsed_us := @.microseconds_since(started);
 END $$;

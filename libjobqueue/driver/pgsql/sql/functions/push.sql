@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs. A rank is 9 minus the priority. `result` is a PUSH_* code, and `owner_id` is the
--- job that owns the unique key.
+-- Inserting jobs. A rank encodes the priority. `result` is a PUSH_* code, and `owner_id` is the job
+-- that owns the unique key.
 --
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
@@ -212,7 +212,7 @@ BEGIN
             SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
-            IF check_keys_first THEN
+            IF check_keys_first AND max_waits[i] IS NULL THEN
                 RETURN QUERY SELECT i, {PUSH_CONFLICT}, j.id FROM @.job j
                 WHERE j.queue = coalesce(common_queue, queues[i])
                     AND j.unique_key = coalesce(common_key, keys[i])
@@ -280,54 +280,32 @@ BEGIN
     END LOOP;
 END $$;
 
--- Checks whether a job with this id exists. The driver calls this when the guard of a push (an SQL
--- condition from the application) is false. If an earlier attempt of that push stored the job, the
--- result must be a duplicate id, not a failed guard.
-CREATE OR REPLACE FUNCTION @.id_exists(job_id text) RETURNS boolean
-LANGUAGE plpgsql {ENTRY_POINT} AS $$
+-- Appends a message to a queue's journal in the application's transaction. With the id of a job,
+-- the message is a deferred push or signal. Returns the same row as push().
+CREATE OR REPLACE FUNCTION @.add_message(
+    queue_name text, job_id text, message bytea, OUT id text, OUT result text
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
-    -- As in push_single(), an existing job must be replicated before it is reported.
-    PERFORM @.await_standbys();
-    RETURN EXISTS (SELECT FROM @.job j WHERE j.id = job_id);
-END $$;
-
--- Checks whether an open transaction has pushed a new job with this unique key. No query can see
--- that job, so the function tries to insert the key itself, and then undoes the insert.
-CREATE OR REPLACE FUNCTION @.is_key_locked(queue_name text, key bytea) RETURNS boolean
-LANGUAGE plpgsql {ENTRY_POINT} SET lock_timeout = '10ms' AS $$
-BEGIN
-    IF EXISTS (SELECT FROM @.job j WHERE j.queue = queue_name AND j.unique_key = key
-        AND j.state = {LIVE} AND j.predecessor IS NULL)
-    THEN
-        RETURN false;
-    END IF;
-    -- Nothing is stored, so the transaction need not wait for the disk.
-    SET LOCAL synchronous_commit = off;
-    BEGIN
-        INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, unique_key)
-        VALUES (queue_name, 0, 1, 0, 0, @.new_id(), '', key);
-        RAISE unique_violation;
-    EXCEPTION
-        WHEN unique_violation THEN RETURN false;
-        WHEN lock_not_available THEN RETURN true;
-    END;
+    INSERT INTO @.journal (queue, kind, id, mark, data)
+    VALUES (queue_name, {JOURNAL_MESSAGE}, job_id, @.now_ms(), message);
+    PERFORM @.notify_queue(queue_name, 0, @.now_ms(), always => true);
+    id := job_id;
+    result := 'stored';
 END $$;
 
 -- Pushes an encoded job in the application's transaction. Returns the same row as push().
 CREATE OR REPLACE FUNCTION @.push_message(
-    message_id text, queue text, name text, version bigint, priority bigint, due bigint, key bytea,
-    header bytea, body bytea, max_wait bigint, idempotent bigint, job_group bytea,
-    is_journaled bigint, OUT id text, OUT result text
+    message_id text, queue text, name text, version bigint, priority bigint, due bigint,
+    header bytea, body bytea, job_group bytea, is_journaled bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    pushed record := @.push_single(message_id, queue, name, version, {TOP_PRIORITY} - priority,
-        due, key, header, body, max_wait, job_group, is_journaled <> 0, from_application => true);
+    pushed record := @.push_single(message_id, queue, name, version,
+        2 * ({TOP_PRIORITY} - priority) + 1, due, NULL, header, body, NULL, job_group,
+        is_journaled <> 0, from_application => true);
 BEGIN
-    id := coalesce(pushed.owner_id, message_id);
+    id := message_id;
     result := CASE pushed.result
         WHEN {PUSH_STORED} THEN 'stored'
-        WHEN {PUSH_CONFLICT} THEN 'conflict'
-        WHEN {EEXISTS} THEN CASE WHEN idempotent = 1 THEN 'conflict' ELSE 'duplicate' END
-        WHEN {EFULL} THEN 'full'
-        WHEN {PUSH_REPLACED} THEN 'replaced' END;
+        WHEN {EEXISTS} THEN 'duplicate'
+        WHEN {EFULL} THEN 'full' END;
 END $$;

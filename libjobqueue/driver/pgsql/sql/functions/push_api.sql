@@ -2,6 +2,32 @@
 --
 -- push(), the documented function for pushing in the application's own transaction.
 
+-- Raises the error "NAME must be ALLOWED".
+CREATE OR REPLACE FUNCTION @.reject(name text, allowed text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE EXCEPTION 'jobqueue: % must be %', name, allowed
+        USING ERRCODE = 'invalid_parameter_value';
+END $$;
+
+CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_bytes int)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
+        OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
+        PERFORM @.reject(name, '1 to ' || max_bytes || ' bytes without control characters');
+    END IF;
+END $$;
+
+-- Returns whether the string is an RFC 3339 time.
+CREATE OR REPLACE FUNCTION @.is_time(string text) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN string::timestamptz IS NOT NULL
+        AND string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d:\d\d)$';
+EXCEPTION WHEN data_exception THEN
+    RETURN false;
+END $$;
+
 -- Rejects payloads that a worker could not decode. The checks are expensive, so each runs only if a
 -- quick test of the JSON text shows that it could fail.
 CREATE OR REPLACE FUNCTION @.check_json(value jsonb)
@@ -41,7 +67,7 @@ BEGIN
                 WHEN '$bytes' THEN jsonb_typeof(tagged) = 'string'
                     AND tagged #>> '{}'
                         ~ '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$'
-                WHEN '$time' THEN @.parse_time(tagged) IS NOT NULL AND tagged #>> '{}' !~ '^@'
+                WHEN '$time' THEN @.is_time(tagged #>> '{}')
                 WHEN '$double' THEN tagged IN ('"NaN"', '"Infinity"', '"-Infinity"')
                 ELSE jsonb_typeof(tagged) = 'array' AND NOT jsonb_path_exists(tagged,
                     'strict $[*] ? ((@).type() != "array" || (@).size() != 2)')
@@ -66,107 +92,45 @@ RETURNS text LANGUAGE sql VOLATILE AS $$
             pg_postmaster_start_time()::text) AS random_hex) parts
 $$;
 
--- Validates the arguments of push() and stores the job.
-CREATE OR REPLACE FUNCTION @.push_body(
-    queue text, name text, is_json boolean, body bytea, raw_options jsonb,
-    OUT id text, OUT result text
-) LANGUAGE plpgsql AS $$
+-- Takes only the options that are columns of a job, and only inserts. `result` is stored, full or
+-- duplicate. See doc/operations/postgresql.md.
+CREATE OR REPLACE FUNCTION @.push(
+    queue text, name text, payload jsonb, delay interval DEFAULT NULL, at timestamptz DEFAULT NULL,
+    priority int DEFAULT NULL, version int DEFAULT NULL, group_name text DEFAULT NULL,
+    INOUT id text DEFAULT NULL, OUT result text
+) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $$
 DECLARE
-    options jsonb := jsonb_strip_nulls(coalesce(raw_options, '{}'));
-    now_ms bigint := @.now_ms();
-    due bigint := 0;
-    unknown text;
-    key text;
-    pushed record;
+    json_header constant bytea := '\x016a'; -- the protocol version 1, and "j" for a JSON body
+    body bytea := convert_to(coalesce(payload, 'null')::text, 'UTF8');
+    delay_ms numeric := ceil(extract(epoch FROM delay) * 1000);
+    at_ms numeric := ceil(extract(epoch FROM at) * 1000);
 BEGIN
-    IF jsonb_typeof(options) <> 'object' THEN
-        PERFORM @.reject('options', 'an object');
-    END IF;
-    SELECT option_name INTO unknown FROM jsonb_object_keys(raw_options) option_name
-    WHERE option_name NOT IN ('delay', 'at', 'priority', 'id', 'version', 'unique', 'tries',
-        'timeout', 'backoff', 'context', 'retry_until', 'expires', 'on_expire', 'track',
-        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for', 'group',
-        'tags')
-    LIMIT 1;
-    IF FOUND THEN
-        RAISE EXCEPTION 'jobqueue: unknown option "%" (allowed: delay, at, priority, id, '
-            'version, unique, tries, timeout, backoff, context, retry_until, expires, on_expire, '
-            'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for, group, '
-            'tags)',
-            unknown USING ERRCODE = 'invalid_parameter_value';
-    END IF;
-    PERFORM @.check_list_item('queue', queue);
+    id := coalesce(id, @.new_id());
+    PERFORM @.check_label('queue', queue, 128);
     PERFORM @.check_label('name', name, 255);
-    IF length(body) > 67108864 THEN
+    PERFORM @.check_label('group_name', group_name, {GROUP_MAX}) WHERE group_name IS NOT NULL;
+    PERFORM @.check_json(coalesce(payload, 'null'));
+    IF queue ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$|,' THEN
+        PERFORM @.reject('queue', 'free of commas and of leading or trailing spaces');
+    ELSIF length(body) > 67108864 THEN
         PERFORM @.reject('payload', 'at most 67108864 bytes');
-    END IF;
-    id := coalesce(options->>'id', @.new_id());
-    IF id !~ '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$' THEN
+    ELSIF delay_ms NOT BETWEEN 0 AND {MAX_SECONDS} * 1000::bigint THEN
+        PERFORM @.reject('delay', 'from 0 to ten years');
+    ELSIF at IS NOT NULL AND delay IS NOT NULL THEN
+        PERFORM @.reject('at', 'used without delay');
+    ELSIF at_ms NOT BETWEEN 0 AND @.now_ms() + {MAX_SECONDS} * 1000::bigint THEN
+        PERFORM @.reject('at', 'after 1970 and within ten years from now');
+    ELSIF priority NOT BETWEEN 0 AND {TOP_PRIORITY} THEN
+        PERFORM @.reject('priority', 'from 0 to ' || {TOP_PRIORITY});
+    ELSIF version < 1 THEN
+        PERFORM @.reject('version', 'at least 1');
+    ELSIF strpos(group_name, '*') > 0 THEN
+        PERFORM @.reject('group_name', 'free of *');
+    ELSIF id !~ '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$' THEN
         PERFORM @.reject('id',
             '1 to 128 characters from A-Z a-z 0-9 _ . : - and begin with a letter or digit');
     END IF;
-    key := options->>'unique';
-    IF octet_length(convert_to(key, 'UTF8')) NOT BETWEEN 1 AND 255
-        OR jsonb_typeof(options->'unique') NOT IN ('string', 'number') THEN
-        PERFORM @.reject('unique', 'a string of 1 to 255 bytes');
-    END IF;
-    IF jsonb_typeof(options->'group') NOT IN ('string', 'number')
-        OR strpos(options->>'group', '*') > 0 THEN
-        PERFORM @.reject('group', 'a string without *');
-    ELSIF options ? 'group' THEN
-        PERFORM @.check_label('group', options->>'group', {GROUP_MAX});
-    END IF;
-    IF options ? 'delay' AND options ? 'at' THEN
-        PERFORM @.reject('at', 'used without delay');
-    END IF;
-    IF options ? 'delay' THEN
-        due := -@.parse_duration('delay', options->'delay', {MAX_SECONDS});
-    ELSIF options ? 'at' THEN
-        due := CASE WHEN jsonb_typeof(options->'at') = 'number'
-            THEN CASE WHEN (options->>'at')::numeric BETWEEN 0 AND 99999999999
-                THEN greatest(round((options->>'at')::numeric * 1000), 1) END
-            ELSE @.parse_time(options->'at') END;
-        IF due IS NULL OR due > now_ms + {MAX_SECONDS} * 1000::bigint THEN
-            PERFORM @.reject('at',
-                'an RFC 3339 time or @SECONDS since 1970, within ten years from now');
-        END IF;
-    END IF;
-    SELECT * INTO pushed FROM @.push_message(id, queue, name,
-        CASE WHEN options ? 'version'
-            THEN @.parse_integer('version', options->'version', 1, 2147483647)
-            ELSE 1 END,
-        CASE WHEN options ? 'priority'
-            THEN @.parse_integer('priority', options->'priority', 0, {TOP_PRIORITY}) ELSE 0 END,
-        due, convert_to(key, 'UTF8'), @.pack_header(is_json, options), body,
-        @.check_unique(options), @.parse_boolean('idempotent', options)::int::bigint,
-        convert_to(options->>'group', 'UTF8'), is_journaled => 0);
-    result := CASE
-        WHEN pushed.result = 'conflict' AND pushed.id <> id AND options->>'on_duplicate' = 'error'
-        THEN 'duplicate' ELSE pushed.result END;
-    id := pushed.id;
+    result := (@.push_message(id, queue, name, coalesce(version, 1), coalesce(priority, 0),
+        coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
+        is_journaled => 0)).result;
 END $$;
-
--- `result` is stored, conflict, replaced, full or duplicate. See doc/operations/postgresql.md.
-CREATE OR REPLACE FUNCTION @.push(
-    queue text, name text, payload jsonb, options jsonb DEFAULT '{}', OUT id text, OUT result text
-) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $$
-BEGIN
-    PERFORM @.check_json(coalesce(payload, 'null'));
-    SELECT p.id, p.result INTO id, result FROM @.push_body(queue, name, true,
-        convert_to(coalesce(payload, 'null')::text, 'UTF8'), options) p;
-END $$;
-
--- Takes JSON as text.
-CREATE OR REPLACE FUNCTION @.push(
-    queue text, name text, payload text, options jsonb DEFAULT '{}', OUT id text, OUT result text
-) LANGUAGE sql SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $$
-    SELECT p.id, p.result FROM @.push(queue, name, payload::jsonb, options) p
-$$;
-
--- Takes a MessagePack payload.
-CREATE OR REPLACE FUNCTION @.push(
-    queue text, name text, payload bytea, options jsonb DEFAULT '{}', OUT id text, OUT result text
-) LANGUAGE sql SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $$
-    SELECT p.id, p.result
-        FROM @.push_body(queue, name, false, coalesce(payload, '\xc0'), options) p
-$$;

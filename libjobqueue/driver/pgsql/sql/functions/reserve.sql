@@ -5,9 +5,9 @@
 -- jobs were recovered from workers whose lease expired. new_nonce is a random number that
 -- identifies the new reservations.
 
--- Reserves jobs of one queue in delivery order. The scan of each rank (9 minus the priority) starts
--- after the position (mark_at, mark_seq) that the worker remembers (scan_start.c), or at the
--- beginning if mark_at is NULL. max_bytes is NULL for no limit.
+-- Reserves jobs of one queue in delivery order. The scan of each rank starts after the position
+-- (mark_at, mark_seq) that the worker remembers (scan_start.c), or at the beginning if mark_at is
+-- NULL. max_bytes is NULL for no limit.
 CREATE OR REPLACE FUNCTION @.reserve(
     queue_name text, worker_key int, new_nonce bigint, mark_at bigint[], mark_seq bigint[],
     max_jobs bigint, max_rescued bigint, max_bytes bigint,
@@ -20,7 +20,6 @@ BEGIN
             FROM @.ready e
             WHERE e.queue = queue_name AND e.rank = r.rank
                 AND (e.available_at, e.seq) > (r.after_at, r.after_seq)
-                AND e.available_at <= r.last_at
             ORDER BY e.available_at, e.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED) head
         LIMIT max_jobs
     ), from_rescued AS MATERIALIZED (
@@ -47,4 +46,28 @@ BEGIN
     )
     SELECT array_agg(c.seq ORDER BY c.ordinal), sum(c.size), count(*) FILTER (WHERE c.rescued)
     INTO seqs, bytes, rescued_count FROM chosen c;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.is_valid_entry(
+    queue_name text, job_rank smallint, due_at bigint, job_seq bigint
+) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = job_seq) AND (
+        SELECT (j.state, j.queue, j.rank, j.available_at) = ({LIVE}, queue_name, job_rank, due_at)
+        FROM @.job j WHERE j.seq = job_seq) IS TRUE;
+END $$;
+
+-- Deletes surplus ready entries, which make reserve() fail with a unique violation.
+CREATE OR REPLACE FUNCTION @.delete_stale_entries(queues text[]) RETURNS void
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+BEGIN
+    DELETE FROM @.rescued e
+    WHERE e.queue = ANY (queues) AND NOT @.is_valid_entry(e.queue, e.rank, e.available_at, e.seq);
+    DELETE FROM @.ready e
+    WHERE e.queue = ANY (queues) AND (
+        NOT @.is_valid_entry(e.queue, e.rank, e.available_at, e.seq) OR EXISTS (
+            SELECT FROM @.rescued r
+            WHERE (r.queue, r.rank, r.available_at, r.seq)
+                = (e.queue, e.rank, e.available_at, e.seq)
+            OFFSET 0));
 END $$;

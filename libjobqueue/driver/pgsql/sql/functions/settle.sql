@@ -13,7 +13,7 @@
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
-RETURNS boolean LANGUAGE plpgsql {ENTRY_POINT} AS $$
+RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM FROM @.reserved r
     WHERE r.seq = job_seq AND r.nonce = job_nonce
@@ -78,8 +78,8 @@ CREATE OR REPLACE FUNCTION @.settle_series(
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
     new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
-    new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL,
-    awaits boolean DEFAULT false
+    new_snoozed_since bigint DEFAULT NULL, new_snoozed_for bigint DEFAULT NULL,
+    new_group bytea DEFAULT NULL, awaits boolean DEFAULT false
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
     -- Either all jobs of a series have details, or none.
@@ -137,7 +137,7 @@ BEGIN
                 keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-                snoozed_since = new_snoozed_since,
+                snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for,
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor)
@@ -157,8 +157,8 @@ BEGIN
                 awaited = CASE WHEN awaits THEN j.awaited END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,
-                snoozed_since = new_snoozed_since, rescued = false,
-                admission = j.admission & {ADMISSION_ORDERED},
+                snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for, rescued = false,
+                admission = j.admission & {ADMISSION_ORDERED}, rank = j.rank | 1,
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs)
@@ -212,8 +212,7 @@ BEGIN
     WHEN {OP_BLOCK} THEN
         WITH updated AS (
             UPDATE @.job j SET
-                group_name = coalesce(j.group_name, new_group), rescued = false,
-                available_at = @.available_time(j.available_at),
+                group_name = coalesce(j.group_name, new_group), rescued = false, rank = j.rank | 1,
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq)
@@ -245,7 +244,7 @@ CREATE OR REPLACE FUNCTION @.settle_many(
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    field_count CONSTANT int := 16;
+    field_count CONSTANT int := 17;
     -- The fields of settlement i follow this position in `numbers`.
     base int;
     series_seqs bigint[];
@@ -265,7 +264,7 @@ BEGIN
         series_errors := series_errors || errors[i];
         series_entries := series_entries || history_entries[i];
         series_results := series_results || results[i];
-        CONTINUE WHEN numbers[base + 16] = 0;
+        CONTINUE WHEN numbers[base + 17] = 0;
 
         job_nonce := numbers[base + 2];
         op := numbers[base + 3];
@@ -279,8 +278,8 @@ BEGIN
                 new_releases => numbers[base + 9], new_stalls => numbers[base + 10],
                 new_snoozes => numbers[base + 11], new_snoozed_since => numbers[base + 12],
                 drop_body => numbers[base + 13] <> 0, new_suspensions => numbers[base + 14],
-                awaits => numbers[base + 15] <> 0, new_group => group_names[i],
-                delays_ms => series_delays, errors => series_errors,
+                awaits => numbers[base + 15] <> 0, new_snoozed_for => numbers[base + 16],
+                new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);
         END IF;
         IF accepted IS NOT NULL THEN
@@ -362,7 +361,8 @@ CREATE OR REPLACE FUNCTION @.done(
 ) RETURNS boolean LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
-    worker record := @.find_worker(worker_id, now_ms);
+    -- find_worker() could lock the worker's row, which would block its heartbeat until the commit.
+    worker_key int := (SELECT w.key FROM @.worker w WHERE w.id = worker_id);
 BEGIN
     -- Notify even if no worker is idle now: one that could run the successor may become idle before
     -- the commit.
@@ -371,7 +371,7 @@ BEGIN
     -- The same holds for a worker that could process the job's journal entry.
     PERFORM @.notify_queue(j.queue, now_ms, now_ms, always => true)
     FROM @.job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
-    IF @.settle_series(worker.key, now_ms, ARRAY[job_seq], job_nonce, {OP_DONE}, keep_ms,
+    IF @.settle_series(worker_key, now_ms, ARRAY[job_seq], job_nonce, {OP_DONE}, keep_ms,
         drop_body <> 0, ARRAY[history_entry], ARRAY[job_result]) IS NULL
     THEN
         RAISE object_not_in_prerequisite_state

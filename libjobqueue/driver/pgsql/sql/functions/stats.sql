@@ -14,14 +14,14 @@ BEGIN
     SELECT count(*) FILTER (WHERE live.state = {READY}),
         count(*) FILTER (WHERE live.state = {DELAYED}),
         count(*) FILTER (WHERE live.state = {RESERVED}),
-        min(@.available_time(live.available_at)) FILTER (WHERE live.state = {READY})
+        min(live.available_at) FILTER (WHERE live.state = {READY})
     INTO ready, delayed, reserved, oldest_ready_at
     FROM (
         SELECT {READY} AS state, e.available_at FROM @.ready e WHERE e.queue = queue_name
         UNION ALL
         SELECT {READY}, e.available_at FROM @.rescued e WHERE e.queue = queue_name
         UNION ALL
-        SELECT CASE WHEN e.due > now_ms THEN {DELAYED} ELSE {READY} END, e.due
+        SELECT CASE WHEN e.is_successor OR e.due > now_ms THEN {DELAYED} ELSE {READY} END, e.due
         FROM @.delayed e WHERE e.queue = queue_name
         UNION ALL
         SELECT CASE WHEN r.lease_expires_at > now_ms THEN {RESERVED} ELSE {READY} END,
@@ -38,23 +38,23 @@ END $$;
 CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
-    expired_minute bigint := @.now_ms() / 60000 - {METRIC_MINUTES};
+    expired_at bigint := @.now_ms() - {ACTIVITY_RETENTION_MS};
 BEGIN
     RETURN QUERY WITH RECURSIVE with_jobs(queue) AS (
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_jobs previous, LATERAL (
-            -- `rank >= 0` is always true. It lets the planner use the partial index job_queue.
-            SELECT j.queue FROM @.job j WHERE j.rank >= 0 AND j.queue > previous.queue
+            -- The first condition is always true. It lets the planner use the index job_queue.
+            SELECT j.queue FROM @.job j WHERE j.enqueued_at >= 0 AND j.queue > previous.queue
             ORDER BY j.queue LIMIT 1) n
     ), with_metrics(queue) AS (
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_metrics previous, LATERAL (
-            SELECT m.queue FROM @.metric m
-            -- `+ 0` rules out the index metric_minute, so that the primary key, which is sorted by
+            SELECT m.queue FROM @.activity m
+            -- `+ 0` rules out the index activity_at, so that the primary key, which is sorted by
             -- queue, is used.
-            WHERE m.queue > previous.queue AND m.minute + 0 > expired_minute
+            WHERE m.kind = {ACTIVITY_METRICS} AND m.queue > previous.queue AND m.at + 0 > expired_at
             ORDER BY m.queue LIMIT 1) n
     ), with_keys(queue) AS (
         SELECT '' COLLATE "C"

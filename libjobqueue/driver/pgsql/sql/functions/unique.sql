@@ -9,7 +9,7 @@
 --
 -- A {LIVE} job is neither done nor dead.
 
--- The retention flags are at fixed offsets in the header (driver/retention_flags.h). Bytes 4 to 6
+-- The retention flags are at fixed offsets in the header (doc/reference/payload.md). Bytes 4 to 6
 -- are a marker. Bytes 7 to 14 hold the deduplication window (how long a repeated push of the id is
 -- detected), and byte 17 holds `track` (whether the result is kept).
 CREATE OR REPLACE FUNCTION @.has_retention_flags(header bytea) RETURNS boolean
@@ -38,7 +38,7 @@ BEGIN
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
         deadline_base = @.now_ms(), rescued = false, cancel = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        snoozes = NULL, snoozed_since = NULL, suspensions = NULL, awaited = NULL
+        snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
     WHERE j.seq = job_seq
     RETURNING j.id, j.queue, j.available_at, j.predecessor, j.group_name, j.has_attachments
     INTO job;
@@ -46,8 +46,8 @@ BEGIN
         PERFORM @.delete_attachments(job.queue, job_seq);
     END IF;
     UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
-    PERFORM @.add_entry(job_seq, job.queue, job_rank, @.due_of(job.available_at, job.predecessor),
-        length(job_body), now_ms, job.group_name IS NOT NULL);
+    PERFORM @.add_entry(job_seq, job.queue, job_rank, job.available_at, length(job_body), now_ms,
+        job.group_name IS NOT NULL, @.is_successor(job.predecessor));
     RETURN job.id;
 END $$;
 
@@ -61,24 +61,39 @@ CREATE OR REPLACE FUNCTION @.replace(
 DECLARE
     key_owner record;
     target bigint;
+    owner_due_at bigint;
 BEGIN
-    SELECT j.seq, j.successor INTO key_owner FROM @.job j
-    WHERE j.queue = job_queue AND j.unique_key = key AND j.state = {LIVE} AND j.predecessor IS NULL
-    FOR NO KEY UPDATE;
+    SELECT j.seq, j.successor, j.available_at INTO key_owner FROM @.job j
+    WHERE j.queue = job_queue AND j.unique_key = key AND j.state = {LIVE} AND j.predecessor IS NULL;
     IF NOT FOUND THEN
         RETURN;
     END IF;
-    -- Check the id again. While the SELECT above waited for its lock, another attempt of the same
+    -- Only the job that changes is locked. A worker does not wait for the owner's lock, so
+    -- continuous pushes that took it would keep the owner from ever being acknowledged.
+    SELECT j.seq INTO target FROM @.job j
+    WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = {LIVE}
+    FOR NO KEY UPDATE;
+    IF NOT FOUND THEN
+        SELECT j.seq, j.available_at INTO target, owner_due_at FROM @.job j
+        WHERE j.seq = key_owner.seq AND j.state = {LIVE} AND j.predecessor IS NULL
+            AND j.successor IS NOT DISTINCT FROM key_owner.successor
+        FOR NO KEY UPDATE;
+        -- Workers skip a locked entry. If this push had to wait for another one that left the job
+        -- due, it gives them time to reserve the job before it locks the entry again.
+        PERFORM pg_sleep(0.005)
+        WHERE owner_due_at <> key_owner.available_at AND owner_due_at <= now_ms;
+    END IF;
+    IF target IS NULL THEN
+        result := {PUSH_RETRY};
+        RETURN;
+    END IF;
+    -- Check the id again. While a SELECT above waited for its lock, another attempt of the same
     -- push may have committed.
     IF EXISTS (SELECT FROM @.job j WHERE j.id = job_id) THEN
         result := {EEXISTS};
         RETURN;
     END IF;
 
-    SELECT j.seq INTO target FROM @.job j
-    WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = {LIVE}
-    FOR NO KEY UPDATE;
-    target := coalesce(target, key_owner.seq);
     IF @.remove_entry(target) THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
@@ -97,20 +112,20 @@ BEGIN
             result := {EEXISTS};
             RETURN;
         END IF;
-        -- has_detail makes the deletion of the owner look for its successor. SUCCESSOR_DELAY is so
-        -- long that the successor never becomes due by itself.
+        -- has_detail makes the deletion of the owner look for its successor.
         UPDATE @.job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
-        PERFORM @.add_entry(target, job_queue, job_rank, due_at + {SUCCESSOR_DELAY},
-            length(job_body), now_ms, job_group IS NOT NULL);
+        PERFORM @.add_entry(target, job_queue, job_rank, due_at, length(job_body), now_ms,
+            job_group IS NOT NULL, successor => true);
         result := {PUSH_REPLACED};
         owner_id := job_id;
     END IF;
 END $$;
 
 -- Passes unique keys to successors. Call it after the statement that ended the owners, so that it
--- sees successors that were committed while that statement waited.
+-- sees successors that were committed while that statement waited. It waits for a successor's lock
+-- even in a worker's exchange, because only the library's own short transactions take that lock.
 CREATE OR REPLACE FUNCTION @.promote_successors(owners bigint[], successors bigint[], now_ms bigint)
-RETURNS void LANGUAGE plpgsql AS $$
+RETURNS void LANGUAGE plpgsql SET lock_timeout = 0 AS $$
 DECLARE
     job record;
 BEGIN
@@ -121,7 +136,7 @@ BEGIN
             j.group_name IS NOT NULL AS has_group
     LOOP
         DELETE FROM @.delayed d
-        WHERE d.due = job.available_at + {SUCCESSOR_DELAY} AND d.seq = job.seq;
+        WHERE d.is_successor AND d.due = job.available_at AND d.seq = job.seq;
         PERFORM @.add_entry(
             job.seq, job.queue, job.rank, job.available_at, job.size, now_ms, job.has_group);
         -- The job may sort before the position at which the workers' scans start.

@@ -34,6 +34,9 @@ SELECT * FROM @.queue_counts(:queue);
 -- name: list_queues
 SELECT * FROM @.list_queues();
 
+-- name: deferred_queues
+SELECT * FROM @.deferred_queues();
+
 -- name: update_dead
 -- params: ids, is_delete, dry_run, fresh
 SELECT result FROM @.retry_or_delete_dead(:ids, :is_delete, :dry_run, :fresh);
@@ -59,18 +62,6 @@ SELECT @.get_capacity(:queue);
 -- params: queue, value, only_if_unset
 SELECT @.set_capacity(:queue, :value, :only_if_unset);
 
--- name: add_metrics
--- params: minutes, queues, counters
-SELECT @.add_metrics(:minutes, :queues, :counters);
-
--- name: get_metrics
--- If there are no metrics, returns one row with the time and NULLs.
--- params: queue, from_minute
-SELECT now_ms, m.minute, m.counters
-FROM @.now_ms() now_ms
-LEFT JOIN @.get_metrics(:queue, :from_minute) m ON true
-ORDER BY m.minute;
-
 -- name: add_activity
 -- params: queues, labels, data, numbers
 SELECT @.add_activity(:queues, :labels, :data, :numbers);
@@ -83,7 +74,3 @@ FROM @.get_activity(:kind, :queue, :since, :weight);
 -- name: trim_activity
 -- params: kind, queue, since, weight, max_expired
 SELECT @.trim_activity(:kind, :queue, :since, :weight, :max_expired);
-
--- name: audit
--- params: phase, queue, limit, after_rank, after_time, after_seq, after_group
-SELECT * FROM @.audit(:phase, :queue, :limit, :after_rank, :after_time, :after_seq, :after_group);

@@ -1,36 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Support for SQL that the application supplies. A guard is a query that must be true for a push to
--- proceed. A fenced statement is executed only while the worker still owns its job.
---
 -- tx_push and tx_done are the statements that the application executes in its own transaction.
 -- Their casts are for clients that send every value as a string. Bytes are cast through text, so
 -- that clients which ask the server for the parameter types, such as asyncpg, accept a string.
 
--- name: before_guard
-SAVEPOINT jobqueue_guard;
-
--- name: undo_guard
-ROLLBACK TO SAVEPOINT jobqueue_guard;
-
--- name: id_exists
--- params: id
-SELECT @.id_exists(:id);
-
--- name: lock_reservation
--- params: worker_id, seq, nonce
-SELECT @.lock_reservation(:worker_id, :seq, :nonce);
+-- fragment: database_id
+-- The start time identifies the server. A restored copy would have the same system identifier.
+((extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint
+    # ((SELECT oid::bigint FROM pg_database WHERE datname = current_database()) << 31))
 
 -- name: tx_push
--- :own_id is the job's id if a key conflict with another job is an error, and otherwise NULL.
--- params: own_id, id, queue, name, version, priority, due, unique_key, header, body, max_wait
--- params: idempotent, group, journaled
-SELECT id,
-    CASE WHEN result = 'conflict' AND id <> :own_id::text THEN 'duplicate' ELSE result END AS result
-FROM @.push_message(
+-- params: id, queue, name, version, priority, due, header, body, group, journaled, database_id
+SELECT id, result FROM @.push_message(
     :id::text, :queue::text, :name::text, :version::bigint, :priority::bigint, :due::bigint,
-    :unique_key::text::bytea, :header::text::bytea, :body::text::bytea, :max_wait::bigint,
-    :idempotent::bigint, :group::text::bytea, :journaled::bigint);
+    :header::text::bytea, :body::text::bytea, :group::text::bytea, :journaled::bigint)
+WHERE coalesce(:database_id::bigint = {database_id}, true);
+
+-- name: tx_push_deferred
+-- params: queue, id, data, database_id
+SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea)
+WHERE coalesce(:database_id::bigint = {database_id}, true);
 
 -- name: tx_done
 -- params: id, worker_id, seq, nonce, keep_ms, drop_body, result, history_entry
@@ -40,6 +29,13 @@ SELECT @.done(
 ) AS done;
 
 -- The remaining statements are those of jobq_tx_dialect, which describes them.
+
+-- name: tx_database_get
+SELECT {database_id} AS id,
+    (SELECT pg_get_expr(adbin, adrelid)::bigint FROM pg_attrdef
+     WHERE adrelid = to_regclass('@.schema_version') AND adnum = 1) AS version,
+    concat(current_database(), ' on ', coalesce(host(inet_server_addr()), 'localhost'), ':',
+        current_setting('port')) AS name;
 
 -- name: tx_capacity_get
 -- params: queue
@@ -70,8 +66,12 @@ ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value
 WHERE k.value = :expected::text::bytea;
 
 -- name: tx_message_add
--- params: queue, data
-WITH added AS (
-    INSERT INTO @.journal (queue, kind, data)
-    VALUES (:queue::text, {JOURNAL_MESSAGE}, :data::text::bytea) RETURNING queue)
-SELECT @.notify_queue(queue, 0, @.now_ms(), 1, true)::text FROM added;
+-- params: queue, id, data
+SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
+
+-- name: tx_job_queue_get
+-- params: id, message_id
+SELECT queue FROM @.job WHERE id = :id::text AND state <> {DONE}
+UNION ALL
+SELECT queue FROM @.journal WHERE kind = {JOURNAL_MESSAGE} AND id = :message_id::text
+LIMIT 1;

@@ -2,7 +2,7 @@
 --
 -- Constants and fragments for the driver's other SQL files. libjobqueue/embed-sql.sh inserts them,
 -- and the constants of the C headers, at build time. At run time, template.c replaces `@.` with the
--- store's schema and table prefix, and {SCHEMA}, {PREFIX} and {CHANNEL} with the store's names.
+-- store's schema and the prefix jobqueue_, and {SCHEMA} and {CHANNEL} with the store's names.
 
 -- job.state of a job that is neither done nor dead.
 -- constant: LIVE = 0
@@ -12,9 +12,6 @@
 
 -- A result of a push that never leaves the server. The others are those of jobq_push.result.
 -- constant: PUSH_RETRY = 3
-
--- Added to the due time of a job that waits for a unique key, so that it never becomes due (2^60).
--- constant: SUCCESSOR_DELAY = 1152921504606846976
 
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow (2^61).
 -- constant: MAX_COUNTER = 2305843009213693952

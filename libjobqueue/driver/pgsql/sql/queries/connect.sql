@@ -23,22 +23,8 @@ FROM pg_catalog.pg_stat_get_activity(:pid::integer) a
 WHERE pg_catalog.timestamptz_send(a.backend_start)
     OPERATOR(pg_catalog.=) pg_catalog.int8send(:started_us);
 
--- name: begin_user_sql
-BEGIN;
-SET LOCAL search_path TO DEFAULT;
-
--- name: commit_user_sql
--- Also undoes any settings that the application's SQL changed.
-COMMIT;
-RESET ROLE;
-RESET ALL;
-SET search_path = pg_catalog, pg_temp;
-
 -- name: commit
 COMMIT;
-
--- name: rollback
-ROLLBACK;
 
 -- name: listen
 LISTEN "{CHANNEL}";

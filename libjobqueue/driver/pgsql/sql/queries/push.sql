@@ -19,7 +19,3 @@ SELECT result, owner_id FROM @.push_single(
 SELECT result, owner_id, item FROM @.push_items(
     :ids, :queues, :names, :versions, :ranks, :delays, :times, :keys, :headers, :bodies,
     :max_waits, :groups, :flags);
-
--- name: is_key_locked
--- params: queue, key
-SELECT @.is_key_locked(:queue, :key)::int::bigint;

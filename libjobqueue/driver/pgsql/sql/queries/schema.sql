@@ -42,16 +42,16 @@ SELECT set_config('jobqueue.functions', :function_names::text, true),
     ), ''), true)
 FROM pg_proc p, aclexplode(p.proacl) a
 WHERE p.pronamespace = to_regnamespace('{SCHEMA}')
-    AND p.proname IN ('{PREFIX}push_single', '{PREFIX}exchange', '{PREFIX}maintain');
+    AND p.proname IN ('jobqueue_push_single', 'jobqueue_exchange', 'jobqueue_maintain');
 
 -- name: list_missing_routines
 -- The array contains the name of a function once per overload.
 -- params: function_names
-SELECT 'function', '{PREFIX}' || f FROM unnest(:function_names) f
+SELECT 'function', 'jobqueue_' || f FROM unnest(:function_names) f
 GROUP BY f
 HAVING count(*) > (
     SELECT count(*) FROM pg_proc p
-    WHERE p.pronamespace = to_regnamespace('{SCHEMA}') AND p.proname = ('{PREFIX}' || f)::name)
+    WHERE p.pronamespace = to_regnamespace('{SCHEMA}') AND p.proname = ('jobqueue_' || f)::name)
 UNION ALL
 SELECT 'view', 'jobqueue_jobs' WHERE to_regclass('{SCHEMA}.jobqueue_jobs') IS NULL
 ORDER BY 1, 2;

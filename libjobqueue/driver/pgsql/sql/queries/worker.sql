@@ -8,28 +8,29 @@
 -- params: settlement_numbers, errors, history_entries, results, groups, hook_numbers, hook_strings
 -- params: queues, epochs, scan_modes, marks_at, marks_seq
 -- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
--- params: running_seqs, running_nonces
+-- params: running_seqs, running_nonces, skip_locked
 SELECT * FROM @.exchange(
     :worker_id, :lease_ms, :done_seqs, :done_nonces, :done_results,
     :settlement_numbers, :errors, :history_entries, :results, :groups, :hook_numbers, :hook_strings,
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq,
     :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
-    :running_seqs, :running_nonces);
+    :running_seqs, :running_nonces, :skip_locked);
 
 -- name: attachments
--- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read
+-- params: queue, id, worker_id, seq, nonce, keys, values, only_new, awaited, read, no_wait
 SELECT * FROM @.attachments(
-    :queue, :id, :worker_id, :seq, :nonce, :keys, :values, :only_new, :awaited, :read);
+    :queue, :id, :worker_id, :seq, :nonce, :keys, :values, :only_new, :awaited, :read, :no_wait);
 
--- name: repair_entries
+-- name: delete_stale_entries
 -- params: queues
-SELECT @.repair_entries(:queues);
+SELECT @.delete_stale_entries(:queues);
 
 -- name: renew
 -- params: worker_id, lease_ms, running_seqs, running_nonces, host, pid, queues, handlers, processes
+-- params: label, status, schedules
 SELECT * FROM @.renew(
     :worker_id, :lease_ms, :running_seqs, :running_nonces, :host, :pid, :queues, :handlers,
-    :processes);
+    :processes, :label, :status, :schedules);
 
 -- name: deregister
 -- params: worker_id, listener_key

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Encodes and decodes the part of a job that changes between attempts. It consists of a flag byte
--- (1 has details, 2 soft cancel, 4 hard cancel, plus 8 times the admission flags) and thirteen
+-- (1 has details, 2 soft cancel, 4 hard cancel, plus 8 times the admission flags) and fourteen
 -- 8-byte little-endian integers:
 --
 --   deliveries, fence, enqueue time, deadline base, available time, sequence number, and the
---   counters: failures, crashes, releases, stalls, snoozes, start of the current snooze, and
+--   counters: failures, crashes, releases, stalls, snoozes, snoozed_since_ms, snoozed_for_ms, and
 --   suspensions
 --
 -- The fence is a delivery number that is never reset. Relative deadlines count from the deadline

@@ -16,9 +16,6 @@
 -- constant: KEY_RELEASED = 1
 -- constant: KEY_AWAITED = 2
 
--- Subtracted from the rank in jobqueue_blocked to put a job ahead of all priorities.
--- constant: FRONT_OF_GROUP = 10
-
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.
 -- constant: MAX_COUNTER = 2305843009213693951
 
@@ -54,16 +51,12 @@ EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq 
 -- fragment: is_blocked_entry(entry, job)
 -- Whether a row of jobqueue_blocked is the entry of the job.
 {entry}.queue = {job}.queue AND {entry}.group_name = {job}.group_name
-    AND {entry}.rank IN ({job}.rank, {job}.rank - {FRONT_OF_GROUP})
+    AND {entry}.rank IN ({job}.rank, {job}.rank - {RANKS})
     AND {entry}.available_at = {job}.available_at AND {entry}.seq = {job}.seq
 
 -- fragment: has_blocked_entry
 -- Whether the job j is in jobqueue_blocked.
 EXISTS (SELECT 1 FROM jobqueue_blocked b WHERE {is_blocked_entry(b, j)})
-
--- fragment: available_time(stored)
--- The time that a value of available_at stands for.
-({stored} + ({stored} < 0) * {ADMITTED_OFFSET})
 
 -- fragment: future_of_group(job, now)
 -- The latest available_at of the blocked jobs with the job's group and rank, or NULL unless that is
@@ -83,7 +76,7 @@ WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {jo
 
 -- fragment: reset_counters
 rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
-snoozes = 0, snoozed_since = 0, suspensions = 0, awaited = NULL
+snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, awaited = NULL
 
 -- fragment: count_delivery
 -- The fence counts deliveries too, but is never reset. A delivery is added to the job's row when

@@ -15,5 +15,5 @@ WHERE id = :id AND state = {DEAD};
 -- params: seq, now
 UPDATE jobqueue_job
 SET state = {LIVE}, key_state = {KEY_OWNED}, reason = 0, died_at = NULL, keep_until = NULL,
-    deadline_base = :now, available_at = :now, {reset_counters}
+    deadline_base = :now, available_at = :now, rank = rank | 1, {reset_counters}
 WHERE seq = :seq;

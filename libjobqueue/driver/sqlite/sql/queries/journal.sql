@@ -2,8 +2,7 @@
 --
 -- The journal and blocked jobs (doc/internals/coordination.md). A job that has a group is blocked
 -- until the coordinator admits it. An arrival counts the jobs of a group that became blocked. The
--- trigger jobqueue_job_blocked records it. `rank` is 9 minus the priority, and `seq` is a primary
--- key.
+-- trigger jobqueue_job_blocked records it. `rank` encodes the priority, and `seq` is a primary key.
 
 -- fragment: new_admission
 (admission & :kept_flags) | iif(admission, :added_flags, 0)
@@ -33,7 +32,7 @@ WHERE seq BETWEEN :first_seq AND :last_seq AND available_at < {future_of_group(j
 -- name: block_job
 -- params: seq
 INSERT OR IGNORE INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
-SELECT queue, group_name, rank - iif(admission, {FRONT_OF_GROUP}, 0), available_at, seq
+SELECT queue, group_name, rank - iif(admission, {RANKS}, 0), available_at, seq
 FROM jobqueue_job WHERE seq = :seq;
 
 -- name: first_blocked
@@ -51,7 +50,7 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
 -- name: admit_job
 -- Changes nothing if the entry in jobqueue_blocked belongs to a job that was deleted by hand.
 -- params: queue, group_name, rank, available_at, seq, flags, now
-UPDATE jobqueue_job SET admission = :flags, available_at = :now - {ADMITTED_OFFSET}
+UPDATE jobqueue_job SET admission = :flags, rank = rank & ~1, available_at = :now
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
     AND state = {LIVE} AND admission = 0;
 

@@ -42,9 +42,10 @@ WHERE boot = :boot AND rescued = 0 AND lease <= :locked_ms * :renewals_per_lease
 UPDATE jobqueue_worker SET running = :running WHERE key = :key;
 
 -- name: describe_worker
--- params: key, host, pid, queues, handlers, processes
+-- params: key, host, pid, queues, handlers, processes, label, status, schedules
 UPDATE jobqueue_worker
-SET host = :host, pid = :pid, queues = :queues, handlers = :handlers, processes = :processes
+SET host = :host, pid = :pid, queues = :queues, handlers = :handlers, processes = :processes,
+    label = :label, status = :status, schedules = :schedules
 WHERE key = :key;
 
 -- name: count_reservations
@@ -56,10 +57,8 @@ SELECT count(*) FROM jobqueue_reserved WHERE worker = :key;
 DELETE FROM jobqueue_worker AS w WHERE id = :id AND NOT {has_reservations(w)};
 
 -- name: list_reservations
--- The fence is a delivery count that is never reset. Its stored value excludes the current
--- delivery.
 -- params: worker_id
-SELECT j.id, q.name, r.seq, j.fence + 1, r.nonce, j.cancel
+SELECT j.id, q.name, r.seq, r.nonce, 0 AS uses_journal, j.cancel
 FROM jobqueue_reserved r
 CROSS JOIN jobqueue_job j ON j.seq = r.seq
 CROSS JOIN jobqueue_queue q ON q.id = r.queue
@@ -68,8 +67,8 @@ ORDER BY r.seq;
 
 -- name: list_workers
 -- params: boot, uptime, now, token_size
-SELECT id, host, queues, handlers, pid, processes, started_at, lease_expires_at - :uptime + :now,
-    lease, length(running) / :token_size,
+SELECT id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
+    lease_expires_at - :uptime + :now, lease, length(running) / :token_size,
     (SELECT count(*) FROM jobqueue_reserved r WHERE r.worker = w.key)
 FROM jobqueue_worker w
 WHERE boot = :boot AND (lease_expires_at > :uptime OR {has_reservations(w)})

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Finding and listing jobs. A job that is due or whose lease has expired is reported as ready, even
--- before maintenance has moved it. `rank` is 9 minus the priority, and `seq` is the job's primary
--- key. :keys_only omits the payload, error, history and result. A successor is a job that waits for
--- a reserved job to release its unique key. `deadline_base` is the time from which relative
+-- before maintenance has moved it. `rank` encodes the priority, and `seq` is the job's primary key.
+-- :keys_only omits the payload, error, history and result. A successor is a job that waits for a
+-- reserved job to release its unique key. `deadline_base` is the time from which relative
 -- deadlines, such as the expiry, count.
 
 -- fragment: counter(column)
@@ -29,8 +29,8 @@ END,
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
 {counter(deliveries)} + (r.seq IS NOT NULL), {counter(failures)}, {counter(crashes)},
 {counter(releases)}, {counter(stalls)}, {counter(snoozes)},
-{counter(snoozed_since)}, {counter(fence)} + (r.seq IS NOT NULL), {counter(enqueued_at)},
-{counter(deadline_base)}, {counter(suspensions)},
+{counter(snoozed_since)}, {counter(snoozed_for)}, {counter(fence)} + (r.seq IS NOT NULL),
+{counter(enqueued_at)}, {counter(deadline_base)}, {counter(suspensions)},
 j.died_at, j.reason, j.rescued, w.id, w.lease_expires_at - :uptime + :now, j.cancel,
 CASE WHEN NOT :keys_only THEN j.header END,
 CASE WHEN NOT :keys_only THEN j.body END,

@@ -101,15 +101,8 @@ WHERE rescued = 1 AND (boot <> :boot OR lease_expires_at <= :uptime - :retention
 SELECT seq FROM jobqueue_job WHERE keep_until <= :now ORDER BY keep_until LIMIT 1;
 
 -- name: is_cleanup_due
--- params: now, first_retained_minute
-SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now
-    OR (SELECT min(minute) FROM jobqueue_metric) < :first_retained_minute;
-
--- name: delete_old_metrics
--- params: first_retained_minute, limit
-DELETE FROM jobqueue_metric WHERE (minute, queue, counter) IN (
-    SELECT minute, queue, counter FROM jobqueue_metric
-    WHERE minute < :first_retained_minute ORDER BY minute LIMIT :limit);
+-- params: now
+SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now;
 
 -- constant: QUEUE_UNUSED = -1
 
@@ -119,7 +112,8 @@ DELETE FROM jobqueue_metric WHERE (minute, queue, counter) IN (
 UPDATE jobqueue_queue AS q SET check_at = CASE
     WHEN capacity IS NOT NULL
         OR EXISTS (SELECT 1 FROM jobqueue_job WHERE queue = q.id)
-        OR EXISTS (SELECT 1 FROM jobqueue_metric WHERE queue = q.id)
+        OR EXISTS (SELECT 1 FROM jobqueue_activity WHERE kind = {ACTIVITY_METRICS}
+            AND queue = q.name AND at > :now - {ACTIVITY_RETENTION_MS})
         OR EXISTS (SELECT 1 FROM jobqueue_kv WHERE queue = q.id)
         OR {has_journal(q)} OR {is_claimed(q)} OR wake_at <> 0 OR flags <> 0
     THEN :next_check

@@ -1,10 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Inserting jobs and their index entries. An index entry is a job's row in jobqueue_ready,
--- jobqueue_delayed or jobqueue_blocked. `rank` is 9 minus the priority, and `seq` is the job's
--- primary key. `deadline_base` is the time from which relative deadlines, such as the expiry,
--- count. `key_state` says whether the job owns its unique key or waits for another job to release
--- it.
+-- jobqueue_delayed or jobqueue_blocked. `rank` encodes the priority, and `seq` is the job's primary
+-- key. `deadline_base` is the time from which relative deadlines, such as the expiry, count.
+-- `key_state` says whether the job owns its unique key or waits for another job to release it.
 
 -- name: insert_job
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state

@@ -2,16 +2,16 @@
 --
 -- Reserving jobs. reserve.c reads the first entries of jobqueue_ready and jobqueue_rescued, merges
 -- them, and moves a prefix of each to jobqueue_reserved. A name in braces is a fragment, which is
--- inserted at build time. Rescued jobs were recovered from workers whose lease expired. `rank` is 9
--- minus the priority, and `seq` is the job's primary key. :nonce is a random number that identifies
--- the reservation.
--- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
+-- inserted at build time. Rescued jobs were recovered from workers whose lease expired. `rank`
+-- encodes the priority, and `seq` is the job's primary key. :nonce is a random number that
+-- identifies the reservation. `deadline_base` is the time from which relative deadlines, such as
+-- the expiry, count.
 
 -- fragment: first_jobs(table)
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.snoozes,
-    j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, j.suspensions, j.admission,
-    j.journaled, j.group_name, j.header, j.body
+    j.snoozed_since, j.snoozed_for, j.fence, j.enqueued_at, j.deadline_base, j.suspensions,
+    j.admission, j.journaled, j.group_name, j.header, j.body
 FROM {table} e
 CROSS JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue
@@ -48,3 +48,20 @@ DELETE FROM {prefix_of(jobqueue_ready)};
 -- name: delete_rescued_prefix
 -- params: queue, last_rank, last_time, last_seq
 DELETE FROM {prefix_of(jobqueue_rescued)};
+
+-- fragment: delete_stale_entries(table)
+DELETE FROM {table} AS e
+WHERE queue = :queue AND NOT EXISTS (
+    SELECT 1 FROM jobqueue_job j
+    WHERE j.seq = e.seq AND j.state = {LIVE} AND j.queue = e.queue AND j.rank = e.rank
+        AND j.available_at = e.available_at
+        AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq))
+
+-- name: delete_stale_ready
+-- params: queue
+{delete_stale_entries(jobqueue_ready)} OR (queue = :queue AND (rank, available_at, seq) IN (
+    SELECT r.rank, r.available_at, r.seq FROM jobqueue_rescued r WHERE r.queue = :queue));
+
+-- name: delete_stale_rescued
+-- params: queue
+{delete_stale_entries(jobqueue_rescued)};

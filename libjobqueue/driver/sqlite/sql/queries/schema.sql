@@ -29,7 +29,7 @@ SELECT {has_object('sqlite_stat1')};
 sqlite_stat1 WHERE tbl IN (
     'jobqueue_queue', 'jobqueue_job', 'jobqueue_ready', 'jobqueue_rescued', 'jobqueue_delayed',
     'jobqueue_reserved', 'jobqueue_error', 'jobqueue_history', 'jobqueue_result',
-    'jobqueue_worker', 'jobqueue_metric', 'jobqueue_blocked', 'jobqueue_kv', 'jobqueue_journal',
+    'jobqueue_worker', 'jobqueue_blocked', 'jobqueue_kv', 'jobqueue_journal',
     'jobqueue_arrival', 'jobqueue_activity', 'jobqueue_attachment')
 
 -- name: count_statistics

@@ -33,7 +33,8 @@ UPDATE jobqueue_job SET body = x'' WHERE seq = :seq AND NOT has_attachments;
 
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
-snoozes = :snoozes, snoozed_since = :snoozed_since, suspensions = :suspensions, rescued = 0
+snoozes = :snoozes, snoozed_since = :snoozed_since, snoozed_for = :snoozed_for,
+suspensions = :suspensions, rescued = 0
 
 -- name: mark_done
 -- params: seq, adds_detail, keep_until
@@ -50,8 +51,7 @@ UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
 -- name: return_to_group
 -- params: seq, adds_detail, group_name
 UPDATE jobqueue_job
-SET group_name = ifnull(group_name, :group_name), rescued = 0,
-    available_at = {available_time(available_at)}, {end_delivery}
+SET group_name = ifnull(group_name, :group_name), rescued = 0, rank = rank | 1, {end_delivery}
 WHERE seq = :seq
 RETURNING group_name IS NOT NULL;
 
@@ -59,16 +59,16 @@ RETURNING group_name IS NOT NULL;
 -- A job with a cancel request skips the delay, so that a worker cancels it promptly. With
 -- :awaits, so does a job whose awaited key has been written.
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
--- params: suspensions, now, delay, awaits
+-- params: snoozed_for, suspensions, now, delay, awaits
 UPDATE jobqueue_job
 SET available_at = :now + CASE WHEN cancel OR (:awaits AND awaited IS NULL) THEN 0 ELSE :delay END,
-    awaited = CASE WHEN :awaits THEN awaited END, {set_counters}, {end_delivery}
+    awaited = CASE WHEN :awaits THEN awaited END, rank = rank | 1, {set_counters}, {end_delivery}
 WHERE seq = :seq
 RETURNING available_at > :now AS is_delayed;
 
 -- name: mark_dead
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
--- params: suspensions, now, reason, keep_ms
+-- params: snoozed_for, suspensions, now, reason, keep_ms
 UPDATE jobqueue_job
 SET state = {DEAD}, cancel = 0, died_at = :now, reason = :reason,
     keep_until = CASE WHEN :keep_ms > 0 THEN :now + :keep_ms END, {set_counters}, {end_delivery}

@@ -1,10 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queue names, job counts, capacities and metrics. Rescued jobs were recovered from workers whose
--- lease expired. A successor is a job that waits for a reserved job to release its unique key.
+-- Queue names, job counts and capacities. Rescued jobs were recovered from workers whose lease
+-- expired. A successor is a job that waits for a reserved job to release its unique key.
 
 -- name: list_queues
 SELECT name FROM jobqueue_queue ORDER BY name;
+
+-- name: deferred_queues
+SELECT name FROM jobqueue_queue WHERE id IN (
+    SELECT queue FROM jobqueue_journal
+    WHERE kind = {JOURNAL_MESSAGE} AND job_id IS NOT NULL);
 
 -- name: count_jobs
 -- A job that is due or whose lease has expired is ready, even before maintenance has moved it.
@@ -19,16 +24,13 @@ SELECT :now,
         AS delayed,
     (SELECT count(*) FROM {queue_reservations} WHERE {is_alive(w)}) AS reserved,
     (SELECT count(*) FROM jobqueue_job WHERE queue = :queue AND state = {DEAD}) AS dead,
-    (SELECT min({available_time(available_at)}) FROM (
-        -- jobqueue_ready is sorted by rank (9 minus the priority), so take the first job of each,
-        -- and the first one that was not admitted.
+    (SELECT min(available_at) FROM (
+        -- jobqueue_ready is sorted by rank, so take the first job of each.
+        WITH RECURSIVE ranks (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ranks LIMIT {RANKS})
         SELECT (
-            SELECT available_at FROM jobqueue_ready
-            WHERE queue = :queue AND rank = ranks.column1 AND available_at >= starts.column1
-            ORDER BY available_at LIMIT 1
+            SELECT min(available_at) FROM jobqueue_ready WHERE queue = :queue AND rank = ranks.n
         ) AS available_at
-        FROM (VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)) ranks,
-            (VALUES (-{ADMITTED_OFFSET}), (0)) starts
+        FROM ranks
         UNION ALL
         SELECT available_at FROM jobqueue_rescued WHERE queue = :queue
         UNION ALL
@@ -56,15 +58,3 @@ UPDATE jobqueue_queue SET remaining = :remaining WHERE id = :queue;
 -- name: get_queue_size
 -- params: queue
 SELECT size FROM jobqueue_size WHERE queue = :queue;
-
--- name: add_metric
--- params: minute, queue, counter, value
-INSERT INTO jobqueue_metric (minute, queue, counter, value)
-VALUES (:minute, :queue, :counter, :value)
-ON CONFLICT DO UPDATE SET value = value + excluded.value;
-
--- name: get_metrics
--- params: queue, from_minute
-SELECT minute, counter, value FROM jobqueue_metric
-WHERE queue = :queue AND minute >= :from_minute
-ORDER BY minute;

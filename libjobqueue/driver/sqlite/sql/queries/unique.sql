@@ -23,7 +23,7 @@ UPDATE jobqueue_job SET
     deadline_base = :now, cancel = 0, group_name = ifnull(group_name, :group_name),
     {reset_counters},
     -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
-    -- header if it has the marker a169d3 (see driver/retention_flags.h).
+    -- header if it has the marker a169d3 (see doc/reference/payload.md).
     header = CASE
         WHEN substr(header, 4, 3) = x'a169d3' AND substr(:header, 4, 3) = x'a169d3'
         THEN CAST(substr(:header, 1, 3) || substr(header, 4, 13)

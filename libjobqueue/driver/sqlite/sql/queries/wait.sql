@@ -2,6 +2,10 @@
 --
 -- The checks of a client that waits for jobs.
 
+-- name: get_data_version
+-- Changes when another connection commits.
+PRAGMA data_version;
+
 -- name: poll_queue
 -- Checks for work, the next due time, and the control version (a counter of pauses, restarts and
 -- cancel requests). As one statement, it needs only one read transaction. Work is a ready job, or
