@@ -116,6 +116,10 @@ LDADD = tests/libharness.la libjobqueue-core.la $(CMOCKA_LIBS)
 FUZZ_LIBS = tests/libreplay.la libjobqueue-core.la
 BENCH_LIBS = libjobqueue-core.la $(CLIENT_LIBS)
 EXAMPLE_LIBS = libjobqueue.la
+# These tests use the SQLite driver's internal header, which includes generated SQL.
+SQLITE_USERS = tests/fuzz/coordinator.o tests/unit/orchestration/test_simulation.o tests/unit/worker/test_faults.o
+$(SQLITE_USERS): AM_CPPFLAGS += -Iembedded
+$(SQLITE_USERS): | $(EMBEDDED_SQL)
 
 ALL_BENCH = $(BENCH_LIST)
 EXTRA_PROGRAMS = $(ALL_BENCH) $(EXAMPLE_LIST)
@@ -149,9 +153,26 @@ example-programs: $(EXAMPLE_LIST)
 check_LTLIBRARIES = tests/libreplay.la
 check_PROGRAMS = $(FUZZ_TARGETS) $(DRIVER_FUZZ)
 tests_libreplay_la_SOURCES = tests/fuzz/replay.c
+
+# The audit (tests/audit/audit.h) uses the constants, SQL fragments and Lua functions of the drivers.
+check_LTLIBRARIES += tests/libaudit.la
+tests_libaudit_la_SOURCES = $(AUDIT_C)
+tests_libaudit_la_CPPFLAGS = $(AM_CPPFLAGS) -Iembedded
+check_PROGRAMS += tests/audit/audit
+tests_audit_audit_SOURCES = tests/audit/main.c
+tests_audit_audit_LDADD = tests/libaudit.la libjobqueue-core.la
+EMBEDDED_AUDIT = tests/audit/queries/sqlite.sql.inc tests/audit/queries/pgsql.sql.inc \
+    tests/audit/queries/mysql.sql.inc tests/audit/driver/redis/scripts.inc
+$(tests_libaudit_la_OBJECTS): | $(EMBEDDED_SQL) $(EMBEDDED_AUDIT)
+tests/audit/queries/%.sql.inc: $(srcdir)/tests/audit/queries/%.sql $(EMBEDDED_SQL)
+	$(AM_V_GEN)EMBED_DRIVER=$* $(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded ../tests/audit/queries/$*.sql
+tests/audit/driver/redis/scripts.inc: tests/audit/redis.lua $(EMBEDDED_LUA)
+	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh tests/audit '$(abs_srcdir)/tests/audit/redis.lua'
+
 if HAVE_CMOCKA
 check_LTLIBRARIES += tests/libharness.la
 tests_libharness_la_SOURCES = $(HELPER_C)
+tests_libharness_la_LIBADD = tests/libaudit.la
 TESTS = $(UNIT_TESTS) $(CONTRACT_TESTS) $(DRIVER_TESTS) $(INTEGRATION_TESTS) $(CLI_TESTS)
 check_PROGRAMS += $(TESTS)
 endif
@@ -165,7 +186,7 @@ BATS_LOG_COMPILER = $(LOG_COMPILER)
 PY_LOG_COMPILER = $(LOG_COMPILER)
 STORE_LOG_COMPILER = $(LOG_COMPILER)
 
-CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(EMBEDDED_ASSETS) $(GENERATED_HELP)
+CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(EMBEDDED_ASSETS) $(EMBEDDED_AUDIT) $(GENERATED_HELP)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
     MANIFEST.in pyproject.toml setup.py \

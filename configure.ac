@@ -39,12 +39,12 @@ AC_ARG_WITH([sqlite], [AS_HELP_STRING([--without-sqlite], [omit the SQLite drive
 PKG_CHECK_MODULES([MSGPACK], [msgpack-c], [JOBQ_REQUIRES_PRIVATE=msgpack-c],
     [PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3], [JOBQ_REQUIRES_PRIVATE=msgpack],
         [AC_MSG_ERROR([msgpack-c is missing (Debian: apt-get install libmsgpack-dev)])])])
-JOBQ_DRIVERS="memory"
+JOBQ_DRIVERS=
 
 AS_IF([test "x$with_sqlite" != xno],
     [PKG_CHECK_MODULES([SQLITE], [sqlite3 >= 3.35], [],
         [AC_MSG_ERROR([SQLite 3.35 or later is missing (Debian: apt-get install libsqlite3-dev); --without-sqlite omits the driver])])
-     JOBQ_DRIVERS="$JOBQ_DRIVERS sqlite"
+     JOBQ_DRIVERS="memory sqlite"
      JOBQ_REQUIRES_PRIVATE="$JOBQ_REQUIRES_PRIVATE sqlite3"
      JOBQ_WITH_SQLITE=1],
     [JOBQ_WITH_SQLITE=0])

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/txn/codec.h"
+#include "orchestration/coordinator/txn/codec.h"
 #include "payload/header.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -312,6 +312,12 @@ static int compare_entries(const void *left, const void *right)
     return order ? order : compare_bytes(a->label, b->label);
 }
 
+void jobq__activity_sort(jobq_activity *entries, size_t count)
+{
+    if (count > 0)
+        qsort(entries, count, sizeof(*entries), compare_entries);
+}
+
 /* Appends the queue's unwritten entries, which borrow its memory, to the array in `out`. */
 static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
 {
@@ -347,8 +353,7 @@ static int write_entries(jobq__store *store, jobq_activity *entries, size_t coun
 {
     int rc = 0;
 
-    if (count > 0)
-        qsort(entries, count, sizeof(*entries), compare_entries);
+    jobq__activity_sort(entries, count);
     for (size_t i = 0; i < count && rc == 0; i += ENTRIES_PER_WRITE)
         rc = jobq__store_add_activity(
             store, entries + i, count - i < ENTRIES_PER_WRITE ? count - i : ENTRIES_PER_WRITE);
@@ -432,6 +437,12 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
     jobq__buf_free(&entries);
     for (size_t i = 0; i < activity->count && rc == 0; i++)
         rc = trim_queue(activity->queues[i], store, activity->now_ms);
+    /* record_backlog does this too, but not in a process that ends within seconds. */
+    if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
+        rc = jobq__store_trim_activity(
+            store,
+            &(jobq_activity_range){.kind = JOBQ_ACTIVITY_METRICS,
+                                   .from_ms = activity->now_ms - JOBQ__ACTIVITY_RETENTION_MS});
     reset_queues(activity);
     return rc;
 }

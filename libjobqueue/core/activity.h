@@ -2,15 +2,15 @@
  *
  * Writes the store's activity log (jobq_activity in driver/interface.h): the recently completed
  * jobs, the metrics per job name and the past backlogs of each queue. Entries are buffered and
- * written with the metrics (metrics.h), and like those they are best effort. admin/activity.c reads
- * them.
+ * written after those of the per-minute metrics (metrics.h), and like those they are best effort.
+ * admin/activity.c reads them.
  */
 #ifndef JOBQ_CORE_ACTIVITY_H
 #define JOBQ_CORE_ACTIVITY_H
 
 #include <jobqueue/inspect.h>
 
-#include "driver/driver.h"
+#include "driver/common.h"
 
 /* The kinds of entries. */
 enum {
@@ -23,14 +23,15 @@ enum {
     JOBQ__ACTIVITY_NAME,
     /* The peak is the backlog in the minute that starts at the entry's time. */
     JOBQ__ACTIVITY_BACKLOG,
-    JOBQ__ACTIVITY_KINDS
+    /* The last kind is JOBQ_ACTIVITY_METRICS, which metrics.h describes. */
+    JOBQ__ACTIVITY_KINDS = JOBQ_ACTIVITY_METRICS + 1
 };
 /* The sums of a JOBQ__ACTIVITY_NAME entry. */
 enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
 
 /* A backlog stands for this many minutes after its own, unless there is a newer one. */
 enum { JOBQ__BACKLOG_GAP_MINUTES = 5 };
-enum { JOBQ__ACTIVITY_RETENTION_MS = 24 * 3600000, JOBQ__NAME_PERIOD_MS = 10 * 60000 };
+enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
 
 /* An attempt whose outcome the store has confirmed. Without its queue, this is also the summary of
  * a completed job. */
@@ -57,6 +58,8 @@ typedef struct {
 /* Nothing is recorded if memory runs out. */
 void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,
                         bool is_failure);
+/* Sorts entries in the order that jobq__store_add_activity requires. */
+void jobq__activity_sort(jobq_activity *entries, size_t count);
 /* Writes the buffered entries and discards them, even if that fails. Returns 0 or an error code. */
 int jobq__activity_flush(jobq__activity *activity, jobq__store *store);
 /* Records the queue's backlog if that is due, which it is about once a minute, and first a few

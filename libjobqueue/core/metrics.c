@@ -10,11 +10,11 @@
 
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 #include "util/fork.h"
 
 enum {
     MINUTE_MS = 60000,
-    RETENTION_MINUTES = 24 * 60,
     CELLS_MAX = 2048,
     CELLS_INITIAL = 16,
     FLUSH_MAX_CELLS = 256, /* cells per write; the rest wait for the next flush */
@@ -27,7 +27,7 @@ enum {
 static bool cell_matches(const jobq__metrics_buffer *buffer, size_t i, jobq_slice queue,
                          int64_t minute)
 {
-    return i < buffer->count && buffer->cells[i].minute == minute &&
+    return i < buffer->count && buffer->cells[i].metrics.at_ms == minute * MINUTE_MS &&
            jobq__slice_equal(buffer->cells[i].queue, queue);
 }
 
@@ -39,7 +39,7 @@ static jobq_slice intern_name(jobq__metrics_buffer *buffer, jobq_slice queue)
     return jobq__arena_slice(&buffer->names, queue.p, queue.n);
 }
 
-static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t minute)
+static jobq_metrics *add_cell(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t minute)
 {
     const jobq_slice name = intern_name(buffer, queue);
 
@@ -47,15 +47,15 @@ static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice qu
         return NULL;
     if (buffer->count == buffer->capacity) {
         const size_t capacity = buffer->capacity ? buffer->capacity * 2 : CELLS_INITIAL;
-        jobq_metrics_record *cells = jobq__realloc(buffer->cells, capacity * sizeof(*cells));
+        jobq__metrics_cell *cells = jobq__realloc(buffer->cells, capacity * sizeof(*cells));
 
         if (!cells)
             return NULL;
         buffer->cells = cells;
         buffer->capacity = capacity;
     }
-    buffer->cells[buffer->count] = (jobq_metrics_record){.queue = name, .minute = minute};
-    return &buffer->cells[buffer->count++];
+    buffer->cells[buffer->count] = (jobq__metrics_cell){name, {.at_ms = minute * MINUTE_MS}};
+    return &buffer->cells[buffer->count++].metrics;
 }
 
 /* A forked child discards inherited counts, because the parent will flush them. */
@@ -72,20 +72,20 @@ static void reset_after_fork(jobq__metrics_buffer *buffer)
 }
 
 /* Finds or adds a cell, trying index *last first. NULL means that the event is not counted. */
-static jobq_metrics_record *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
-                                      int64_t at_ms)
+static jobq_metrics *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
+                               int64_t at_ms)
 {
     const int64_t minute = at_ms / MINUTE_MS;
-    jobq_metrics_record *cell;
+    jobq_metrics *cell;
 
     reset_after_fork(buffer);
     if (cell_matches(buffer, *last, queue, minute))
-        return &buffer->cells[*last];
+        return &buffer->cells[*last].metrics;
     if (jobq__queue_is_internal(queue))
         return NULL;
     for (*last = buffer->count; *last > 0;)
         if (cell_matches(buffer, --*last, queue, minute))
-            return &buffer->cells[*last];
+            return &buffer->cells[*last].metrics;
     cell = add_cell(buffer, queue, minute);
     *last = cell ? buffer->count - 1 : 0;
     return cell;
@@ -96,10 +96,9 @@ static jobq_metrics_record *find_cell(jobq__metrics_buffer *buffer, size_t *last
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms)
 {
-    jobq_metrics_record *cell =
-        now_ms - enqueued_at_ms < (int64_t)RETENTION_MINUTES * MINUTE_MS
-            ? find_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms)
-            : NULL;
+    jobq_metrics *cell = now_ms - enqueued_at_ms < JOBQ__ACTIVITY_RETENTION_MS
+                             ? find_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms)
+                             : NULL;
 
     if (cell)
         cell->counts[JOBQ_METRIC_PUSHED]++;
@@ -136,10 +135,9 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
     /* A handler completes a job with an error when it has moved the failed work elsewhere. */
     const unsigned kind =
         outcome == JOBQ_OUTCOME_DONE && attempt->has_error ? IS_FAILURE : kinds[outcome];
-    jobq_metrics_record *cell =
-        kind || duration_us >= 0
-            ? find_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms)
-            : NULL;
+    jobq_metrics *cell = kind || duration_us >= 0 ? find_cell(buffer, &buffer->last_outcome_cell,
+                                                              attempt->queue, attempt->ended_at_ms)
+                                                  : NULL;
 
     if (!cell)
         return;
@@ -153,10 +151,10 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
         (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
     if (duration_us < 0)
         return;
-    cell->buckets[histogram_bucket(duration_us)]++;
-    cell->buckets[JOBQ_RUN_BUCKETS + histogram_bucket(wait_ms * 1000)]++;
-    cell->counts[JOBQ__METRIC_RUN_SUM_US] += duration_us;
-    cell->counts[JOBQ__METRIC_WAIT_SUM_US] += wait_ms * 1000;
+    cell->runs[histogram_bucket(duration_us)]++;
+    cell->waits[histogram_bucket(wait_ms * 1000)]++;
+    cell->run_sum_us += duration_us;
+    cell->wait_sum_us += wait_ms * 1000;
 }
 
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
@@ -206,6 +204,63 @@ bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms)
     return at_ms > 0 && mono_ms >= at_ms;
 }
 
+/* The four counters that almost every job changes come first, so that they share an entry. */
+int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
+{
+    enum { COUNTS = 2, RUNS = COUNTS + JOBQ_METRICS, WAITS = RUNS + JOBQ_RUN_BUCKETS };
+
+    if (number < COUNTS)
+        return number == 0 ? &metrics->run_sum_us : &metrics->wait_sum_us;
+    if (number < RUNS)
+        return &metrics->counts[number - COUNTS];
+    if (number < WAITS)
+        return &metrics->runs[number - RUNS];
+    return number < JOBQ__METRIC_COUNTERS ? &metrics->waits[number - WAITS] : NULL;
+}
+
+/* Appends the cell's entries to the array in `out`. */
+static void collect_entries(jobq__metrics_cell *cell, jobq__buf *out)
+{
+    static const uint8_t labels[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14};
+    _Static_assert(sizeof(labels) * JOBQ_ACTIVITY_SUMS >= JOBQ__METRIC_COUNTERS, "too few labels");
+
+    for (size_t n = 0; n < sizeof(labels); n++) {
+        jobq_activity entry = {.kind = JOBQ_ACTIVITY_METRICS,
+                               .queue = cell->queue,
+                               .label = {&labels[n], 1},
+                               .at_ms = cell->metrics.at_ms,
+                               .weight = 1,
+                               .data = {"", 0}};
+        bool is_empty = true;
+
+        for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS; i++) {
+            const int64_t *counter =
+                jobq__metrics_counter(&cell->metrics, n * JOBQ_ACTIVITY_SUMS + i);
+
+            entry.sums[i] = counter ? *counter : 0;
+            is_empty = is_empty && entry.sums[i] == 0;
+        }
+        if (!is_empty)
+            jobq__buf_add(out, &entry, sizeof(entry));
+    }
+}
+
+static int write_cells(jobq__store *store, jobq__metrics_cell *cells, size_t cell_count)
+{
+    jobq__buf entries = {0};
+    size_t count;
+    int rc;
+
+    for (size_t i = 0; i < cell_count; i++)
+        collect_entries(&cells[i], &entries);
+    count = entries.n / sizeof(jobq_activity);
+    jobq__activity_sort((void *)entries.p, count);
+    rc = entries.failed ? jobq__error_nomem()
+                        : jobq__store_add_activity(store, (void *)entries.p, count);
+    jobq__buf_free(&entries);
+    return rc;
+}
+
 static void drop_cells(jobq__metrics_buffer *buffer, size_t n)
 {
     buffer->count -= n;
@@ -224,7 +279,7 @@ int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store)
     n = buffer->count < FLUSH_MAX_CELLS ? buffer->count : FLUSH_MAX_CELLS;
     if (n == 0)
         return 0;
-    rc = jobq__store_add_metrics(store, buffer->cells, n);
+    rc = write_cells(store, buffer->cells, n);
     /* If the write may have been applied, drop the counts rather than risk counting them twice. */
     if (rc == 0 || rc == JOBQ_EUNKNOWN || rc == JOBQ_EPROTO || rc == JOBQ_EUNSUPPORTED)
         drop_cells(buffer, n);

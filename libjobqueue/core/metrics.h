@@ -12,11 +12,20 @@
 #include "core/job/retry.h"
 #include "driver/driver.h"
 
-/* The counters of a jobq_metrics_record that follow those of jobq_metric. */
-enum { JOBQ__METRIC_RUN_SUM_US = JOBQ_METRICS, JOBQ__METRIC_WAIT_SUM_US };
+/* A queue's metrics of one minute are stored as entries of the activity log. The counters are
+ * numbered, and the entry whose label is the byte n has the JOBQ_ACTIVITY_SUMS counters from
+ * n * JOBQ_ACTIVITY_SUMS on. An entry whose counters are all 0 is left out. */
+enum { JOBQ__METRIC_COUNTERS = 2 + JOBQ_METRICS + 2 * JOBQ_RUN_BUCKETS };
+/* Returns the counter with this number, or NULL if there is none. */
+int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number);
 
 typedef struct {
-    jobq_metrics_record *cells; /* one per queue and minute; `names` owns the queue names */
+    jobq_slice queue;
+    jobq_metrics metrics;
+} jobq__metrics_cell;
+
+typedef struct {
+    jobq__metrics_cell *cells; /* one per queue and minute; `names` owns the queue names */
     size_t count, capacity;
     size_t last_push_cell, last_outcome_cell; /* indexes of the cells used last */
     int64_t flush_at_ms;                      /* time of the next flush; 0 if none is scheduled */

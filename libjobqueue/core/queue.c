@@ -6,13 +6,11 @@
 #include "core/queue.h"
 
 #include <jobqueue/sys/binding.h>
-#include <string.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
-#include "util/str.h"
 
 #define ROW(constant, name) name,
 const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};

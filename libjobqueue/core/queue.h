@@ -37,7 +37,7 @@
 enum { JOBQ__COUNTER_LIST(JOBQ__COUNTER_ENUM) JOBQ__COUNTERS };
 extern const char *const jobq__counter_names[JOBQ__COUNTERS];
 
-enum { JOBQ__QUEUE_SIZE = 129 };
+enum { JOBQ__QUEUE_SIZE = 129, JOBQ__CHECKED_CONNECTIONS = 32 };
 
 /* A worker record with no reserved job, which the next jobq_queue_reserve reuses. */
 typedef struct {
@@ -63,8 +63,9 @@ typedef struct {
 
 struct jobq_queue {
     jobq__store *store;
-    jobq_queue *parent; /* NULL unless this is a view (client/view.c) */
-    jobq_conf *conf;    /* scope connection */
+    jobq_queue *parent;  /* NULL unless this is a view (client/view.c) */
+    bool in_transaction; /* of a view: the application may have a transaction open */
+    jobq_conf *conf;     /* scope connection */
     /* The caller's own options, for jobq_queue_select. NULL if the caller gave a DSN. */
     jobq_conf *base_conf;
     int64_t counters[JOBQ__COUNTERS];
@@ -76,6 +77,8 @@ struct jobq_queue {
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
     jobq__capacity_cache capacity_applied;
+    /* The application's connections that views have found to be to the store's database. */
+    uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
     /* The worker record that may have reserved a job in a call whose reply was lost, or "". */
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
     int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */

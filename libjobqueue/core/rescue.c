@@ -56,7 +56,7 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
                        jobq__rescue_decision *decision)
 {
     const int64_t contact_duration_ms = rescue->last_contact_ms - rescue->contact_since_ms;
-    /* A store that is private to this process (the memory driver) is never unavailable. */
+    /* A store that is private to this process (`memory:`) is never unavailable. */
     const bool can_have_outages = jobq__store_driver(store)->features & JOBQ_FEATURE_SHARED;
     jobq_batch workers = {0};
     int rc = 0;

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The run-time version of the library.
+ * The run-time version of the library, and the utilities that it shares with the bindings.
  */
-#include <jobqueue/common.h>
+#include <jobqueue/sys/binding.h>
+
+#include "util/fork.h"
+#include "util/str.h"
 
 const char *jobq_version(void)
 {
@@ -12,4 +15,14 @@ const char *jobq_version(void)
 int jobq_version_number(void)
 {
     return JOBQ_VERSION_NUMBER;
+}
+
+bool jobq_is_utf8(const char *p, size_t n)
+{
+    return jobq__utf8_valid(p, n);
+}
+
+int64_t jobq_fork_generation(void)
+{
+    return jobq__fork_generation();
 }

@@ -20,11 +20,11 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
 {
     const size_t length_before = out->n;
 
-    jobq__buf_addf(out, "\tmemory\t%lld\n", (long long)status->memory_bytes);
+    jobq__buf_addf(out, "memory\t%lld\n", (long long)status->memory_bytes);
     for (size_t i = 0; i < status->job_count; i++) {
         const jobq_running_job *job = &status->jobs[i];
 
-        jobq__buf_addf(out, "\tjob\t%lld\t%s\t%s\t%s\n", (long long)job->started_at_ms,
+        jobq__buf_addf(out, "job\t%lld\t%s\t%s\t%s\n", (long long)job->started_at_ms,
                        printable(job->id), printable(job->queue), printable(job->name));
     }
     if (out->failed)
@@ -32,21 +32,18 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
     out->failed = false;
 }
 
-bool jobq__worker_status_read_line(jobq__worker_status *status, char *line)
+void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
 {
     enum { KIND, NUMBER, ID, QUEUE, NAME, FIELDS };
-    const char *fields[FIELDS] = {0};
-    char *tab = line;
+    const char *fields[FIELDS] = {line};
     int64_t number;
 
-    if (line[0] != '\t')
-        return false;
-    for (size_t i = 0; i < FIELDS && tab; i++, tab = strchr(tab + 1, '\t')) {
-        *tab = '\0';
-        fields[i] = tab + 1;
+    for (size_t i = NUMBER; i < FIELDS && (line = strchr(line, '\t')) != NULL; i++) {
+        *line++ = '\0';
+        fields[i] = line;
     }
     if (!fields[NUMBER] || !jobq__str_int(fields[NUMBER], strlen(fields[NUMBER]), &number))
-        return true;
+        return;
     if (strcmp(fields[KIND], "memory") == 0)
         status->memory_bytes = number;
     else if (strcmp(fields[KIND], "job") == 0 && fields[NAME] &&
@@ -55,5 +52,4 @@ bool jobq__worker_status_read_line(jobq__worker_status *status, char *line)
                                                                .name = fields[NAME],
                                                                .queue = fields[QUEUE],
                                                                .started_at_ms = number};
-    return true;
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker's status: its memory and running jobs. Each heartbeat stores the status as extra lines
- * after the worker's list of handlers, so it needs no store call or column of its own. These lines
- * start with a tab, which no handler's name contains, and tabs also separate their fields:
+ * A worker's status: its memory and running jobs. Each heartbeat stores it in the worker's record,
+ * as lines whose fields are separated by tabs:
  *
  *     memory  BYTES
  *     job     STARTED_AT_MS  ID  QUEUE  NAME
@@ -22,8 +21,8 @@ typedef struct {
 
 /* Appends the status lines. If memory runs out, it appends nothing and `out` remains usable. */
 void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out);
-/* Returns false if `line`, which has no newline, is not a status line. Otherwise adds its content
- * to `status`, whose strings then point into the modified line. Malformed lines are ignored. */
-bool jobq__worker_status_read_line(jobq__worker_status *status, char *line);
+/* Adds the content of `line`, which has no newline, to `status`, whose strings then point into the
+ * modified line. Malformed lines are ignored. */
+void jobq__worker_status_read_line(jobq__worker_status *status, char *line);
 
 #endif

@@ -20,7 +20,7 @@
  *
  * If the job has a unique key, i and k (the "retention flags") come first and have a fixed width. A
  * store can then copy them to a replacing job without parsing the header (see
- * driver/retention_flags.h).
+ * doc/reference/payload.md).
  */
 #include "payload/header.h"
 

@@ -50,9 +50,6 @@ extern char **environ;
 
 /* Creates a non-blocking pipe. */
 int jobq__os_pipe(int fds_out[2]);
-/* Returns another non-blocking descriptor for a pipe's write end, which never raises SIGPIPE.
- * Fallback: it raises SIGPIPE like the original. */
-int jobq__os_pipe_writer(int fd);
 /* Creates a non-blocking socket. */
 int jobq__os_socket(int family, int type);
 /* Creates a pair of connected, blocking stream sockets. */
@@ -63,8 +60,6 @@ int jobq__os_replace_fd(int from, int to);
 void jobq__os_close_range(unsigned first, unsigned last);
 /* Like poll(). A negative timeout counts as 0. Fallback: rounds up to milliseconds. */
 int jobq__os_poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us);
-/* Whether `fd` is a TCP connection that is known to have received no data. Fallback: false. */
-bool jobq__os_tcp_received_nothing(int fd);
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
@@ -77,20 +72,6 @@ int jobq__os_allocate(int fd, int64_t size);
 /* Gets the type of a path's file system as a Linux magic number (statfs(2)).
  * Fallback: recognizes only NFS and SMB, on macOS and FreeBSD. Other types are 0. */
 int jobq__os_file_system_type(const char *path, uint32_t *type_out);
-
-typedef enum { JOBQ__WATCH_ATTRIBUTES, JOBQ__WATCH_CONTENT, JOBQ__WATCH_ENTRIES } jobq__watch_kind;
-typedef struct {
-    bool any, modified, replaced;
-} jobq__file_events;
-
-/* Returns a descriptor that is readable after a watched path has changed.
- * Fallback: fails with ENOTSUP, and the caller must poll. */
-int jobq__os_watch_open(void);
-int jobq__os_watch_add(int fd, const char *path, jobq__watch_kind kind);
-/* Consumes the pending events; `fd` may be -1. The result has `replaced` set in two cases:
- * - A watched path no longer exists.
- * - In a watched directory, the entry `name` or `name` + `suffix` was created, deleted or moved. */
-jobq__file_events jobq__os_watch_read(int fd, const char *name, const char *suffix);
 
 /* ---- time and randomness --------------------------------------------------------------------- */
 
@@ -142,19 +123,15 @@ void jobq__os_word_wake(_Atomic uint32_t *word);
 
 /* ---- processes ------------------------------------------------------------------------------- */
 
-/* Sends a signal to this process when its parent exits. The caller must then check that the parent
- * has not exited already. Fallback: a helper thread checks every 50 ms, and does not survive exec.
- * It sends SIGKILL to the whole process group if this process leads it. */
-void jobq__os_signal_on_parent_exit(int signal_number);
+/* Kills this process when its parent exits. The caller must then check that the parent has not
+ * exited already. Fallback: a helper thread checks every 50 ms, and does not survive exec. It kills
+ * the whole process group if this process leads it. */
+void jobq__os_kill_on_parent_exit(void);
 /* Returns a descriptor that is readable when `fd` is readable or the process has exited.
  * Fallback: fails with ENOTSUP, and the caller must poll. */
 int jobq__os_readable_or_exit_fd(int fd, pid_t pid);
 /* The id that jobq__process_each_thread reports for this thread. Fallback: 0. */
 int jobq__os_thread_id(void);
-/* Sets a number that all future descendants inherit; 0 removes it. Fallback: does nothing. */
-void jobq__os_tag_set(uint64_t tag);
-/* Returns another process's tag. Without one, the result is 0 or a resource limit. */
-uint64_t jobq__os_tag_get(pid_t pid);
 /* The first function returns the memory that no other process shares, and takes milliseconds in a
  * large process. The second returns the resident memory.
  * Fallback: the second returns the peak resident size, and the first its growth since the fork. */

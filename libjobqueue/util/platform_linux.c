@@ -11,13 +11,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
-#include <linux/tcp.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/inotify.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
@@ -46,16 +43,6 @@ static struct timespec timespec_of_ms(int64_t ms)
 int jobq__os_pipe(int fds_out[2])
 {
     return pipe2(fds_out, O_CLOEXEC | O_NONBLOCK);
-}
-
-/* Reopens the pipe for both reading and writing. The new descriptor then counts as a reader itself,
- * so a write to it cannot raise SIGPIPE. */
-int jobq__os_pipe_writer(int fd)
-{
-    char name[64];
-
-    snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
-    return open(name, O_RDWR | O_CLOEXEC | O_NONBLOCK);
 }
 
 int jobq__os_socket(int family, int type)
@@ -92,16 +79,6 @@ int jobq__os_poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us)
     return ppoll(fds, n, &timeout, NULL);
 }
 
-bool jobq__os_tcp_received_nothing(int fd)
-{
-    struct tcp_info info = {0};
-    socklen_t size = sizeof(info);
-
-    /* The handshake counts as a segment, so 0 segments means that the kernel keeps no counters. */
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_segs_in > 0 &&
-           info.tcpi_bytes_received == 0;
-}
-
 /* ---- files ----------------------------------------------------------------------------------- */
 
 int jobq__os_anonymous_file(void)
@@ -130,47 +107,6 @@ int jobq__os_file_system_type(const char *path, uint32_t *type_out)
         return -1;
     *type_out = (uint32_t)fs.f_type;
     return 0;
-}
-
-int jobq__os_watch_open(void)
-{
-    return inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-}
-
-int jobq__os_watch_add(int fd, const char *path, jobq__watch_kind kind)
-{
-    static const uint32_t masks[] = {[JOBQ__WATCH_ATTRIBUTES] = IN_ATTRIB,
-                                     [JOBQ__WATCH_CONTENT] = IN_MODIFY,
-                                     [JOBQ__WATCH_ENTRIES] = IN_CREATE | IN_DELETE | IN_MOVED_FROM |
-                                                             IN_MOVED_TO | IN_ONLYDIR};
-
-    return inotify_add_watch(fd, path, masks[kind]);
-}
-
-static bool names_entry(const struct inotify_event *event, const char *name, const char *suffix)
-{
-    const size_t n = strlen(name);
-
-    return event->len > 0 && strncmp(event->name, name, n) == 0 &&
-           (event->name[n] == '\0' || strcmp(event->name + n, suffix) == 0);
-}
-
-jobq__file_events jobq__os_watch_read(int fd, const char *name, const char *suffix)
-{
-    _Alignas(struct inotify_event) char bytes[4096];
-    jobq__file_events seen = {false, false, false};
-    ssize_t n;
-
-    while (fd >= 0 && (n = read(fd, bytes, sizeof(bytes))) > 0)
-        for (char *p = bytes; p < bytes + n;) {
-            const struct inotify_event *event = (const void *)p;
-
-            seen.any = true;
-            seen.modified |= (event->mask & (IN_MODIFY | IN_Q_OVERFLOW)) != 0;
-            seen.replaced |= (event->mask & IN_IGNORED) != 0 || names_entry(event, name, suffix);
-            p += sizeof(*event) + event->len;
-        }
-    return seen;
 }
 
 /* ---- time and randomness --------------------------------------------------------------------- */
@@ -238,9 +174,9 @@ void jobq__os_word_wake(_Atomic uint32_t *word)
 
 /* ---- processes ------------------------------------------------------------------------------- */
 
-void jobq__os_signal_on_parent_exit(int signal_number)
+void jobq__os_kill_on_parent_exit(void)
 {
-    prctl(PR_SET_PDEATHSIG, signal_number);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
 }
 
 static bool watch_fd(int epoll, int fd)
@@ -266,22 +202,6 @@ int jobq__os_readable_or_exit_fd(int fd, pid_t pid)
 int jobq__os_thread_id(void)
 {
     return (int)syscall(SYS_gettid);
-}
-
-/* The tag is the soft limit RLIMIT_LOCKS, which the kernel does not enforce. */
-void jobq__os_tag_set(uint64_t tag)
-{
-    const struct rlimit limit = {.rlim_cur = tag ? (rlim_t)tag : RLIM_INFINITY,
-                                 .rlim_max = RLIM_INFINITY};
-
-    setrlimit(RLIMIT_LOCKS, &limit);
-}
-
-uint64_t jobq__os_tag_get(pid_t pid)
-{
-    struct rlimit limit;
-
-    return prlimit(pid, RLIMIT_LOCKS, NULL, &limit) == 0 ? limit.rlim_cur : 0;
 }
 
 /* Returns the number that follows `key`, or 0 if the key is absent. */

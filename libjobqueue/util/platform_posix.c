@@ -95,11 +95,6 @@ int jobq__os_pipe(int fds_out[2])
     return 0;
 }
 
-int jobq__os_pipe_writer(int fd)
-{
-    return fcntl(fd, F_DUPFD_CLOEXEC, 0);
-}
-
 int jobq__os_socket(int family, int type)
 {
     return set_flags(socket(family, type, 0), O_NONBLOCK);
@@ -132,12 +127,6 @@ int jobq__os_poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us)
     const int64_t ms = timeout_us > 0 ? (timeout_us - 1) / 1000 + 1 : 0;
 
     return poll(fds, n, ms < INT_MAX ? (int)ms : INT_MAX);
-}
-
-bool jobq__os_tcp_received_nothing(int fd)
-{
-    (void)fd;
-    return false;
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -187,23 +176,6 @@ int jobq__os_file_system_type(const char *path, uint32_t *type_out)
     *type_out = 0;
     return stat(path, &st);
 #endif
-}
-
-int jobq__os_watch_open(void)
-{
-    return unsupported();
-}
-
-int jobq__os_watch_add(int fd, const char *path, jobq__watch_kind kind)
-{
-    (void)fd, (void)path, (void)kind;
-    return unsupported();
-}
-
-jobq__file_events jobq__os_watch_read(int fd, const char *name, const char *suffix)
-{
-    (void)fd, (void)name, (void)suffix;
-    return (jobq__file_events){false, false, false};
 }
 
 /* ---- time and randomness --------------------------------------------------------------------- */
@@ -317,29 +289,27 @@ void jobq__os_word_wake(_Atomic uint32_t *word)
 /* ---- processes ------------------------------------------------------------------------------- */
 
 static pid_t watched_parent;
-static int parent_exit_signal;
 
 static void *watch_parent(void *argument)
 {
     (void)argument;
     while (getppid() == watched_parent)
         sleep_us(PARENT_POLL_US);
-    kill(parent_exit_signal == SIGKILL && getpgrp() == getpid() ? 0 : getpid(), parent_exit_signal);
+    kill(getpgrp() == getpid() ? 0 : getpid(), SIGKILL);
     return NULL;
 }
 
 /* Without the helper, an orphan could run a job at the same time as its retry. The process
- * therefore receives the signal at once if the helper cannot be started. */
-void jobq__os_signal_on_parent_exit(int signal_number)
+ * is therefore killed at once if the helper cannot be started. */
+void jobq__os_kill_on_parent_exit(void)
 {
     pthread_t helper;
 
     watched_parent = getppid();
-    parent_exit_signal = signal_number;
     if (start_helper(&helper, watch_parent, NULL))
         pthread_detach(helper);
     else
-        raise(signal_number);
+        raise(SIGKILL);
 }
 
 int jobq__os_readable_or_exit_fd(int fd, pid_t pid)
@@ -350,17 +320,6 @@ int jobq__os_readable_or_exit_fd(int fd, pid_t pid)
 
 int jobq__os_thread_id(void)
 {
-    return 0;
-}
-
-void jobq__os_tag_set(uint64_t tag)
-{
-    (void)tag;
-}
-
-uint64_t jobq__os_tag_get(pid_t pid)
-{
-    (void)pid;
     return 0;
 }
 
@@ -413,12 +372,6 @@ int jobq__process_each_fd(jobq__process_visitor visit, void *user_data)
 }
 
 int jobq__process_each_thread(jobq__process_visitor visit, void *user_data)
-{
-    (void)visit, (void)user_data;
-    return 0;
-}
-
-int jobq__process_each_pid(jobq__process_visitor visit, void *user_data)
 {
     (void)visit, (void)user_data;
     return 0;

@@ -51,11 +51,6 @@ int jobq__process_each_thread(jobq__process_visitor visit, void *user_data)
     return each_entry("/proc/self/task", false, visit, user_data);
 }
 
-int jobq__process_each_pid(jobq__process_visitor visit, void *user_data)
-{
-    return each_entry("/proc", false, visit, user_data);
-}
-
 static int count_entry(void *user_data, int id)
 {
     (void)id;

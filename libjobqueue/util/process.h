@@ -3,7 +3,7 @@
  * Information about the current process, read from /proc/self.
  *
  * The fallback for other systems (platform.h) finds descriptors below 65536 only. It finds no
- * threads, no other processes and no title, and it cannot separate file positions. It reports the
+ * threads and no title, and it cannot separate file positions. It reports the
  * state S for every process that exists, except Z for an exited child.
  */
 #ifndef JOBQ_UTIL_PROCESS_H
@@ -11,12 +11,11 @@
 
 #include <stddef.h>
 
-/* Called with a descriptor, thread id or process id. A result other than 0 ends the iteration. */
+/* Called with a descriptor or a thread id. A result other than 0 ends the iteration. */
 typedef int (*jobq__process_visitor)(void *user_data, int id);
 /* These return the visitor's last result, and visit nothing if /proc is not mounted. */
 int jobq__process_each_fd(jobq__process_visitor visit, void *user_data);
 int jobq__process_each_thread(jobq__process_visitor visit, void *user_data);
-int jobq__process_each_pid(jobq__process_visitor visit, void *user_data);
 int jobq__process_thread_count(void);
 /* The state letter of any process or thread, such as R or Z, or 0 if it does not exist. */
 char jobq__process_state(int id);

@@ -8,17 +8,20 @@
  */
 #include <jobqueue/jobqueue.h>
 #include <pthread.h>
+#include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "core/coordinator/demand.h"
-#include "core/coordinator/round.h"
 #include "core/queue.h"
-#include "core/txn/timers.h"
-#include "driver/memory/memory.h"
 #include "driver/queue_tag.h"
+#include "driver/sqlite/sqlite.h"
 #include "driver/store.h"
 #include "fuzz.h"
+#include "orchestration/coordinator/demand.h"
+#include "orchestration/coordinator/round.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/coordinator/txn/timers.h"
 #include "util/clock.h"
 #include "util/rng.h"
 
@@ -36,7 +39,7 @@ enum { RESEAL = 0x80 }; /* a flag in `method`: the record gets a valid checksum 
 
 enum { MAX_DAMAGES = 8, MAX_SECONDS = 100, JOBS_PER_SECOND = 20, ROUNDS_TO_REST = 20 };
 enum { MAX_FINDS = 2000 };
-enum { DAY_MS = 86400000, QUEUES = 3, CAPPED_QUEUE = 2, MAX_RECORDS = 256 };
+enum { DAY_MS = 86400000, QUEUES = 3, CAPPED_QUEUE = 2 };
 static const char *const queue_names[QUEUES] = {"a", "b", "capped"};
 
 /* An item is a unit of work that damage to other items must not affect. Its name is the name of its
@@ -72,7 +75,8 @@ static const struct {
 
 static struct {
     jobq_queue *queue;
-    mem_store *store;
+    sqlite_store *store;
+    jobq__arena arena; /* owns the bytes that are read from the store or written to it */
     const damage *damages;
     size_t damages_left;
     int reads, finds;
@@ -101,11 +105,16 @@ static bool uses_queue(int item, jobq_slice queue)
            jobq__slice_equal(queue, jobq__slice_text(queue_names[items[item].other_queue]));
 }
 
+static bool is_capped(jobq_slice queue)
+{
+    return jobq__slice_equal(queue, jobq__slice_text(queue_names[CAPPED_QUEUE]));
+}
+
 /* Excuses the items of these kinds that use the queue. All jobs of the capped queue depend on the
  * data of its groups. */
 static void excuse_kinds(jobq_slice queue, unsigned kinds)
 {
-    if (kinds & GROUP && jobq__slice_equal(queue, jobq__slice_text(queue_names[CAPPED_QUEUE])))
+    if (kinds & GROUP && is_capped(queue))
         kinds |= FLOW;
     for (int i = 0; i < ITEMS; i++)
         run.items[i].is_damaged |= items[i].kind & kinds && uses_queue(i, queue);
@@ -158,6 +167,80 @@ static unsigned kinds_of_key(jobq_slice key)
     default:
         return FLOW;
     }
+}
+
+/* ---- direct access to the tables ------------------------------------------------------------- */
+
+typedef struct {
+    const char *table;
+    const char *condition; /* selects the row */
+    jobq_slice queue;
+} row;
+
+static jobq_slice copy_bytes(const void *p, size_t n)
+{
+    const jobq_slice copy = jobq__arena_slice(&run.arena, p ? p : "", n);
+
+    require(copy.p != NULL);
+    return copy;
+}
+
+static void bind_parameter(sqlite3_stmt *stmt, jobq_param value)
+{
+    if (value.type == JOBQ_PARAM_INT)
+        sqlite3_bind_int64(stmt, 1, value.integer);
+    else if (value.type == JOBQ_PARAM_TEXT)
+        sqlite3_bind_text(stmt, 1, value.bytes.p, (int)value.bytes.n, SQLITE_STATIC);
+    else if (value.type != JOBQ_PARAM_NULL)
+        sqlite3_bind_blob(stmt, 1, value.bytes.p, (int)value.bytes.n, SQLITE_STATIC);
+}
+
+/* Runs a statement in the format of sqlite3_mprintf, with `value` as its parameter if it has one.
+ * Returns the first value of its result as bytes, or an absent slice. */
+static jobq_slice run_sql(jobq_param value, const char *format, ...)
+{
+    jobq_slice result = {0};
+    sqlite3_stmt *stmt;
+    va_list args;
+    char *sql;
+
+    va_start(args, format);
+    sql = sqlite3_vmprintf(format, args);
+    va_end(args);
+    expect(sqlite3_prepare_v2(run.store->db, sql, -1, &stmt, NULL) == SQLITE_OK, sql);
+    if (sqlite3_bind_parameter_count(stmt) > 0)
+        bind_parameter(stmt, value);
+    if (sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_type(stmt, 0) != SQLITE_NULL) {
+        const void *bytes = sqlite3_column_blob(stmt, 0);
+
+        result = copy_bytes(bytes, (size_t)sqlite3_column_bytes(stmt, 0));
+    }
+    expect(sqlite3_finalize(stmt) == SQLITE_OK, sql);
+    sqlite3_free(sql);
+    return result;
+}
+
+static jobq_slice get_bytes(const row *r, const char *column)
+{
+    return run_sql(INTEGER(0), "SELECT %s FROM %s WHERE %s", column, r->table, r->condition);
+}
+
+static int64_t get_integer(const row *r, const char *column)
+{
+    const jobq_slice text = get_bytes(r, column);
+
+    return text.p ? strtoll(text.p, NULL, 10) : 0;
+}
+
+/* Does nothing if a constraint of the table rejects the value. */
+static void set_column(const row *r, const char *column, jobq_param value)
+{
+    run_sql(value, "UPDATE OR IGNORE %s SET %s = ? WHERE %s", r->table, column, r->condition);
+}
+
+static void delete_row(const row *r)
+{
+    run_sql(INTEGER(0), "DELETE FROM %s WHERE %s", r->table, r->condition);
 }
 
 /* ---- damage ---------------------------------------------------------------------------------- */
@@ -226,16 +309,16 @@ static bool damage_bytes(const damage *d, jobq_slice *stored)
         jobq__buf_addc(&bytes, (char)d->value);
     if (reseals)
         jobq__record_seal(&bytes, /* start */ 0);
-    require(jobq__memory_assign(stored, jobq__slice(bytes.p, bytes.n)));
+    *stored = copy_bytes(bytes.p, bytes.n);
     jobq__buf_free(&bytes);
     return is_sealed && !reseals;
 }
 
-static void write_key(const mem_queue *queue, jobq_kv item)
+static void write_key(jobq_slice queue, jobq_kv item)
 {
-    jobq_kv_commit commit = {.queue = queue->name, .writes = &item, .write_count = 1};
+    jobq_kv_commit commit = {.queue = queue, .writes = &item, .write_count = 1};
 
-    expect_ok(jobq__memory_kv_commit(run.store, &commit));
+    expect_ok(jobq__sqlite_kv_commit(run.store, &commit));
 }
 
 /* A timer's value is the seal of its key. */
@@ -245,13 +328,12 @@ static void reseal_timer(jobq_kv *timer)
 
     jobq__buf_add(&bytes, timer->key.p, timer->key.n);
     jobq__record_seal(&bytes, /* start */ 0);
-    require(
-        jobq__memory_assign(&timer->value, jobq__slice(bytes.p + timer->key.n, JOBQ__SEAL_SIZE)));
+    timer->value = copy_bytes(bytes.p + timer->key.n, JOBQ__SEAL_SIZE);
     jobq__buf_free(&bytes);
 }
 
 /* Returns true if the damage is detectable. */
-static bool replace_key(const damage *d, const mem_queue *queue, jobq_kv *item)
+static bool replace_key(const damage *d, jobq_slice queue, jobq_kv *item)
 {
     const bool is_timer = *(const char *)item->key.p == JOBQ__KEY_TIMER;
     bool is_detectable = false;
@@ -265,135 +347,154 @@ static bool replace_key(const damage *d, const mem_queue *queue, jobq_kv *item)
             return false;
         if (is_timer && d->method & RESEAL)
             reseal_timer(item);
-        excuse_named(queue->name, item->key);
-        excuse_kinds(queue->name, kinds_of_key(item->key));
+        excuse_named(queue, item->key);
+        excuse_kinds(queue, kinds_of_key(item->key));
     }
     write_key(queue, *item);
     run.is_forged |= !is_detectable;
     return is_detectable;
 }
 
-static void damage_key(const damage *d, const mem_queue *queue, const jobq_kv *stored)
+static void damage_key(const damage *d, const row *r)
 {
-    const unsigned kinds = kinds_of_key(stored->key);
-    bool is_confined = excuse_named(queue->name, stored->key);
-    jobq_kv item = {0};
+    jobq_kv item = {.key = get_bytes(r, "key"), .value = get_bytes(r, "value")};
+    const unsigned kinds = kinds_of_key(item.key);
+    bool is_confined = excuse_named(r->queue, item.key);
 
-    is_confined |= excuse_named(queue->name, stored->value);
-    require(jobq__memory_copy(&item.key, stored->key));
-    require(jobq__memory_copy(&item.value, stored->value));
+    is_confined |= excuse_named(r->queue, item.value);
     if (has_method(d, METHOD_DELETE))
-        write_key(queue, (jobq_kv){.key = item.key});
+        delete_row(r);
     else
-        is_confined &= replace_key(d, queue, &item);
+        is_confined &= replace_key(d, r->queue, &item);
     if (!is_confined)
-        excuse_kinds(queue->name, kinds);
+        excuse_kinds(r->queue, kinds);
     /* Without the index, a flow runs but cannot be found by its id. */
-    run.items[CANCELLED_FLOW].is_damaged |= !queue->is_listed;
-    jobq__memory_drop(&item.key);
-    jobq__memory_drop(&item.value);
+    run.items[CANCELLED_FLOW].is_damaged |= jobq__slice_equal(r->queue, JOBQ__INDEX_QUEUE);
 }
 
-static void damage_entry(const damage *d, mem_queue *queue, jobq_journal_entry *entry)
+/* Returns true if a checksum reveals the damage. */
+static bool damage_column(const damage *d, const row *r, const char *column, bool is_text)
 {
-    jobq_slice *const slices[] = {&entry->data, &entry->header, &entry->id, &entry->group};
-    uint8_t *const bytes[] = {&entry->old_admission, &entry->new_admission, &entry->event,
-                              &entry->reason, &entry->kind};
-    const jobq_kv_commit deletion = {.entries = entry,
-                                     .entry_count = entry->kind != JOBQ_JOURNAL_ARRIVAL,
-                                     .arrivals = entry,
-                                     .arrival_count = entry->kind == JOBQ_JOURNAL_ARRIVAL};
+    jobq_slice bytes = get_bytes(r, column);
+    const bool is_detectable = damage_bytes(d, &bytes);
+
+    set_column(r, column, is_text ? STRING(bytes) : BLOB(bytes));
+    return is_detectable;
+}
+
+static void flip_bits(const damage *d, const row *r, const char *column)
+{
+    set_column(r, column, INTEGER(get_integer(r, column) ^ d->value));
+}
+
+static void replace_integer(const damage *d, const row *r, const char *column)
+{
+    set_column(r, column, INTEGER(choose_integer(d, get_integer(r, column))));
+}
+
+static void damage_entry(const damage *d, const row *r)
+{
+    static const char *const columns[] = {"data",          "header",        "job_id", "group_name",
+                                          "old_admission", "new_admission", "event",  "reason",
+                                          "kind",          "job_count",     "mark"};
     const int field = (d->field & 15) % 11;
 
     for (size_t i = 0; i < 4; i++)
-        excuse_named(queue->name, *slices[i]);
-    if (jobq__slice_equal(queue->name, jobq__slice_text(queue_names[CAPPED_QUEUE])))
-        excuse_kinds(queue->name, GROUP);
+        excuse_named(r->queue, get_bytes(r, columns[i]));
+    if (is_capped(r->queue))
+        excuse_kinds(r->queue, GROUP);
     if (has_method(d, METHOD_DELETE))
-        jobq__memory_delete_entries(queue, &deletion);
+        delete_row(r);
     else if (field >= 9)
-        *(field == 9 ? &entry->count : &entry->mark) = choose_integer(d, entry->count);
+        replace_integer(d, r, columns[field]);
     else if (field >= 4)
-        *bytes[field - 4] ^= d->value;
-    else if (!damage_bytes(d, slices[field]) && entry->kind == JOBQ_JOURNAL_MESSAGE) {
+        flip_bits(d, r, columns[field]);
+    else if (!damage_column(d, r, columns[field], /* is_text */ field >= 2) &&
+             get_integer(r, "kind") == JOBQ_JOURNAL_MESSAGE) {
         run.is_forged = true;
-        excuse_kinds(queue->name, FLOW | SCHEDULE);
+        excuse_kinds(r->queue, FLOW | SCHEDULE);
     }
 }
 
-static void damage_job(const damage *d, mem_job *job)
+static void damage_arrival(const damage *d, const row *r)
 {
-    jobq_slice *const slices[] = {&job->header, &job->body,          &job->name,
-                                  &job->error,  &job->stored_result, &job->group};
-    int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms, &job->available_at_ms};
-    uint8_t *const bytes[] = {&job->priority, &job->admission, &job->reason, &job->cancel};
-    const int field = d->field & 15;
-
-    excuse_named(job->queue, job->name);
-    excuse_named(job->queue, job->header);
-    if (jobq__slice_equal(job->queue, jobq__slice_text(queue_names[CAPPED_QUEUE])))
-        excuse_kinds(job->queue, GROUP);
+    excuse_named(r->queue, get_bytes(r, "group_name"));
+    if (is_capped(r->queue))
+        excuse_kinds(r->queue, GROUP);
     if (has_method(d, METHOD_DELETE))
-        jobq__memory_remove(run.store, job);
-    else if (field < 6)
-        damage_bytes(d, slices[field]);
-    else if (field < 9)
-        *times[field - 6] = choose_integer(d, *times[field - 6]);
-    else if (field == 10 && !job->group.p) /* the driver gives only groups an admission */
-        return;
-    else if (field < 13)
-        *bytes[field - 9] ^= d->value;
-    else if (field == 13)
-        job->journaled = !job->journaled;
+        delete_row(r);
+    else if (d->field & 1)
+        replace_integer(d, r, "job_count");
     else
-        ((uint8_t *)&job->counters)[d->offset % sizeof(job->counters)] ^= d->value;
+        damage_column(d, r, "group_name", /* is_text */ true);
 }
 
-typedef struct {
-    struct {
-        mem_queue *queue;
-        void *record;
-    } at[MAX_RECORDS];
-    size_t count;
-} record_list;
-
-static void add_record(record_list *list, mem_queue *queue, void *record)
+static void damage_job(const damage *d, const row *r)
 {
-    if (list->count == MAX_RECORDS)
-        return;
-    list->at[list->count].queue = queue;
-    list->at[list->count++].record = record;
+    static const char *const columns[] = {
+        "header",        "body",         "name", "error",     "result", "group_name", "enqueued_at",
+        "deadline_base", "available_at", "rank", "admission", "reason", "cancel",     "journaled"};
+    static const char *const counters[] = {"deliveries",    "failures",   "crashes",
+                                           "releases",      "stalls",     "snoozes",
+                                           "snoozed_since", "suspensions"};
+    const int field = d->field & 15;
+    const row detail = {field == 3 ? "jobqueue_error" : "jobqueue_result", r->condition, r->queue};
+
+    excuse_named(r->queue, get_bytes(r, "name"));
+    excuse_named(r->queue, get_bytes(r, "header"));
+    if (is_capped(r->queue))
+        excuse_kinds(r->queue, GROUP);
+    if (has_method(d, METHOD_DELETE))
+        delete_row(r);
+    else if (field == 3 || field == 4)
+        damage_column(d, &detail, columns[field], /* is_text */ false);
+    else if (field < 6)
+        damage_column(d, r, columns[field], /* is_text */ field >= 2);
+    else if (field < 9)
+        replace_integer(d, r, columns[field]);
+    else if (field < 13)
+        flip_bits(d, r, columns[field]);
+    else if (field == 13)
+        set_column(r, columns[field], INTEGER(!get_integer(r, columns[field])));
+    else
+        replace_integer(d, r, counters[d->offset % (sizeof(counters) / sizeof(counters[0]))]);
 }
 
-static void list_records(int target, record_list *list)
+/* Chooses a row of the table. `condition` is an SQL expression whose value is the
+ * condition that selects a row. Returns false if the table is empty. */
+static bool choose_row(const damage *d, const char *table, const char *order, const char *condition,
+                       row *r)
 {
-    for (mem_job *job = run.store->first; target == TARGET_JOB && job; job = job->next)
-        add_record(list, job->home, job);
-    for (mem_queue *queue = run.store->queues; queue; queue = queue->next) {
-        for (size_t i = 0; target <= TARGET_KEY && i < queue->key_count; i++)
-            add_record(list, queue, &queue->keys[i]);
-        for (mem_entry *e = queue->entries; target == TARGET_ENTRY && e; e = e->next)
-            add_record(list, queue, &e->value);
-        for (mem_entry *e = queue->arrivals; target == TARGET_ENTRY && e; e = e->next)
-            add_record(list, queue, &e->value);
-    }
+    *r = (row){.table = table};
+    r->condition = run_sql(INTEGER(d->record),
+                           "SELECT %s FROM %s ORDER BY %s "
+                           "LIMIT 1 OFFSET ? %% (SELECT max(count(*), 1) FROM %s)",
+                           condition, table, order, table)
+                       .p;
+    if (r->condition)
+        r->queue = get_bytes(r, "(SELECT name FROM jobqueue_queue q WHERE q.id = queue)");
+    return r->condition != NULL;
 }
 
 static void apply_damage(const damage *d)
 {
-    record_list list = {0};
-    size_t i;
+    static const char by_seq[] = "'seq = ' || seq";
+    static const char by_group[] =
+        "'queue = ' || queue || ' AND hex(group_name) = ' || quote(hex(group_name))";
+    const int target = d->target % TARGETS;
+    row r;
 
-    list_records(d->target % TARGETS, &list);
-    if (list.count == 0)
-        return;
-    i = d->record % list.count;
-    if (d->target % TARGETS == TARGET_JOB)
-        damage_job(d, list.at[i].record);
-    else if (d->target % TARGETS == TARGET_ENTRY)
-        damage_entry(d, list.at[i].queue, list.at[i].record);
-    else
-        damage_key(d, list.at[i].queue, list.at[i].record);
+    if (target == TARGET_JOB) {
+        if (choose_row(d, "jobqueue_job", "seq", by_seq, &r))
+            damage_job(d, &r);
+    } else if (target != TARGET_ENTRY) {
+        if (choose_row(d, "jobqueue_kv", "queue DESC, key", "'rowid = ' || rowid", &r))
+            damage_key(d, &r);
+    } else if (d->record % 4 != 0 && choose_row(d, "jobqueue_journal", "seq", by_seq, &r)) {
+        damage_entry(d, &r);
+    } else if (choose_row(d, "jobqueue_arrival", "queue, group_name", by_group, &r)) {
+        damage_arrival(d, &r);
+    }
 }
 
 /* Damage happens inside the store's calls, because messages and journal entries rarely outlast an
@@ -406,14 +507,14 @@ static int damage_and_read(void *store, jobq_kv_read *read)
     }
     run.reads++;
     jobq__clock_shift(1, 1);
-    return jobq__memory_kv_read(store, read);
+    return jobq__sqlite_kv_read(store, read);
 }
 
 static int count_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
     run.finds++;
     jobq__clock_shift(1, 1); /* a round ends its sweep when its time is used up */
-    return jobq__memory_find(store, queue, id, out);
+    return jobq__sqlite_find(store, queue, id, out);
 }
 
 /* A forged summary may claim a billion members. Cancelling those is correct, but takes too long. */
@@ -624,7 +725,6 @@ static void list_everything(void)
     for (int queue = 0; queue < QUEUES; queue++)
         list_jobs(queue_names[queue]);
     expect_ok(jobq_queue_doctor(run.queue, read_finding, NULL));
-    expect_ok(jobq_queue_audit(run.queue, read_finding, NULL, NULL));
 }
 
 /* Returns the name of an undamaged item that has work left, or NULL. */
@@ -686,14 +786,13 @@ static void run_application(void)
     jobq__clock_shift(INT64_C(40) * DAY_MS, INT64_C(40) * DAY_MS);
     for (int queue = 0; queue < QUEUES; queue++)
         run_rounds_until_rest(queue_names[queue]);
-    expect_ok(jobq_queue_repair(run.queue));
     list_everything();
 }
 
 static void *run_input(void *input)
 {
     const jobq_slice *bytes = input;
-    jobq_driver driver = jobq__memory_driver;
+    jobq_driver driver = jobq__sqlite_memory_driver;
 
     memset(&run, 0, sizeof(run));
     jobq__clock_freeze(true);
@@ -710,6 +809,7 @@ static void *run_input(void *input)
     run.damages_left = bytes->n / sizeof(damage);
     run_application();
     jobq_queue_free(run.queue);
+    jobq__arena_free(&run.arena);
     return NULL;
 }
 

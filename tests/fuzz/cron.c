@@ -3,7 +3,7 @@
  * Fuzzes the parser of cron expressions. A rejected expression must set an error, and an accepted
  * one must match a time within 40 years.
  */
-#include "core/schedules/cron.h"
+#include "orchestration/schedules/cron.h"
 
 #include <jobqueue/error.h>
 

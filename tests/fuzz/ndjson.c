@@ -6,12 +6,8 @@
  * Each line is one job as a JSON object.
  */
 #include "console/cmd/ndjson.h"
-#include "console/cmd/push_guard.h"
 #include "core/client/message.h"
 #include "driver/driver.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 #include "fuzz.h"
 
@@ -40,38 +36,17 @@ static void check_accepted(jobq_message *m)
         read_params(item.guard);
 }
 
-/* Uses the first line as a guard and the others as --guard-param arguments. */
-static void check_guard_args(char *text, jobq_message *m)
-{
-    const char *args[8];
-    jobq__arena arena = {0};
-    size_t n = 0;
-
-    for (char *arg = strtok(text, "\n"); arg && n < 8; arg = strtok(NULL, "\n"))
-        args[n++] = arg;
-    if (n > 0 && jobq__guard_from_args(args[0], args + 1, n - 1, &arena, m) == 0)
-        require(jobq_message_set_name(m, "n", 1) == 0);
-    jobq__arena_free(&arena);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     jobq_message *m = jobq_message_new();
     jobq_conf *base = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_SNAKE);
-    char *text = malloc(size + 1);
     int rc;
 
-    require(m && base && text);
-    if (size)
-        memcpy(text, data, size);
-    text[size] = '\0';
+    require(m && base);
     rc = jobq__ndjson_parse((const char *)data, size, base, m);
     require(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
     if (rc == 0)
         check_accepted(m);
-    jobq_message_reset(m);
-    check_guard_args(text, m);
-    free(text);
     jobq_conf_free(base);
     jobq_message_free(m);
     return 0;

@@ -3,7 +3,7 @@
  * Fuzzes statement validation, copying and placeholder rewriting. The first byte selects the number
  * of parameters.
  *
- * A statement is SQL or Lua with parameters, supplied by the application for the store to execute.
+ * A statement is a Lua script with parameters, which the application gives the store to execute.
  */
 #include "core/job/statement.h"
 #include "util/error.h"

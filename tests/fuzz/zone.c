@@ -3,7 +3,7 @@
  * Fuzzes the reader of time zone files (TZif). In any zone that it accepts, each time must lie in
  * its period of constant offset, and the runs of a cron expression must move forward.
  */
-#include "core/schedules/timing.h"
+#include "orchestration/schedules/timing.h"
 
 #include "fuzz.h"
 

@@ -5,7 +5,8 @@
  */
 #include "core/admin/blocked.h"
 
-#include "core/limits/state.h"
+#include "core/workers.h"
+#include "orchestration/limits/state.h"
 
 /* The group's own limits come first, because they are the more specific explanation. */
 static void explain(jobq_info *info, const jobq__usage *group, const jobq__usage *queue)
@@ -47,20 +48,6 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     rc = txn.error;
     jobq__txn_free(&txn);
     return jobq__count_if_failed(queue, rc);
-}
-
-bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved)
-{
-    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        const char *name;
-
-        if (has_reserved && !jobq_workers_queue(workers, i, 0))
-            return true;
-        for (size_t k = 0; (name = jobq_workers_queue(workers, i, k)) != NULL; k++)
-            if (jobq__slice_equal(jobq__slice_text(name), queue))
-                return true;
-    }
-    return false;
 }
 
 /* Only the first job of the first group is read. Another group may have an older job, but without a

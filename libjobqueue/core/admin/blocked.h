@@ -11,9 +11,6 @@
  * one read, or none if the first job is not blocked. Returns 0 or an error code. */
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
 
-/* Returns true if a live worker serves the queue. Callers of jobq_queue_reserve list no queues, so
- * they count only if this queue has reserved jobs. */
-bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved);
 /* If the queue has blocked jobs and no live worker, raises *age_ms to the time for which the first
  * of those jobs has waited. Returns 0 or an error code. */
 int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,

@@ -6,14 +6,15 @@
 #include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
 
-#include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/admin/restarts.h"
-#include "core/coordinator/round.h"
-#include "core/flows/parent.h"
 #include "core/job/cancel.h"
 #include "core/pauses.h"
 #include "core/queue.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/aside.h"
+#include "orchestration/flows/api/api.h"
+#include "orchestration/flows/parent.h"
 #include "util/error.h"
 
 enum { CLEAR_PAGE = 500 };
@@ -131,6 +132,8 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
         return jobq__flow_cancel(queue, jobq__slice(id, n), hard);
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
+    if ((rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0))) < 0)
+        return jobq__count_if_failed(queue, rc);
     rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
                           queue->conf->s.keep_dead_ms, &job);
     /* The queue may have no worker to tell the job's flow, or to cancel its children. */
@@ -151,11 +154,14 @@ int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
 
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
+    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, c.queue));
     while (rc == 0 && c.more) {
         rc = jobq__count_if_failed(queue, jobq__store_clear(queue->store, &c));
         done += rc == 0 ? (int64_t)c.cleared : 0;
         rc = rc < 0 ? rc : jobq__report_progress(progress, user_data, done);
     }
+    if (rc == 0)
+        rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, c.queue));
     if (rc == 0 && done > 0) /* the queue may have no worker to tell the flows of these jobs */
         jobq__coordinator_catch_up(queue->store, c.queue, JOBQ__CATCH_UP_MS);
     return rc < 0 ? rc : done;

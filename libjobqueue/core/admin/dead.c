@@ -5,9 +5,9 @@
  */
 #include <jobqueue/sys/binding.h>
 
-#include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/job/retry.h"
+#include "orchestration/flows/api/api.h"
 #include "util/alloc.h"
 #include "util/error.h"
 

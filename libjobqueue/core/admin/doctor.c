@@ -13,9 +13,10 @@
 
 #include "core/admin/blocked.h"
 #include "core/admin/list.h"
-#include "core/admin/records.h"
-#include "core/txn/index.h"
-#include "core/txn/outbox.h"
+#include "core/workers.h"
+#include "orchestration/coordinator/health.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/coordinator/txn/outbox.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -36,8 +37,6 @@ typedef struct {
     void *user_data;
     int problems, flow_findings;
     int64_t slowest_us, skew_ms, uncertainty_ms;
-    bool schema_broken; /* the driver reported missing schema objects */
-    bool incomplete;    /* a check failed while the schema was broken */
     jobq_workers *workers;
 } doctor;
 
@@ -92,18 +91,11 @@ static const char *advice_for(const doctor *d, const struct jobq_error *error)
     return is_file(d) ? check_file : "check the server's log";
 }
 
-/* Reports the last error as a finding, preserves it and returns `rc`. If the schema is known to be
- * broken, reports the check as skipped and returns 0, so that the other checks run. */
+/* Reports the last error as a finding, preserves it and returns `rc`. */
 static int report_error(doctor *d, const char *check, int rc)
 {
     struct jobq_error saved;
 
-    if (d->schema_broken) {
-        report_finding(d, JOBQ_FINDING_NOTE, check, "repair the schema, then run doctor again",
-                       "check skipped: %s", jobq_error_message(jobq_error_last()));
-        d->incomplete = true;
-        return 0;
-    }
     jobq__error_save(&saved);
     report_finding(d, JOBQ_FINDING_PROBLEM, check, advice_for(d, &saved), "%s",
                    jobq_error_message(jobq_error_last()));
@@ -328,8 +320,7 @@ static int check_queue(doctor *d, const char *name)
                        "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
                        jobq__plural(waiting));
     check_capacity(d, name, stats);
-    d->problems +=
-        jobq__records_check(d->queue->store, jobq__slice_text(name), d->found, d->user_data);
+    d->problems += jobq__coordinator_check(d->queue->store, name, d->found, d->user_data);
     check_flow_messages(d, name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
         !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
@@ -376,7 +367,7 @@ static int check_workers(doctor *d)
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = check_queue(d, names[i]);
     jobq_names_free(names, count);
-    if (rc == 0 && d->problems == problems_before && !d->incomplete)
+    if (rc == 0 && d->problems == problems_before)
         report_finding(d, JOBQ_FINDING_OK, "workers", NULL,
                        "%zu live; no job has waited more than %d s in a queue without a worker",
                        jobq_workers_count(d->workers), WAIT_TOO_LONG_MS / 1000);
@@ -426,7 +417,6 @@ static int check_schedules(doctor *d)
 
     if (rc < 0)
         return report_error(d, "schedules", rc);
-    d->problems += jobq__records_check(d->queue->store, JOBQ__INDEX_QUEUE, d->found, d->user_data);
     for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++)
         if (schedule->overdue)
             report_overdue(d, schedule);
@@ -467,11 +457,6 @@ _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
                    (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
                "driver severities must match the public ones");
 
-static bool is_schema_check(const char *check)
-{
-    return strcmp(check, "schema") == 0 || strcmp(check, "index") == 0;
-}
-
 /* This also runs after a failed connection, because the driver may be able to explain it. */
 static int run_driver_checks(doctor *d)
 {
@@ -479,12 +464,9 @@ static int run_driver_checks(doctor *d)
     jobq_diagnose_params params = {.out = &batch};
     int rc = jobq__store_diagnose(d->queue->store, &params);
 
-    for (const jobq_finding_record *finding = params.findings; finding; finding = finding->next) {
+    for (const jobq_finding_record *finding = params.findings; finding; finding = finding->next)
         report_finding(d, (jobq_finding_severity)finding->severity, finding->check, finding->advice,
                        "%s", finding->text);
-        d->schema_broken |=
-            finding->severity == JOBQ_DIAGNOSE_PROBLEM && is_schema_check(finding->check);
-    }
     jobq__batch_free(&batch);
     return rc;
 }

@@ -11,7 +11,7 @@
 #include "core/job/job_error.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"
-#include "core/txn/round.h"
+#include "orchestration/coordinator/txn/round.h"
 #include "util/error.h"
 
 enum { OPTIONS_MAX = 12, OPTION_VALUE_SIZE = 512 };
@@ -83,8 +83,8 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
         [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? r->keep_until_ms : 0,
         [JOBQ_INFO_BLOCKED_UNTIL_MS] = info->blocked_until_ms,
-        [JOBQ_INFO_SNOOZED] =
-            !is_finished && r->state != JOBQ_RESERVED && r->counters.snoozed_since_ms != 0,
+        [JOBQ_INFO_SNOOZED] = !is_finished && r->state != JOBQ_RESERVED &&
+                              (r->counters.snoozed_since_ms || r->counters.snoozed_for_ms),
         [JOBQ_INFO_CANCEL] = r->cancel,
     };
 

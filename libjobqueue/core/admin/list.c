@@ -11,6 +11,7 @@
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "driver/common.h"
+#include "orchestration/coordinator/catch_up.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -118,7 +119,8 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     p = new_page();
     if (!p)
         return JOBQ_ENOMEM;
-    rc = jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &p->batch);
+    rc = queue_name.p ? 0 : jobq__deferred_apply(queue->store, queue_name);
+    rc = rc < 0 ? rc : jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &p->batch);
     record = p->batch.first;
     rc = jobq__count_if_failed(queue, rc);
     if (rc == JOBQ_ENOTFOUND || (rc == 0 && (!record || jobq__queue_is_internal(record->queue))))
@@ -352,6 +354,8 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
         return jobq__error_nomem();
     list->page = new_page();
     rc = list->page ? 0 : JOBQ_ENOMEM;
+    if (rc == 0 && l.state != JOBQ_DEAD && !l.after.p)
+        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, l.queue));
     if (rc == 0) {
         l.out = &list->page->batch;
         rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));

@@ -5,10 +5,10 @@
  */
 #include "core/admin/prune.h"
 
-#include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "core/job/retry.h"
+#include "orchestration/flows/api/api.h"
 #include "util/error.h"
 
 enum { PAGE_LIMIT = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };

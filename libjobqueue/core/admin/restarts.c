@@ -4,7 +4,7 @@
  */
 #include "core/admin/restarts.h"
 
-#include "core/txn/index.h"
+#include "orchestration/coordinator/txn/index.h"
 
 typedef struct {
     jobq_slice queue, name;

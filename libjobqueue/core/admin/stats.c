@@ -4,11 +4,10 @@
  */
 #include <jobqueue/control.h>
 
-#include <string.h>
-
 #include "core/admin/blocked.h"
 #include "core/admin/list.h"
-#include "core/txn/index.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -19,11 +18,10 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
 
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
-    rc = rc < 0 ? rc
-                : jobq__count_if_failed(queue,
-                                        jobq__store_counts(queue->store, jobq__slice(name, n), &c));
+    rc = rc < 0 ? rc : jobq__deferred_apply(queue->store, jobq__slice(name, n));
+    rc = rc < 0 ? rc : jobq__store_counts(queue->store, jobq__slice(name, n), &c);
     if (rc < 0)
-        return rc;
+        return jobq__count_if_failed(queue, rc);
     values_out[JOBQ_STAT_READY] = c.ready;
     values_out[JOBQ_STAT_DELAYED] = c.delayed;
     values_out[JOBQ_STAT_BLOCKED] = c.blocked;
@@ -55,30 +53,35 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
-static int copy_metrics(const jobq_read_metrics_params *m, jobq_metrics **list_out,
-                        size_t *count_out)
+static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
+{
+    minute->at_ms = entry->at_ms;
+    for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS && entry->label.n == 1; i++) {
+        const size_t n = *(const uint8_t *)entry->label.p;
+        int64_t *counter = jobq__metrics_counter(minute, n * JOBQ_ACTIVITY_SUMS + i);
+
+        if (counter)
+            *counter = entry->sums[i];
+    }
+}
+
+/* The entries are newest first, and the list is oldest first. */
+static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, size_t *count_out)
 {
     jobq_metrics *list;
     size_t n = 0;
 
-    for (const jobq_metrics_record *record = m->records; record; record = record->next)
-        n++;
+    for (const jobq_activity *entry = entries; entry; entry = entry->next)
+        n += !entry->next || entry->next->at_ms != entry->at_ms;
     list = jobq__zalloc((n + 1) * sizeof(*list));
     if (!list)
         return jobq__error_nomem();
-    n = 0;
-    for (const jobq_metrics_record *record = m->records; record; record = record->next) {
-        if (record->minute < m->from_minute)
-            continue;
-        list[n].at_ms = record->minute * MINUTE_MS;
-        memcpy(list[n].counts, record->counts, sizeof(list[n].counts));
-        list[n].run_sum_us = record->counts[JOBQ__METRIC_RUN_SUM_US];
-        list[n].wait_sum_us = record->counts[JOBQ__METRIC_WAIT_SUM_US];
-        memcpy(list[n].runs, record->buckets, sizeof(list[0].runs));
-        memcpy(list[n++].waits, record->buckets + JOBQ_RUN_BUCKETS, sizeof(list[0].waits));
-    }
     *list_out = list;
     *count_out = n;
+    for (const jobq_activity *entry = entries; entry; entry = entry->next) {
+        read_counters(entry, &list[n - 1]);
+        n -= entry->next && entry->next->at_ms != entry->at_ms;
+    }
     return 0;
 }
 
@@ -86,13 +89,14 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
                        jobq_metrics **list_out, size_t *count_out)
 {
     jobq_batch batch = {0};
-    jobq_read_metrics_params m = {.queue = jobq__slice(name, n), .out = &batch};
+    jobq_activity_range range = {.kind = JOBQ_ACTIVITY_METRICS,
+                                 .queue = jobq__slice(name, n),
+                                 .weight =
+                                     (int64_t)MINUTES_MAX * JOBQ__METRIC_COUNTERS, /* no limit */
+                                 .out = &batch};
     int64_t now_ms;
     int rc;
 
-    _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ__METRIC_WAIT_SUM_US + 1 &&
-                       (int)JOBQ_METRIC_BUCKETS == 2 * JOBQ_RUN_BUCKETS,
-                   "the driver's metrics layout must match the public one");
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
@@ -101,9 +105,9 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
     rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
-    m.from_minute = now_ms / MINUTE_MS - minutes + 1;
-    rc = jobq__count_if_failed(queue, jobq__store_read_metrics(queue->store, &m));
-    rc = rc < 0 ? rc : copy_metrics(&m, list_out, count_out);
+    range.from_ms = (now_ms / MINUTE_MS - minutes + 1) * MINUTE_MS;
+    rc = jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, &range));
+    rc = rc < 0 ? rc : copy_metrics(range.entries, list_out, count_out);
     jobq__batch_free(&batch);
     return rc;
 }
@@ -145,7 +149,8 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
     int rc;
 
     jobq__error_clear();
-    rc = jobq__count_if_failed(queue, jobq__store_queues(queue->store, &batch));
+    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_queues(queue->store, &batch));
     if (rc == 0)
         rc = copy_names(&batch, names_out, count_out);
     jobq__batch_free(&batch);

@@ -72,16 +72,16 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 {
     jobq_capacity_params params = {
         .queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
+    jobq_queue *writer = jobq__queue_for_shared_rows(queue);
     int rc;
 
-    queue = jobq__queue_for_shared_rows(queue);
-    if (is_applied(&queue->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
+    if (is_applied(&writer->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
         return 0;
     rc = jobq__store_capacity(queue->store, &params);
     if (rc == JOBQ_EUNKNOWN)
         return fail_unconfirmed(name);
     /* A rollback would undo what a view has written. */
-    return rc < 0 || queue->parent ? rc : mark_applied(&queue->capacity_applied, name);
+    return rc < 0 || writer->parent ? rc : mark_applied(&writer->capacity_applied, name);
 }
 
 /* ---- full queues ----------------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include "core/client/message.h"
 
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "core/job/statement.h"
@@ -40,6 +41,7 @@ void jobq_message_free(jobq_message *m)
     jobq__buf_free(&m->name);
     jobq__buf_free(&m->body);
     jobq__buf_free(&m->header);
+    jobq__buf_free(&m->deferred);
     jobq__arena_free(&m->context_arena);
     jobq__arena_free(&m->guard_arena);
     jobq__batch_free(&m->scratch);
@@ -189,6 +191,17 @@ int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard)
         return 0;
     rc = jobq__statement_check("guard", guard);
     rc = rc < 0 ? rc : jobq__statement_copy(&m->guard_arena, guard, &m->guard);
+    m->has_guard = rc == 0;
+    return rc;
+}
+
+int jobq_message_set_encoded_guard(jobq_message *m, int format, const void *p, size_t n)
+{
+    int rc;
+
+    jobq__arena_reset(&m->guard_arena);
+    rc = jobq__statement_decode(&m->guard_arena, "guard", format, jobq__slice(p, n), &m->guard);
+    rc = rc < 0 ? rc : jobq__statement_check("guard", &m->guard);
     m->has_guard = rc == 0;
     return rc;
 }

@@ -12,7 +12,7 @@
 #include "util/error.h"
 
 struct jobq_message {
-    jobq__buf name, body, header;
+    jobq__buf name, body, header, deferred;
     jobq_writer *writer; /* created on first use */
     bool has_body;
     int format;
@@ -24,8 +24,7 @@ struct jobq_message {
     bool has_guard;
     jobq_statement guard; /* the condition for the push; points into guard_arena */
     jobq__arena guard_arena;
-    jobq_batch scratch; /* owns the output of jobq_queue_push_statement */
-    jobq_statement statement;
+    jobq_batch scratch; /* owns the unique key that a schedule gives its job */
     /* The result of the last push. */
     char id[JOBQ_ID_SIZE];
     int result;

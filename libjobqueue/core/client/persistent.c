@@ -99,9 +99,10 @@ static void close_expired(jobq_connection_cache *cache)
 
     for (size_t i = cache->count; i-- > 0;) {
         const jobq__store *store = cache->entries[i].store;
+        const bool is_expired =
+            now_ms >= store->cache.expires_ms || now_ms - store->cache.idle_since_ms >= MAX_IDLE_MS;
 
-        if (!jobq__store_is_open(store) || now_ms >= store->cache.expires_ms ||
-            now_ms - store->cache.idle_since_ms >= MAX_IDLE_MS)
+        if (jobq__store_is_open(store) ? is_expired : !store->database.id)
             close_entry(cache, i);
     }
 }
@@ -116,10 +117,14 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
     return i;
 }
 
+/* A store that only views use has no connection. Keeping it saves identifying its database. */
 static bool can_persist(const jobq__store *store)
 {
-    return store->cache.key.p && jobq__store_is_open(store) &&
-           (!store->driver->can_persist || store->driver->can_persist(store->handle));
+    if (!store->cache.key.p)
+        return false;
+    if (!jobq__store_is_open(store))
+        return store->database.id != 0;
+    return !store->driver->can_persist || store->driver->can_persist(store->handle);
 }
 
 /* ---- public functions ------------------------------------------------------------------------ */

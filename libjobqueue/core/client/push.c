@@ -8,7 +8,9 @@
 
 #include "core/client/capacity.h"
 #include "core/client/message.h"
-#include "core/job/statement.h"
+#include "core/client/view.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/deferred.h"
 #include "util/alloc.h"
 #include "util/str.h"
 
@@ -91,21 +93,67 @@ static int record_failure(jobq_message *m, int rc)
     return jobq__error_restore(&m->error);
 }
 
+/* In the application's transaction, a push that may meet a duplicate is deferred. */
 static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
 {
-    return jobq__message_prepare(m, jobq_queue_default(queue), queue->conf->s.max_payload, item);
+    char name[JOBQ__OPTION_NAME_SIZE];
+    int rc = jobq__message_prepare(m, jobq_queue_default(queue), queue->conf->s.max_payload, item);
+
+    if (rc < 0 || !queue->in_transaction || !(item->unique.p || item->idempotent))
+        return rc;
+    if (item->on_duplicate == JOBQ_DUPLICATE_ERROR) {
+        jobq__conf_format_merged_name(m->options, "on_duplicate", name, sizeof(name));
+        return jobq__error_invalid(
+            name,
+            "option \"%s\" cannot be \"error\" in a transaction, because "
+            "duplicates are detected after the commit; use \"keep\", or push "
+            "outside the transaction",
+            name);
+    }
+    rc = jobq__deferred_encode_push(&m->deferred, item);
+    item->deferred = jobq__slice(m->deferred.p, m->deferred.n);
+    return rc;
 }
 
-static int apply_capacity(jobq_queue *queue, const jobq_push *item)
+/* Returns the store through which to push the items, in *store_out. Only the store's own connection
+ * to a server resolves unique keys, after the deferred pushes that were committed earlier. */
+static int prepare_store(jobq_queue *queue, const jobq_push *items, size_t n,
+                         jobq__store **store_out)
 {
-    return queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, item->queue) : 0;
+    const jobq_slice name = n == 1 ? items->queue : jobq__slice(NULL, 0);
+    bool has_key = false, replaces = false;
+    int rc = 0;
+
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        has_key |= items[i].unique.p && !items[i].deferred.p;
+        replaces |= items[i].on_duplicate == JOBQ_DUPLICATE_REPLACE;
+        rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, items[i].queue) : 0;
+    }
+    *store_out = (has_key ? jobq__queue_for_shared_rows(queue) : queue)->store;
+    if (rc == 0 && *store_out != queue->store)
+        rc = jobq__view_check_database(queue);
+    if (rc < 0 || !has_key)
+        return rc;
+    return replaces ? jobq__deferred_await(*store_out, name)
+                    : jobq__deferred_apply(*store_out, name);
+}
+
+static int send_items(jobq_queue *queue, jobq_push *items, size_t n)
+{
+    jobq__store *store;
+    const int rc = prepare_store(queue, items, n, &store);
+
+    if (rc == 0)
+        return jobq__store_push(store, items, n);
+    for (size_t i = 0; i < n; i++)
+        items[i].result = rc;
+    return rc;
 }
 
 static int push_item(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__full_queue *full)
 {
-    int rc = apply_capacity(queue, item);
+    const int rc = jobq__count_if_failed(queue, send_items(queue, item, 1));
 
-    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_push(queue->store, item, 1));
     return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
 }
 
@@ -120,31 +168,6 @@ int jobq_queue_push(jobq_queue *queue, jobq_message *m)
         return jobq__error_set(JOBQ_EINVAL, "queue and message must not be NULL");
     rc = prepare_item(queue, m, &item);
     return rc < 0 ? record_result(queue, m, rc) : push_item(queue, m, &item, &full);
-}
-
-int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholders,
-                              const jobq_statement **statement_out)
-{
-    jobq_push item;
-    jobq_tx_params params = {.push = &item};
-    int rc;
-
-    jobq__error_clear();
-    if (!queue || !m || !statement_out)
-        return jobq__error_set(JOBQ_EINVAL, "queue, message and statement_out must not be NULL");
-    rc = jobq__placeholders_check(placeholders);
-    if (rc < 0 || (rc = prepare_item(queue, m, &item)) < 0)
-        return record_result(queue, m, rc);
-    jobq__batch_reset(&m->scratch);
-    params.out = &m->scratch;
-    rc = jobq__count_if_failed(queue, jobq__store_tx_statement(queue->store, &params));
-    if (rc == 0)
-        rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &params.statement);
-    if (rc < 0)
-        return record_failure(m, rc);
-    m->statement = params.statement;
-    *statement_out = &m->statement;
-    return 0;
 }
 
 /* ---- batch push ------------------------------------------------------------------------------ */
@@ -180,20 +203,7 @@ static size_t prepare_all(jobq_queue *queue, jobq_message *const *m, size_t n)
     return count;
 }
 
-static int send_items(jobq_queue *queue, size_t count)
-{
-    int rc = 0;
-
-    for (size_t i = 0; i < count && rc == 0; i++)
-        rc = apply_capacity(queue, &queue->items[i]);
-    if (rc == 0)
-        return jobq__store_push(queue->store, queue->items, count);
-    for (size_t i = 0; i < count; i++)
-        queue->items[i].result = rc;
-    return rc;
-}
-
-/* One invalid item, such as one whose guard (push condition) is bad SQL, fails the whole store
+/* One invalid item, such as one whose guard (push condition) is bad Lua, fails the whole store
  * call. The items are then pushed individually, so that the valid ones are stored and the right
  * message gets the error. */
 static bool should_push_individually(int rc)
@@ -245,7 +255,7 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
     count = prepare_all(queue, m, n);
     jobq__error_clear();
     if (count)
-        rc = jobq__count_if_failed(queue, send_items(queue, count));
+        rc = jobq__count_if_failed(queue, send_items(queue, queue->items, count));
     stored = record_batch_results(queue, m, n, rc);
     if (rc < 0 && !should_push_individually(rc))
         return rc;

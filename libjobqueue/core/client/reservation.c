@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "core/admin/prune.h"
-#include "core/client/coordinate.h"
 #include "core/job/result.h"
+#include "orchestration/coordinator/on_reserve.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

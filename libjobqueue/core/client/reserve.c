@@ -9,15 +9,15 @@
  * (acknowledge) it.
  */
 #include <jobqueue/sys/worker.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "core/admin/prune.h"
-#include "core/client/coordinate.h"
 #include "core/client/reservation.h"
-#include "core/coordinator/demand.h"
-#include "core/flows/start_check.h"
 #include "core/pauses.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/demand.h"
+#include "orchestration/coordinator/on_reserve.h"
+#include "orchestration/flows/start_check.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -25,6 +25,7 @@
 #include "util/fork.h"
 
 enum {
+    LEASE_MIN_MS = 100,
     LEASE_MAX_MS = 86400000,
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_EVERY_MS = 1000,
@@ -205,6 +206,8 @@ static int fetch_job(reserve_context *ctx)
     if (!exchange.status)
         return jobq__error_nomem();
     rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
+    if (rc == 0 && (rc = jobq__deferred_refetch(queue->store, &exchange)) < 0)
+        mark_lease_in_doubt(queue);
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
     ctx->control_version = exchange.control_version;
@@ -475,12 +478,10 @@ static int reserve_job(reserve_context *ctx)
 
 static int check_lease(int64_t lease_ms)
 {
-    int64_t min_ms = getenv("JOBQUEUE_TEST_SHORT_LEASE") ? 100 : 1000;
-
-    if (lease_ms >= min_ms && lease_ms <= LEASE_MAX_MS)
+    if (lease_ms >= LEASE_MIN_MS && lease_ms <= LEASE_MAX_MS)
         return 0;
     return jobq__error_set_subject(JOBQ_EINVAL, "lease", strlen("lease"),
-                                   "lease must be between 1 and 86400 seconds, got %lld ms",
+                                   "lease must be between 0.1 and 86400 seconds, got %lld ms",
                                    (long long)lease_ms);
 }
 

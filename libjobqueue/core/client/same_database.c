@@ -8,7 +8,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "core/queue.h"
+#include "core/client/view.h"
 #include "driver/store.h"
 #include "util/error.h"
 
@@ -46,7 +46,7 @@ static const char *name_of(const jobq__store *store)
     return name + (name[0] == '/');
 }
 
-static bool is_same_file(const char *a, const char *b)
+bool jobq__is_same_file(const char *a, const char *b)
 {
     struct stat x, y;
 
@@ -59,7 +59,7 @@ static bool is_same_database(const jobq__store *a, const jobq__store *b)
     if (!a->driver->tx_dialect || a->driver->tx_dialect != b->driver->tx_dialect)
         return false;
     if (a->file || b->file)
-        return a->file && b->file && is_same_file(a->file, b->file);
+        return a->file && b->file && jobq__is_same_file(a->file, b->file);
     return strcasecmp(host_of(a), host_of(b)) == 0 && port_of(a) == port_of(b) &&
            strcmp(name_of(a), name_of(b)) == 0;
 }

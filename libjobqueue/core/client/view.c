@@ -6,6 +6,9 @@
  * need. They execute the real driver's statements (jobq_tx_dialect) through the application's
  * callback. The application may keep its transaction open for long, so the statements insert new
  * rows and take no claim.
+ *
+ * On a server, the parent connects only briefly: once to migrate and to identify its database, and
+ * to write a missing row that all producers share.
  */
 #include "core/client/view.h"
 
@@ -19,6 +22,7 @@
 #include "driver/output.h"
 #include "driver/schema.h"
 #include "driver/store.h"
+#include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -40,13 +44,16 @@ typedef struct {
     int placeholders;
     jobq_execute_fn execute;
     void *user_data;
+    void *builder; /* a handle of a server's driver that builds statements and never connects */
+    uint64_t connection_id;
+    bool is_checked; /* the connection has been seen to be to the store's database */
 } view;
 
 /* One operation of a view. After an error, its further steps do nothing. */
 typedef struct {
     view *view;
     int error;
-    bool has_savepoint;
+    bool has_savepoint, lacks_lock;
     jobq_batch memory;
     jobq__buf text, params; /* the next statement; `params` is an array of jobq_param */
     size_t bytes;           /* the size of its parameters */
@@ -92,15 +99,15 @@ static void add_bytes(operation *op, jobq_slice bytes)
     op->params.failed |= out_of_memory;
 }
 
-/* Lets the real driver build a statement. Only a server's driver needs its connection for that. */
+/* Lets the real driver build a statement. */
 static void build(operation *op, jobq_tx_params *params)
 {
-    jobq__store *store = op->view->queue.parent->store;
+    const jobq__store *store = op->view->queue.parent->store;
 
     params->out = &op->memory;
+    params->database = &store->database;
     if (!op->error)
-        fail(op, op->view->sql->has_single_writer ? store->driver->tx_statement(NULL, params)
-                                                  : jobq__store_tx_statement(store, params));
+        fail(op, store->driver->tx_statement(op->view->builder, params));
 }
 
 static void execute(operation *op, jobq_statement statement)
@@ -182,6 +189,75 @@ static void fail_result(operation *op)
                                  "result; it must return all rows, each as a list of values"));
 }
 
+/* ---- the store's database -------------------------------------------------------------------- */
+
+enum { DATABASE_ID, DATABASE_VERSION, DATABASE_NAME }; /* the values of database_get */
+
+/* Follows a call on the parent's store, so that a view leaves no idle connection. */
+static void release_parent(jobq__store *store, bool was_open)
+{
+    struct jobq_error saved;
+
+    if (was_open)
+        return;
+    jobq__error_save(&saved);
+    jobq__store_disconnect(store);
+    jobq__error_restore(&saved);
+}
+
+static void identify_store(operation *op)
+{
+    jobq_queue *parent = op->view->queue.parent;
+    const bool was_open = jobq__store_is_open(parent->store);
+
+    parent->capacity_applied.count = 0; /* the database may be a new one */
+    fail(op, jobq__store_identify(parent->store, &parent->store->database));
+    release_parent(parent->store, was_open);
+}
+
+/* Host names and database names cannot be compared, because of aliases and connection poolers. */
+static bool is_on_store_server(operation *op)
+{
+    jobq__store *store = op->view->queue.parent->store;
+    const int64_t id = integer_at(op, DATABASE_ID);
+
+    if (id == store->database.id && integer_at(op, DATABASE_VERSION) == store->database.version)
+        return true;
+    /* The server may have restarted, or the schema may have been dropped or upgraded. Only a new
+     * connection checks the schema. */
+    jobq__store_disconnect(store);
+    identify_store(op);
+    return id == store->database.id;
+}
+
+static uint64_t *checked_connection(const view *v)
+{
+    return &v->queue.parent->checked_connections[v->connection_id % JOBQ__CHECKED_CONNECTIONS];
+}
+
+/* Fails the operation unless the application's connection is to the store's database. */
+static void check_database(operation *op)
+{
+    view *v = op->view;
+    const jobq__store *store = v->queue.parent->store;
+    const char *name;
+
+    if (!op->error && !store->file && !store->database.id)
+        identify_store(op);
+    run(op, v->sql->database_get);
+    if (!(name = value_at(op, DATABASE_NAME).p)) {
+        fail_result(op);
+        return;
+    }
+    v->is_checked = store->file ? jobq__is_same_file(name, store->file) : is_on_store_server(op);
+    *checked_connection(v) = v->is_checked ? v->connection_id : 0;
+    if (!v->is_checked && !op->error)
+        fail(op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
+                                        "cannot push through a connection to the database %s: the "
+                                        "workers read %s",
+                                        name[0] ? name : ":memory:", store->masked_dsn));
+}
+
 /* ---- the beginning and end of an operation --------------------------------------------------- */
 
 /* The application may hold the only write lock, so the schema is created through its connection. A
@@ -216,12 +292,25 @@ static void ensure_schema(operation *op)
 static void begin(operation *op, view *v)
 {
     *op = (operation){.view = v, .rows.memory = &op->memory};
+    v->is_checked |= v->connection_id && *checked_connection(v) == v->connection_id;
+    if (!v->is_checked || v->sql->has_single_writer)
+        check_database(op);
     if (!v->sql->has_single_writer)
         return;
     run(op, v->sql->savepoint);
     op->has_savepoint = op->error == 0;
     run(op, v->sql->lock);
+    op->lacks_lock = op->has_savepoint && op->error == JOBQ_ECALLBACK;
     ensure_schema(op);
+}
+
+/* The application may have pointed its connection at another database since the last check. A push
+ * statement notices that, but the other statements that write do not. */
+static void begin_checked(operation *op, view *v)
+{
+    v->is_checked = false;
+    *checked_connection(v) = 0;
+    begin(op, v);
 }
 
 static int end(operation *op)
@@ -249,13 +338,8 @@ static int end(operation *op)
 
 static jobq_statement build_push(operation *op, const jobq_push *item)
 {
-    jobq_push plain = *item;
-    jobq_tx_params params = {.push = &plain};
+    jobq_tx_params params = {.push = item};
 
-    /* The statement then reports "duplicate" only for an id, and "conflict" only for a key. */
-    plain.idempotent = false;
-    if (plain.on_duplicate == JOBQ_DUPLICATE_ERROR)
-        plain.on_duplicate = JOBQ_DUPLICATE_KEEP;
     build(op, &params);
     return params.statement;
 }
@@ -283,8 +367,8 @@ static void read_push_result(operation *op, size_t column, jobq_push *item)
     fail_result(op);
 }
 
-/* Pushes the first items with one statement, and returns their number. Statements that are queries
- * are joined, to save round trips. */
+/* Pushes the first items with one statement, and returns their number, or 0 if there is no result.
+ * Statements that are queries are joined, to save round trips. */
 static size_t push_some(operation *op, jobq_push *items, size_t n)
 {
     enum { POSITION, ID, COLUMNS = 3 };
@@ -297,6 +381,8 @@ static size_t push_some(operation *op, jobq_push *items, size_t n)
             return 0;
         if (n == 1 || strncmp(one.text.p, "SELECT", strlen("SELECT")) != 0) {
             execute(op, one);
+            if (value_count(op) == 0)
+                return 0;
             read_push_result(op, 0, items);
             return 1;
         }
@@ -308,6 +394,8 @@ static size_t push_some(operation *op, jobq_push *items, size_t n)
     }
     jobq__buf_adds(&op->text, " ORDER BY item");
     execute_with_params(op, jobq__slice(op->text.p, op->text.n));
+    if (value_count(op) == 0)
+        return 0;
     for (size_t i = 0; i < count; i++)
         read_push_result(op, i * COLUMNS + ID, &items[i]);
     return count;
@@ -315,17 +403,41 @@ static size_t push_some(operation *op, jobq_push *items, size_t n)
 
 static void push_all(operation *op, jobq_push *items, size_t n)
 {
-    for (size_t done = 0; done < n && !op->error;)
-        done += push_some(op, items + done, n - done);
+    for (size_t done = 0, count; done < n && !op->error; done += count) {
+        if ((count = push_some(op, items + done, n - done)) > 0)
+            continue;
+        /* The statement ran in another database than the one that it was built for. */
+        check_database(op);
+        if ((count = push_some(op, items + done, n - done)) == 0)
+            fail_result(op);
+    }
+}
+
+/* If the connection has no transaction, discards the error of the operation that has just failed
+ * and returns true. */
+static bool recover_outside_transaction(view *v)
+{
+    operation op = {.view = v, .rows.memory = &op.memory};
+
+    run(&op, v->sql->empty_begin);
+    run(&op, v->sql->empty_commit);
+    return end(&op) == 0 && v->execute(v->user_data, NULL, NULL);
 }
 
 static int view_push(void *handle, jobq_push *items, size_t n)
 {
+    view *v = handle;
     operation op;
+    int rc;
 
-    begin(&op, handle);
+    begin(&op, v);
     push_all(&op, items, n);
-    return end(&op);
+    rc = end(&op);
+    /* SQLite refuses the lock to a connection whose open cursor is older than a worker's last
+     * write. Without a transaction, the parent's connection is as good. */
+    if (op.lacks_lock && recover_outside_transaction(v))
+        return jobq__store_push(v->queue.parent->store, items, n);
+    return rc;
 }
 
 /* ---- queues ---------------------------------------------------------------------------------- */
@@ -341,16 +453,25 @@ static void add_queue(operation *op, jobq_slice queue)
 /* Reads the capacity, or sets it if it was never set. */
 static int view_capacity(void *handle, jobq_capacity_params *params)
 {
+    view *v = handle;
+    const bool writes = !params->read && v->sql->has_single_writer;
     operation op;
 
-    begin(&op, handle);
-    if (!params->read) {
+    begin(&op, v);
+    if (writes) {
         add_queue(&op, params->queue);
         add_param(&op, (jobq_param){.type = JOBQ_PARAM_INT, .integer = params->value});
     }
     add_text(&op, params->queue);
-    run(&op, params->read ? op.view->sql->capacity_get : op.view->sql->capacity_init);
+    run(&op, writes ? v->sql->capacity_init : v->sql->capacity_get);
     params->capacity = integer_at(&op, 0);
+    if (!params->read && !writes && !op.error && !value_at(&op, 0).p) {
+        jobq__store *store = v->queue.parent->store;
+        const bool was_open = jobq__store_is_open(store);
+
+        fail(&op, jobq__store_capacity(store, params));
+        release_parent(store, was_open);
+    }
     return end(&op);
 }
 
@@ -415,13 +536,23 @@ static void insert_keys(operation *op, const jobq_kv_commit *commit)
  * capacity. The jobs come last, so that they find their flow even if no transaction is open. */
 static int view_kv_commit(void *handle, jobq_kv_commit *commit)
 {
+    view *v = handle;
     operation op;
 
-    begin(&op, handle);
+    if (!v->sql->has_single_writer && jobq__slice_equal(commit->queue, JOBQ__INDEX_QUEUE)) {
+        jobq__store *store = v->queue.parent->store; /* see jobq__queue_for_shared_rows */
+        const bool was_open = jobq__store_is_open(store);
+        const int rc = jobq__store_kv_commit(store, commit);
+
+        release_parent(store, was_open);
+        return rc;
+    }
+    begin_checked(&op, v);
     add_queue(&op, commit->queue);
     insert_keys(&op, commit);
     for (size_t i = 0; i < commit->message_count; i++) {
         add_text(&op, commit->queue);
+        add_param(&op, (jobq_param){.type = JOBQ_PARAM_NULL});
         add_bytes(&op, commit->messages[i]);
         run(&op, op.view->sql->message_add);
     }
@@ -436,7 +567,7 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
 {
     operation op;
 
-    begin(&op, (view *)handle);
+    begin_checked(&op, (view *)handle);
     add_queue(&op, queue);
     add_key(&op, queue, change);
     add_bytes(&op, expected);
@@ -447,6 +578,28 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
     return end(&op);
 }
 
+int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message)
+{
+    jobq_slice queue;
+    operation op;
+    int rc;
+
+    begin_checked(&op, (view *)handle);
+    add_text(&op, id);
+    add_text(&op, id);
+    run(&op, op.view->sql->job_queue_get);
+    queue = value_at(&op, 0);
+    if (queue.p && jobq__is_queue_name(queue)) {
+        add_text(&op, queue);
+        add_text(&op, id);
+        add_bytes(&op, message);
+        run(&op, op.view->sql->message_add);
+        return end(&op);
+    }
+    rc = end(&op);
+    return rc < 0 ? rc : JOBQ_ENOTFOUND;
+}
+
 /* ---- the handle ------------------------------------------------------------------------------ */
 
 jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
@@ -454,11 +607,20 @@ jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue)
     return queue->parent && !((view *)queue)->sql->has_single_writer ? queue->parent : queue;
 }
 
+int jobq__view_check_database(jobq_queue *handle)
+{
+    operation op;
+
+    begin(&op, (view *)handle);
+    return end(&op);
+}
+
 int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_fn, void *user_data,
-                  jobq_queue **view_out)
+                  uint64_t connection_id, jobq_queue **view_out)
 {
     const jobq_driver *real;
     view *v;
+    int rc;
 
     jobq__error_clear();
     if (!parent || parent->parent || !execute_fn || !view_out ||
@@ -488,19 +650,35 @@ int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_
     v->store = (jobq__store){.driver = &v->driver, .handle = v, .is_view = true};
     v->queue.store = &v->store;
     v->queue.parent = parent;
+    v->queue.in_transaction = true;
     v->sql = real->tx_dialect;
     v->placeholders = placeholders;
     v->execute = execute_fn;
     v->user_data = user_data;
-    *view_out = &v->queue;
-    return 0;
+    v->connection_id = connection_id;
+    v->driver.close = real->close;
+    rc = v->sql->has_single_writer ? 0 : real->open(&parent->store->config, &v->builder);
+    if (rc < 0)
+        jobq_view_free(&v->queue);
+    else
+        *view_out = &v->queue;
+    return rc;
 }
 
 void jobq_view_free(jobq_queue *handle)
 {
-    if (!handle)
+    const view *v = (view *)handle;
+
+    if (!v)
         return;
+    if (v->builder)
+        v->driver.close(v->builder);
     jobq_conf_free(handle->conf);
     jobq__free(handle->items);
     jobq__free(handle);
+}
+
+void jobq_view_set_in_transaction(jobq_queue *handle, bool in_transaction)
+{
+    handle->in_transaction = in_transaction;
 }

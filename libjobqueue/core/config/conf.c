@@ -195,7 +195,7 @@ static int fail_unknown_option(jobq_conf *conf, const char *name, const char *sn
         jobq__conf_format_name(conf, suggestion, styled_name, sizeof(styled_name)));
 }
 
-/* A bulk push looks up the same name twice per job: to check the type and to set the value. */
+/* A binding's value is looked up twice: to check its type and to set it. */
 static void cache_lookup(jobq_conf *conf, const jobq__option *o, const char *name)
 {
     const size_t n = strlen(name);
@@ -278,14 +278,6 @@ int jobq_conf_check(jobq_conf *conf, const char *name)
     return find_option(conf, name) ? 0 : jobq__error_code();
 }
 
-const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind, const char *text)
-{
-    const jobq__option *o = find_option(conf, name);
-
-    jobq__error_clear();
-    return o ? jobq__option_expects(o, kind, text) : NULL;
-}
-
 int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
     const jobq__option *o = find_option(conf, name);
@@ -345,7 +337,7 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
 
     if (!o)
         return jobq__error_code();
-    if (!(jobq__type_info[o->type].kinds & 1 << JOBQ_VALUE_LIST))
+    if (!(jobq__type_info[o->type].kinds & 1 << JOBQ_LIST))
         return fail_invalid_value(conf, o, "a list", strlen("a list"));
     before = conf->s;
     if (!conf->is_set[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
@@ -354,6 +346,70 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
     if (rc < 0)
         conf->s = before;
     return finish_set(conf, o, rc, value ? value : "", value ? n : 0);
+}
+
+/* ---- values of a binding --------------------------------------------------------------------- */
+
+/* Times before 1970 are clamped. */
+static int set_time(jobq_conf *conf, const char *name, const jobq_token *value)
+{
+    const int64_t seconds = value->as.time.seconds, end_of_9999 = 253402300799;
+    char text[40];
+
+    if (seconds >= end_of_9999)
+        return jobq__error_invalid(name, "%s: the year must be 9999 or earlier", name);
+    snprintf(text, sizeof(text), "@%lld.%03u", (long long)(seconds < 0 ? 0 : seconds),
+             value->as.time.nanoseconds / 1000000);
+    return jobq_conf_set(conf, name, text, strlen(text));
+}
+
+int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
+                        bool numeric_strings, const char **expected_out)
+{
+    const jobq__option *o = find_option(conf, name);
+
+    *expected_out = NULL;
+    if (!o || value->kind == JOBQ_NIL)
+        return jobq__error_code();
+    if (!(numeric_strings && value->kind == JOBQ_STR &&
+          jobq__type_info[o->type].kinds & 1 << JOBQ_INT) &&
+        (*expected_out = jobq__option_expects(o, value)))
+        return jobq__error_invalid(name, "%s: expected %s", name, *expected_out);
+    switch (value->kind) {
+    case JOBQ_BOOL:
+        return jobq_conf_set_bool(conf, name, value->as.boolean);
+    case JOBQ_INT:
+        return jobq_conf_set_int(conf, name, value->as.integer);
+    case JOBQ_DOUBLE:
+        return jobq_conf_set_double(conf, name, value->as.number);
+    case JOBQ_STR:
+        return jobq_conf_set(conf, name, value->as.text.p, value->as.text.n);
+    case JOBQ_TIME:
+        return set_time(conf, name, value);
+    default:
+        if (value->as.count > 0 || strcmp(name, "tags") == 0)
+            return 0;
+        return jobq__error_invalid(
+            name, "%s: the list is empty; omit the option to use its default", name);
+    }
+}
+
+int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *element,
+                        const char **expected_out)
+{
+    char text[40];
+
+    *expected_out = NULL;
+    if (element->kind == JOBQ_STR)
+        return jobq_conf_add(conf, name, element->as.text.p, element->as.text.n);
+    if (element->kind != JOBQ_INT && element->kind != JOBQ_DOUBLE) {
+        *expected_out = "a string or a number as each element";
+        return jobq__error_invalid(name, "%s: expected %s", name, *expected_out);
+    }
+    jobq__str_put_double(text, /* digits */ 15,
+                         element->kind == JOBQ_INT ? (double)element->as.integer
+                                                   : element->as.number);
+    return jobq_conf_add(conf, name, text, strlen(text));
 }
 
 /* ---- sets ------------------------------------------------------------------------------------ */
@@ -407,6 +463,13 @@ void jobq_conf_free(jobq_conf *conf)
     jobq__free(conf);
 }
 
+void jobq_conf_set_style(jobq_conf *conf, int style)
+{
+    if (conf->style != style)
+        conf->cached_option = NULL;
+    conf->style = conf->merged_style = style;
+}
+
 static void unset_option(jobq_conf *conf, const jobq__option *o)
 {
     conf->is_set[o->offset] = 0;
@@ -428,6 +491,7 @@ void jobq_conf_reset(jobq_conf *conf)
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
 {
     conf->merged_style = overrides->merged_style;
+    conf->is_work_command |= overrides->is_work_command;
     conf->check_queue_names |= overrides->check_queue_names;
     for (size_t i = 0; i < overrides->set_count; i++) {
         const jobq__option *o = &jobq__options[overrides->set_rows[i]];

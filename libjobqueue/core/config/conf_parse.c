@@ -28,17 +28,9 @@ static void *field_of(const jobq__option *o, jobq__settings *s)
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-/* Tests may use leases below the normal minimum of one second. */
-static double min_value(const jobq__option *o)
-{
-    if (o->offset == offsetof(jobq__settings, lease_ms) && getenv("JOBQUEUE_TEST_SHORT_LEASE"))
-        return 0.1;
-    return o->min;
-}
-
 static bool in_range(const jobq__option *o, double value)
 {
-    return value >= min_value(o) && value <= o->max;
+    return value >= o->min && value <= o->max;
 }
 
 /* A positive duration is never rounded down to 0, which would disable the option. */
@@ -115,6 +107,10 @@ static int read_bool(const target *t, const char *p, size_t n)
                                            "yes",   "off",  "on", NULL};
     int i = find_keyword(keywords, p, n);
 
+    if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
+        *(int8_t *)t->field = -1;
+        return 0;
+    }
     if (i < 0)
         return JOBQ_EINVAL;
     *(bool *)t->field = i & 1; /* the keywords alternate between false and true */

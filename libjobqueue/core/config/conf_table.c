@@ -141,7 +141,7 @@ const jobq__option jobq__options[] = {
     {"timeout_grace", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(timeout_grace_ms),
      RANGE_0(0, 86400, "kill immediately"), "5", NULL, NULL,
      "time between the timeout exception and killing the process"},
-    {"lease", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(lease_ms), RANGE(1, 86400), "30", NULL, NULL,
+    {"lease", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(lease_ms), RANGE(0.1, 86400), "30", NULL, NULL,
      "how long an unresponsive worker keeps its jobs; renewed after a third of this time"},
     {"sleep", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(sleep_ms), RANGE_0(0, 3600, "10 ms"), "1",
      NULL, NULL, "maximum polling interval when the store cannot notify the worker"},
@@ -201,8 +201,10 @@ const jobq__option jobq__options[] = {
      jobq__check_output, "log format, or the path of a log file"},
     {"verbose", JOBQ__TYPE_BOOL, W, COMMON, FIELD(verbose), FORMAT("true or false"), "false", NULL,
      NULL, "also log the start of each job"},
-    {"preload", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(preload), FORMAT("true or false"), "true", NULL,
-     NULL, "fork children from the loaded application; if false, each child loads it itself"},
+    {"preload", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(preload), FORMAT("auto, or true or false"),
+     "true", auto_keyword, NULL,
+     "load the application once and fork it; auto, the default of the work commands, loads it in "
+     "each child if it has connected while loading"},
     {"check_connections", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(check_connections),
      FORMAT("true or false"), "true", NULL, NULL,
      "refuse to fork while the application has a database connection open"},
@@ -300,11 +302,11 @@ const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
 _Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");
 
 enum {
-    BOOL = 1 << JOBQ_VALUE_BOOL,
-    NUMBER = 1 << JOBQ_VALUE_NUMBER,
-    STRING = 1 << JOBQ_VALUE_TEXT,
-    LIST = 1 << JOBQ_VALUE_LIST,
-    TIME = 1 << JOBQ_VALUE_TIME
+    BOOL = 1 << JOBQ_BOOL,
+    NUMBER = 1 << JOBQ_INT | 1 << JOBQ_DOUBLE,
+    STRING = 1 << JOBQ_STR,
+    LIST = 1 << JOBQ_LIST,
+    TIME = 1 << JOBQ_TIME
 };
 
 const struct jobq__type_info jobq__type_info[JOBQ__TYPES] = {
@@ -326,17 +328,19 @@ const struct jobq__type_info jobq__type_info[JOBQ__TYPES] = {
     [JOBQ__TYPE_TIME] = {"time", "", NUMBER | STRING | TIME, "a number, a string or a time"},
 };
 
-/* Returns true if `text` is the keyword of an integer option, such as "auto". */
+/* Returns true if `text` is the keyword of an integer or boolean option, such as "auto". */
 static bool is_keyword(const jobq__option *o, const char *text)
 {
-    return o->type == JOBQ__TYPE_INT && o->keywords && text && strcmp(o->keywords[0], text) == 0;
+    return (o->type == JOBQ__TYPE_INT || o->type == JOBQ__TYPE_BOOL) && o->keywords && text &&
+           strcmp(o->keywords[0], text) == 0;
 }
 
-const char *jobq__option_expects(const jobq__option *o, int kind, const char *text)
+const char *jobq__option_expects(const jobq__option *o, const jobq_token *value)
 {
     const struct jobq__type_info *type = &jobq__type_info[o->type];
+    const char *text = value->kind == JOBQ_STR ? value->as.text.p : NULL;
 
-    return (type->kinds & 1 << kind) || is_keyword(o, text) ? NULL : type->expected;
+    return (type->kinds & 1 << value->kind) || is_keyword(o, text) ? NULL : type->expected;
 }
 
 bool jobq_conf_describe(size_t i, jobq_option_info *info_out)

@@ -5,11 +5,13 @@
 #ifndef JOBQ_CORE_CONFIG_CONF_TABLE_H
 #define JOBQ_CORE_CONFIG_CONF_TABLE_H
 
+#include <jobqueue/payload.h>
+
 #include "core/config/settings.h"
 
 /* Option types. The comments give the C type of the field in jobq__settings. */
 typedef enum {
-    JOBQ__TYPE_BOOL,      /* bool */
+    JOBQ__TYPE_BOOL,      /* bool, or with keywords an int8_t in which keywords[0] is -1 */
     JOBQ__TYPE_INT,       /* int64_t; the keyword keywords[0], if any, is stored as -1 */
     JOBQ__TYPE_BYTES,     /* int64_t */
     JOBQ__TYPE_MEGABYTES, /* int64_t, MB */
@@ -45,11 +47,11 @@ extern const size_t jobq__option_count;
 extern const struct jobq__type_info {
     const char *name;         /* for help and documentation */
     const char *range_prefix; /* goes between "must be" and the option's range in an error */
-    int kinds;                /* bit mask of the JOBQ_VALUE_* that a binding may pass */
+    int kinds;                /* bit mask of each jobq_kind that a binding may pass */
     const char *expected;     /* describes those kinds */
 } jobq__type_info[JOBQ__TYPES];
-/* Returns NULL if the option accepts `kind` (JOBQ_VALUE_*), or else describes the expected type. */
-const char *jobq__option_expects(const jobq__option *o, int kind, const char *text);
+/* Returns NULL if the option accepts the value's type, or else describes the expected type. */
+const char *jobq__option_expects(const jobq__option *o, const jobq_token *value);
 
 /* Parses a value into the option's field of `s`, which is changed only on success. Returns 0,
  * JOBQ_ENOMEM or JOBQ_EINVAL. The caller must set the error message for JOBQ_EINVAL. */

@@ -22,6 +22,7 @@ enum { JOBQ__UNIQUE_UNTIL_DONE, JOBQ__UNIQUE_UNTIL_STARTED };
 #define JOBQ__TEN_YEARS_S 315619200
 #define JOBQ__TEN_YEARS_MS ((int64_t)JOBQ__TEN_YEARS_S * 1000)
 
+enum { JOBQ__PRELOAD_AUTO = -1 };
 enum { JOBQ__BACKOFF_MAX = 16 };
 
 /* Retry delays: either a list, or a base that doubles after each failure up to a cap. */
@@ -77,7 +78,8 @@ typedef struct {
     int64_t max_processes, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, forward_signals;
-    bool preload, check_connections, rolling_restart;
+    int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which the master resolves before it forks */
+    bool check_connections, rolling_restart;
     char *shared_sockets;
     int errors; /* JOBQ__ERRORS_* */
     char *name, *output, *ready_file;
@@ -115,6 +117,7 @@ struct jobq_conf {
     size_t set_count;
     const struct jobq__option *cached_option; /* cached lookup of cached_name, or NULL */
     char cached_name[32];
+    bool is_work_command;   /* preload defaults to auto */
     bool check_queue_names; /* warn about queue names that were typed on the command line */
     jobq__arena strings;
     jobq__settings s; /* unset options have their default values */

@@ -199,6 +199,18 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     return rc;
 }
 
+int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
+                             jobq_param *value_out)
+{
+    jobq__arena arena = {0};
+    jobq_statement statement;
+    int rc = jobq__statement_decode(&arena, "statement", format, jobq__slice(p, n), &statement);
+
+    rc = rc < 0 ? rc : jobq_job_execute_fenced(job, &statement, value_out);
+    jobq__arena_free(&arena);
+    return rc;
+}
+
 /* Builds the settlement (store write) that completes the job, including its progress and result.
  * Allocates from job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *s)

@@ -78,7 +78,7 @@ struct jobq_job {
     bool settled;                 /* the attempt has ended with the outcome below */
     bool lease_lost;              /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;
-    struct jobq__steps *steps; /* in the arena; NULL until the first step (core/steps/run.h) */
+    struct jobq__steps *steps; /* in the arena; NULL until the first step (steps/store.h) */
     bool suspended;            /* the run has ended at a step, whatever the handler does next */
     int64_t suspended_mono_us, suspended_for_ms;
 };

@@ -282,7 +282,7 @@ static void reset_streaks(decision *d)
 {
     d->out->counters.stalls = 0;
     d->out->counters.snoozes = 0;
-    d->out->counters.snoozed_since_ms = 0;
+    d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
 }
 
 static void retry_or_bury(decision *d, int64_t failures)
@@ -386,20 +386,16 @@ static void decide_final(decision *d)
 }
 
 /* Snoozes a job that this worker has no handler for, and marks it dead once it has waited for
- * unknown_handler_timeout. That timeout does not run while another live worker has the handler. The
- * counter snoozed_since_ms holds its state:
- * - 0: the job has not been snoozed.
- * - Positive: the timeout is running and counts from this time.
- * - Negative: the timeout is suspended, and this is the negated time that had already elapsed. */
+ * unknown_handler_timeout. That timeout does not run while another live worker has the handler. */
 static void decide_unknown(decision *d)
 {
     jobq_counters *c = &d->out->counters;
-    int64_t since = c->snoozed_since_ms, elapsed = since == 0  ? 0
-                                                   : since < 0 ? -since
-                                                               : d->now_ms - since;
+    const int64_t elapsed =
+        c->snoozed_for_ms + (c->snoozed_since_ms ? d->now_ms - c->snoozed_since_ms : 0);
 
     if (d->end->handler_exists_elsewhere) {
-        c->snoozed_since_ms = elapsed > 0 ? -elapsed : -1;
+        c->snoozed_since_ms = 0;
+        c->snoozed_for_ms = elapsed > 0 ? elapsed : 1; /* so that the job is shown as snoozed */
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
@@ -409,7 +405,7 @@ static void decide_unknown(decision *d)
                                                              : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
-    c->snoozed_since_ms = d->now_ms - elapsed;
+    c->snoozed_since_ms = c->snoozed_since_ms ? c->snoozed_since_ms : d->now_ms;
     schedule_retry(d, jobq__backoff_ms(&snooze_backoff, c->snoozes + 1));
     c->snoozes++;
 }

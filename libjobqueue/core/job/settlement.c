@@ -10,7 +10,7 @@
 
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
-#include "core/txn/round.h"
+#include "orchestration/coordinator/txn/round.h"
 
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)

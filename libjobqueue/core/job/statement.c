@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates and copies the SQL or Lua statements that applications supply, and converts the
- * placeholders of generated SQL to the style of the application's database client.
+ * Decodes and validates the Lua scripts that applications supply, and converts the placeholders of
+ * generated SQL to the style of the application's database client.
  */
 #include "core/job/statement.h"
 
@@ -54,6 +54,84 @@ int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_st
             return jobq__error_nomem();
     }
     return 0;
+}
+
+/* Returns JOBQ_EINVAL without a message for a container, a timestamp or an integer above
+ * INT64_MAX. */
+static int read_param(jobq__arena *arena, const jobq_token *token, jobq_param *out)
+{
+    *out = (jobq_param){.type = JOBQ_PARAM_NULL};
+    switch (token->kind) {
+    case JOBQ_NIL:
+        return 0;
+    case JOBQ_BOOL:
+    case JOBQ_INT:
+        out->type = JOBQ_PARAM_INT;
+        out->integer = token->kind == JOBQ_BOOL ? token->as.boolean : token->as.integer;
+        return 0;
+    case JOBQ_DOUBLE:
+        *out = (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = token->as.number};
+        return 0;
+    case JOBQ_STR:
+    case JOBQ_BYTES:
+        out->type = token->kind == JOBQ_STR ? JOBQ_PARAM_TEXT : JOBQ_PARAM_BYTES;
+        out->bytes = jobq__arena_slice(arena, token->as.text.p, token->as.text.n);
+        return out->bytes.p ? 0 : jobq__error_nomem();
+    default:
+        return JOBQ_EINVAL;
+    }
+}
+
+/* This and read_statement return JOBQ_EINVAL without a message if the shape is wrong. */
+static int read_params(jobq__arena *arena, jobq_reader *reader, jobq_statement *out)
+{
+    jobq_token token;
+    jobq_param *params;
+    int rc = jobq_reader_next(reader, &token);
+
+    if (rc < 0 || token.kind != JOBQ_LIST || token.as.count > PARAMS_MAX)
+        return rc < 0 ? rc : JOBQ_EINVAL;
+    out->param_count = token.as.count;
+    if (!(out->params = params = jobq__arena_alloc(arena, (token.as.count + 1) * sizeof(*params))))
+        return jobq__error_nomem();
+    for (size_t i = 0; i < out->param_count && rc >= 0; i++)
+        if ((rc = jobq_reader_next(reader, &token)) >= 0)
+            rc = read_param(arena, &token, &params[i]);
+    return rc < 0 ? rc : 0;
+}
+
+static int read_statement(jobq__arena *arena, jobq_reader *reader, jobq_statement *out)
+{
+    jobq_token token;
+    size_t parts = 1;
+    int rc = jobq_reader_next(reader, &token);
+
+    if (rc > 0 && token.kind == JOBQ_LIST && (parts = token.as.count) > 0)
+        rc = jobq_reader_next(reader, &token);
+    if (rc < 0 || token.kind != JOBQ_STR || parts > 2)
+        return rc < 0 ? rc : JOBQ_EINVAL;
+    *out = (jobq_statement){.text = jobq__arena_slice(arena, token.as.text.p, token.as.text.n)};
+    if (!out->text.p)
+        return jobq__error_nomem();
+    return parts == 2 ? read_params(arena, reader, out) : 0;
+}
+
+int jobq__statement_decode(jobq__arena *arena, const char *subject, int format, jobq_slice encoded,
+                           jobq_statement *out)
+{
+    jobq_reader *reader;
+    int rc = jobq_payload_check(format, encoded.p, encoded.n);
+
+    if (rc < 0 || !(reader = jobq_reader_new()))
+        return rc < 0 ? rc : JOBQ_ENOMEM;
+    jobq_reader_open(reader, format, encoded.p, encoded.n);
+    rc = read_statement(arena, reader, out);
+    jobq_reader_free(reader);
+    if (rc == JOBQ_EINVAL)
+        return fail_statement(subject,
+                              "expected a script or [script, [parameter, ...]], with up to "
+                              "100 nulls, booleans, numbers or strings as parameters");
+    return rc;
 }
 
 /* ---- generated statements -------------------------------------------------------------------- */

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates and copies the SQL or Lua statements that applications supply, and converts the
- * placeholders of generated SQL to the style of the application's database client.
+ * Validates and copies the Lua scripts that applications supply, and converts the placeholders of
+ * generated SQL to the style of the application's database client.
  */
 #ifndef JOBQ_CORE_JOB_STATEMENT_H
 #define JOBQ_CORE_JOB_STATEMENT_H
 
+#include <jobqueue/payload.h>
 #include <jobqueue/statement.h>
 
 #include "driver/driver.h"
@@ -14,6 +15,9 @@
 int jobq__statement_check(const char *subject, const jobq_statement *statement);
 /* Makes a deep copy in the arena. Returns 0 or JOBQ_ENOMEM. */
 int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to);
+/* Decodes the form that jobq_message_set_encoded_guard describes into the arena. */
+int jobq__statement_decode(jobq__arena *arena, const char *subject, int format, jobq_slice encoded,
+                           jobq_statement *out);
 /* Returns 0 for a JOBQ_PLACEHOLDER_* value, or JOBQ_EINVAL. */
 int jobq__placeholders_check(int placeholders);
 /* Converts native placeholders to the given style, allocating the new SQL in the arena. Each

@@ -411,20 +411,5 @@ JOBQ_API int jobq_queue_doctor(jobq_queue *queue,
                                void (*found)(void *user_data, const jobq_finding *finding),
                                void *user_data);
 
-/* Checks the consistency of all jobs, page by page. It is safe to run on a live store. Calls
- * `found` with each queue's counts, and for each job that is in several states, in no state, or
- * reserved by an unknown worker. `progress` is as in jobq_queue_retry_dead. Returns the number of
- * problems or an error code. @since 0.1 */
-JOBQ_API int64_t jobq_queue_audit(jobq_queue *queue,
-                                  void (*found)(void *user_data, const jobq_finding *finding),
-                                  int (*progress)(void *user_data, int64_t scanned),
-                                  void *user_data);
-
-/* Rebuilds or deletes the unreadable records that jobq_queue_doctor reports under the check
- * "records", except for limits. It never deletes a job, but a flow that has lost a message does not
- * finish. Do not use it on a store that a later version writes to. Returns the number of records or
- * an error code. @since 0.1 */
-JOBQ_API int64_t jobq_queue_repair(jobq_queue *queue);
-
 JOBQ_END_DECLS
 #endif

@@ -130,14 +130,13 @@ JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
  * JOBQ_EINVAL or JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n);
 
-/* Executes the statement in the store, atomically with a check that the job is still reserved under
- * this lease. An expired lease passes the check until the job has been requeued for another worker.
- * SQL stores use a transaction of their own and roll it back on failure; Redis does not roll a
- * script back. *value_out (may be NULL) is the first column of the first row, or else the number of
- * rows changed; its bytes are borrowed until the job's next call. A child opens its own connection.
+/* Executes a Lua script in Redis, atomically with a check that the job is still reserved under this
+ * lease. An expired lease passes the check until the job has been requeued for another worker. A
+ * script that fails is not rolled back. *value_out (may be NULL) is the script's result; its bytes
+ * are borrowed until the job's next call. A child opens its own connection.
  *
  * Returns 0, JOBQ_ELEASE if nothing was executed because the lease is lost or the handler was
- * interrupted, JOBQ_EUNSUPPORTED on the memory store, JOBQ_EINVAL or a store error. @since 0.1 */
+ * interrupted, JOBQ_EUNSUPPORTED on other stores, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement,
                                      jobq_param *value_out);
 /* Builds a statement that completes the job inside the caller's own transaction (SQL stores only).

@@ -43,7 +43,7 @@ JOBQ_API const char *jobq_queue_dsn(const jobq_queue *queue);
 /* Returns the default queue: the option `queue`, or "default". */
 JOBQ_API const char *jobq_queue_default(const jobq_queue *queue);
 
-/* Closes the connection now; the next call opens it again. */
+/* Closes the connection now; the next call opens it again. A `memory:` store is then empty. */
 JOBQ_API void jobq_queue_disconnect(jobq_queue *queue);
 
 /* ---- messages (jobs to be pushed) ------------------------------------------------------------ */
@@ -70,12 +70,11 @@ JOBQ_API int jobq_message_add_context(jobq_message *m, const char *key, size_t k
 /* Returns the message's push options (borrowed). Change them with jobq_conf_set. */
 JOBQ_API jobq_conf *jobq_message_options(jobq_message *m);
 
-/* Sets a condition that the store evaluates atomically with the push. `guard` is copied; NULL
- * removes it. An SQL guard passes if the first column of its first row is not NULL, 0 or an empty
- * string. A Redis script passes unless it returns nil, false or 0.
+/* Sets a Lua script that Redis evaluates atomically with the push. `guard` is copied; NULL removes
+ * it. The guard passes unless it returns nil, false or 0.
  *
- * If the guard does not pass, the push stores nothing and fails with JOBQ_EGUARD. On the memory
- * store, the push fails with JOBQ_EUNSUPPORTED. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM.
+ * If the guard does not pass, the push stores nothing and fails with JOBQ_EGUARD. On other stores,
+ * the push fails with JOBQ_EUNSUPPORTED. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM.
  * @since 0.1 */
 JOBQ_API int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard);
 
@@ -120,31 +119,9 @@ JOBQ_API int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, siz
 #define JOBQ_PUSH_CHUNK 500
 #define JOBQ_PUSH_CHUNK_BYTES ((size_t)1 << 20)
 
-/* Builds a statement that pushes the message inside the caller's own transaction. `placeholders` is
- * a JOBQ_PLACEHOLDER_*. *statement_out is borrowed until the message is changed or reused.
- *
- * Nothing is pushed until the caller executes the statement. The statement respects a capacity that
- * is already stored for the queue. Unlike jobq_queue_push, this function does not store one from
- * the connection option `capacity`.
- *
- * The statement never reports a rejected push as an SQL error. It returns one row with the columns
- * `id` (as in jobq_message_id) and `result`:
- *
- *     stored     the job was stored
- *     conflict   nothing was stored: the unique key or id is in use, and jobq_queue_push would
- *                have returned JOBQ_PUSH_CONFLICT
- *     replaced   the job replaced a waiting job with the same unique key
- *     full       the queue is at its capacity
- *     duplicate  like conflict, but jobq_queue_push would have failed with JOBQ_EEXISTS
- *
- * Returns 0, JOBQ_EUNSUPPORTED if the store is not an SQL database, or another error code.
- * @since 0.1 */
-JOBQ_API int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholders,
-                                       const jobq_statement **statement_out);
-
 /* ---- manual reservation ---------------------------------------------------------------------- */
 
-/* Reserves one job for `lease_ms` (1000 to 86400000) and runs any maintenance that is due. `queues`
+/* Reserves one job for `lease_ms` (100 to 86400000) and runs any maintenance that is due. `queues`
  * are tried in order; if `count` is 0, the default queue is used.
  *
  * Returns 1 if a job was reserved, 0 if none is ready, or an error code. The caller must

@@ -72,7 +72,7 @@ typedef struct {
     bool declared; /* by a worker; see jobq_worker_schedule */
     bool paused;
     /* NULL, or why a run that is due has not been pushed: "queue_paused", "queue_full",
-     * "not_declared", "unknown_timezone", "key_locked", "moving" or "unreadable". Of an unreadable
+     * "not_declared", "unknown_timezone", "moving" or "unreadable". Of an unreadable
      * schedule, only the name and the queue are known. */
     const char *held;
     int64_t next_run_at_ms; /* 0 while the schedule is paused; in the past if the run is overdue */

@@ -23,9 +23,10 @@ typedef struct jobq_worker jobq_worker;
 JOBQ_API int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out);
 JOBQ_API void jobq_worker_free(jobq_worker *worker);
 
-/* Registers a handler for a job name and version. `conf` has handler scope, may be NULL and is
- * copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has started. */
-JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int version,
+/* Registers a handler for a job name and version (1 to 2147483647). `conf` has handler scope, may
+ * be NULL and is copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has
+ * started. */
+JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t version,
                                 const jobq_conf *conf);
 /* Declares that the caller finds handlers by job name itself, so that the worker also accepts jobs
  * with no registered handler. */

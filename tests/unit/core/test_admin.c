@@ -5,8 +5,10 @@
  * To resolve a dead job is to retry it or to delete (forget) it.
  */
 #include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/admin.h>
 
 #include "store.h"
+#include "util/alloc.h"
 
 static void create_dead_job(jobq_queue *queue, const char *name, char id[JOBQ_ID_SIZE])
 {
@@ -253,6 +255,32 @@ static void parses_state_names(void **state)
     assert_string_equal(jobq_state_name((jobq_state)9), "unknown");
 }
 
+static void operation_never_returns_a_partial_document(void **state)
+{
+    const jobq_argument omitted[JOBQ_MAX_ARGUMENTS] = {{0}};
+    jobq_document *document;
+    const jobq_field *field;
+    char id[JOBQ_ID_SIZE];
+    int rc = JOBQ_ENOMEM;
+
+    create_dead_job(*state, "n", id);
+    for (int64_t n = 1; rc == JOBQ_ENOMEM; n++) {
+        jobq__alloc_fail_at(n, /* sticky */ 1);
+        rc = jobq_operation_run(jobq_operation_find("dead"), *state, omitted, &document);
+        jobq__alloc_fail_at(0, 0);
+        assert_int_equal(document != NULL, rc == 0);
+    }
+    assert_ok(rc);
+    field = jobq_document_fields(document);
+    assert_int_equal(field[0].type, JOBQ_FIELD_LIST);
+    assert_int_equal(field[1].integer, JOBQ_RECORD_JOB);
+    assert_string_equal(field[2].string, id);
+    while (!field->name || strcmp(field->name, "context") != 0)
+        field++;
+    assert_int_equal(field[3].type, JOBQ_FIELD_LIST_END);
+    jobq_document_free(document);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +291,7 @@ int main(void)
         on_both(resolves_dead_jobs_by_filter),
         on_both(resolves_repeated_id_once),
         on_both(counts_jobs_by_state),
+        on_both(operation_never_returns_a_partial_document),
         cmocka_unit_test(parses_state_names),
     };
 

@@ -36,15 +36,6 @@ static jobq_message *make_message(int64_t payload, ...)
     return m;
 }
 
-static bool exists(jobq_queue *queue, const char *id)
-{
-    jobq_info *info = NULL;
-    int rc = jobq_queue_find(queue, id, strlen(id), &info);
-
-    jobq_info_free(info);
-    return rc == 0;
-}
-
 static void complete_next_job(jobq_queue *queue)
 {
     jobq_job *job = reserve(queue);
@@ -328,20 +319,16 @@ static void deduplicates_idempotent_push(void **state)
 
 /* ---- guards (rule B7) ------------------------------------------------------------------------ */
 
-static void evaluates_guard(void **state)
+static void guard_needs_redis(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_param params[] = {{.type = JOBQ_PARAM_INT, .integer = 0}};
-    jobq_statement guard = {{"SELECT ?1", 9}, params, 1};
+    jobq_statement guard = {{"return 1", 8}, NULL, 0};
     jobq_message *m = make_message(1, NULL);
 
     assert_ok(jobq_message_set_guard(m, &guard));
-    params[0].integer = 5; /* it was copied */
-    assert_code(jobq_queue_push(queue, m), JOBQ_EGUARD);
-    assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_message_id(m));
+    assert_code(jobq_queue_push(queue, m), JOBQ_EUNSUPPORTED);
+    assert_error_contains("does not support guards, which are Redis scripts; check the condition");
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
-    assert_ok(jobq_message_set_guard(m, &guard));
-    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     guard.text.n = 0;
     assert_code(jobq_message_set_guard(m, &guard), JOBQ_EINVAL);
     assert_error_contains("guard: a statement must have 1 to 65536 bytes");
@@ -350,40 +337,7 @@ static void evaluates_guard(void **state)
     jobq_message_free(m);
 }
 
-static void memory_store_rejects_statements(void **state)
-{
-    const jobq_statement guard = {{"SELECT 1", 8}, NULL, 0};
-    jobq_message *m = make_message(1, NULL);
-    const jobq_statement *statement;
-
-    assert_ok(jobq_message_set_guard(m, &guard));
-    assert_code(jobq_queue_push(*state, m), JOBQ_EUNSUPPORTED);
-    assert_code(jobq_queue_push_statement(*state, m, JOBQ_PLACEHOLDER_NATIVE, &statement),
-                JOBQ_EUNSUPPORTED);
-    jobq_message_free(m);
-}
-
 /* ---- transaction statements (rule B8) -------------------------------------------------------- */
-
-static void builds_push_statement(void **state)
-{
-    jobq_queue *queue = *state;
-    jobq_message *m = make_message(1, "id", "a", NULL);
-    const jobq_statement *native, *format;
-    size_t params;
-
-    assert_code(jobq_queue_push_statement(queue, m, 9, &native), JOBQ_EINVAL);
-    assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_NATIVE, &native));
-    assert_string_equal(jobq_message_id(m), "a");
-    params = native->param_count;
-    assert_true(params > 3 && memchr(native->text.p, '?', native->text.n));
-    assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_FORMAT, &format));
-    assert_int_equal(format->param_count, params);
-    assert_null(memchr(format->text.p, '?', format->text.n));
-    assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0); /* the statement was not executed */
-    assert_false(exists(queue, "a"));
-    jobq_message_free(m);
-}
 
 /* Each database's placeholder syntax can be converted to each client's style. */
 static void rewrites_placeholders(void **state)
@@ -434,9 +388,7 @@ int main(void)
         on_both(keeps_key_until_job_is_done),
         on_both(rejects_options_missing_a_prerequisite),
         on_both(deduplicates_idempotent_push),
-        on_sqlite(evaluates_guard),
-        on_memory(memory_store_rejects_statements),
-        on_sqlite(builds_push_statement),
+        on_sqlite(guard_needs_redis),
         cmocka_unit_test(rewrites_placeholders),
     };
 

@@ -205,8 +205,8 @@ static const struct {
     {P, "backoff", "exponential:6,5", "exponential:BASE,CAP"},
     {P, "backoff", "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17", "at most 16"},
     {W, "processes", "1025", "0 to 1024"},
-    {W, "lease", "0", "from 1 to 86400"},
-    {W, "lease", "0.5", "from 1 to 86400"},
+    {W, "lease", "0", "from 0.1 to 86400"},
+    {W, "lease", "0.09", "from 0.1 to 86400"},
     {W, "jitter", "1.1", "from 0 to 1"},
     {W, "once", "maybe", "true or false"},
     {W, "errors", "none", "full or class"},
@@ -437,6 +437,5 @@ int main(void)
         cmocka_unit_test(has_documented_defaults),
     };
 
-    unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -240,48 +240,16 @@ static const char *file_of(jobq_queue *queue)
     return strchr(jobq_queue_dsn(queue), ':') + 1;
 }
 
-static int64_t query_int(jobq_queue *queue, const char *sql)
+static void fenced_statement_needs_redis(void **state)
 {
-    sqlite3_stmt *stmt = NULL;
-    sqlite3 *db = NULL;
-    int64_t value;
-
-    assert_int_equal(sqlite3_open(file_of(queue), &db), SQLITE_OK);
-    sqlite3_busy_timeout(db, 5000);
-    assert_int_equal(sqlite3_prepare_v2(db, sql, -1, &stmt, NULL), SQLITE_OK);
-    value = sqlite3_step(stmt) == SQLITE_ROW ? sqlite3_column_int64(stmt, 0) : -1;
-    sqlite3_finalize(stmt);
-    sqlite3_close(db);
-    return value;
-}
-
-static void executes_fenced_statements(void **state)
-{
-    const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = {"paid", 4}},
-                                 {.type = JOBQ_PARAM_INT, .integer = 5}};
-    const jobq_statement insert = {{"INSERT INTO ledger VALUES (?1, ?2)", 34}, params, 2},
-                         read = {{"SELECT what FROM ledger", 23}, NULL, 0},
-                         invalid = {{"INSERT INTO nowhere VALUES (1)", 30}, NULL, 0};
-    jobq_queue *queue = *state;
-    jobq_param value;
+    const jobq_statement one = {{"return 1", 8}, NULL, 0};
     jobq_job *job;
-    char id[JOBQ_ID_SIZE];
 
-    push(queue, "n", NULL, NULL, id);
-    job = reserve(queue);
-    query_int(queue, "CREATE TABLE ledger (what, n)");
-    assert_ok(jobq_job_execute_fenced(job, &insert, &value));
-    assert_int_equal(value.type, JOBQ_PARAM_INT);
-    assert_int_equal(value.integer, 1); /* rows changed */
-    assert_ok(jobq_job_execute_fenced(job, &read, &value));
-    assert_int_equal(value.type, JOBQ_PARAM_TEXT);
-    assert_memory_equal(value.bytes.p, "paid", 4);
-    assert_true(jobq_job_execute_fenced(job, &invalid, NULL) < 0);
-    assert_ok(jobq_job_execute_fenced(job, &insert, NULL));     /* still usable after an error */
-    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2; /* invalidate the token */
-    assert_code(jobq_job_execute_fenced(job, &insert, NULL), JOBQ_ELEASE);
-    assert_true(jobq_job_is_lost(job));
-    assert_int_equal(query_int(queue, "SELECT count(*) FROM ledger"), 2);
+    push(*state, "n", NULL, NULL, NULL);
+    job = reserve(*state);
+    assert_code(jobq_job_execute_fenced(job, &one, NULL), JOBQ_EUNSUPPORTED);
+    assert_error_contains("does not support fenced statements, which are Redis scripts; write in");
+    assert_ok(jobq_job_done(job));
     jobq_job_free(job);
 }
 
@@ -533,7 +501,7 @@ int main(void)
         cmocka_unit_test(limits_result_size),
         on_both(rejects_progress_after_lease_loss),
         cmocka_unit_test(validates_stored_result_encoding),
-        on_sqlite(executes_fenced_statements),
+        on_sqlite(fenced_statement_needs_redis),
         on_memory(memory_store_rejects_statements),
         on_sqlite(completes_in_application_transaction),
         cmocka_unit_test(sha256_matches_test_vectors),

@@ -97,20 +97,14 @@ static int64_t reserve_and_fail(fixture *f)
 }
 
 /* A guard is a condition that the store checks atomically with a push. */
-static int64_t push_guarded(fixture *f)
+static int64_t set_guard(fixture *f)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = {"x", 1}}};
-    const jobq_statement guard = {{"SELECT ?1", 9}, params, 1};
-    const bool memory = strcmp(jobq_queue_driver(f->queue), "memory") == 0;
+    const jobq_statement guard = {{"return 1", 8}, params, 1};
     jobq_message *m = jobq_message_new();
-    const jobq_statement *statement;
-    int rc = m ? jobq_message_set_name(m, "n", 1) : JOBQ_ENOMEM;
+    const int rc = m ? jobq_message_set_guard(m, &guard) : JOBQ_ENOMEM;
 
-    rc = rc ? rc : jobq_conf_set(jobq_message_options(m), "queue", "q", 1);
-    if (rc == 0 && !memory)
-        rc = jobq_queue_push_statement(f->queue, m, JOBQ_PLACEHOLDER_FORMAT, &statement);
-    rc = rc ? rc : jobq_message_set_guard(m, memory ? NULL : &guard);
-    rc = rc ? rc : jobq_queue_push(f->queue, m);
+    (void)f;
     jobq_message_free(m);
     return rc;
 }
@@ -163,20 +157,14 @@ static int64_t run_tracked_job(fixture *f)
     return rc;
 }
 
-static void ignore_finding(void *user_data, const jobq_finding *finding)
-{
-    (void)user_data;
-    (void)finding;
-}
-
-static int64_t read_metrics_and_audit(fixture *f)
+static int64_t read_metrics(fixture *f)
 {
     jobq_metrics *list = NULL;
     size_t n;
     int64_t rc = jobq_queue_metrics(f->queue, "q", 1, 60, &list, &n);
 
     jobq_metrics_free(list);
-    return rc < 0 ? rc : jobq_queue_audit(f->queue, ignore_finding, NULL, NULL);
+    return rc;
 }
 
 static int64_t inspect_jobs(fixture *f)
@@ -234,11 +222,11 @@ static const struct {
     {"reserve", reserve_and_fail},
     {"inspect", inspect_jobs},
     {"retry_dead", retry_dead_jobs},
-    {"guard", push_guarded},
+    {"guard", set_guard},
     {"capacity", push_with_capacity},
     {"limits", change_and_list_limits},
     {"track", run_tracked_job},
-    {"metrics", read_metrics_and_audit},
+    {"metrics", read_metrics},
 };
 
 static void fail_each_allocation(fixture *f, size_t which, int sticky)

@@ -10,6 +10,8 @@
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
  */
 #include <jobqueue/jobqueue.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "core/job/job.h"
 #include "core/queue.h"
@@ -215,8 +217,6 @@ static void rejects_operations_after_lease_loss(void **state)
     int64_t end;
 
     push(queue, "n", NULL, NULL, NULL);
-    /* Lowers the minimum lease from 1 s to 100 ms. */
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     assert_ok(jobq_queue_reserve(queue, names, 1, 100, &job));
     jobq__clock_shift(200, 200);
     end = jobq_test_deadline(10);
@@ -224,7 +224,6 @@ static void rejects_operations_after_lease_loss(void **state)
         jobq__clock_shift(1000, 1000);
         jobq_test_pause(end, "the job is rescued", __FILE__, __LINE__);
     }
-    unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     assert_string_equal(jobq_job_id(again), jobq_job_id(job));
     /* Rule G8: a manually reserved job counts as running from the start, so the expiry of its lease
      * counts as a crash. */
@@ -435,8 +434,8 @@ static void rejects_invalid_arguments(void **state)
     jobq_queue *queue = *state;
     jobq_job *job = NULL;
 
-    assert_code(jobq_queue_reserve(queue, names, 1, 999, &job), JOBQ_EINVAL);
-    assert_error_contains("lease must be between 1 and 86400 seconds");
+    assert_code(jobq_queue_reserve(queue, names, 1, 99, &job), JOBQ_EINVAL);
+    assert_error_contains("lease must be between 0.1 and 86400 seconds");
     assert_code(jobq_queue_reserve(queue, names, 1, 0, &job), JOBQ_EINVAL);
     assert_code(jobq_queue_reserve(queue, names, 2, 1000, &job), JOBQ_EINVAL);
     assert_code(jobq_queue_reserve(queue, names, 1, 1000, NULL), JOBQ_EINVAL);
@@ -466,6 +465,22 @@ static void only_memory_advances_time(void **state)
     assert_error_contains("memory:");
 }
 
+static void memory_store_survives_a_fork(void **state)
+{
+    jobq_queue *queue = *state;
+    int64_t values[JOBQ_STATS];
+    int status;
+    pid_t pid;
+
+    push(queue, "mail", NULL, NULL, NULL);
+    pid = fork();
+    if (pid == 0) /* the child has an empty store of its own */
+        _exit(jobq_queue_stats(queue, "q", 1, values) < 0 || values[JOBQ_STAT_BACKLOG] != 0);
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
+    assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -485,8 +500,8 @@ int main(void)
         on_both(rejects_invalid_arguments),
         on_memory(advancing_time_makes_jobs_due),
         on_sqlite(only_memory_advances_time),
+        on_memory(memory_store_survives_a_fork),
     };
 
-    unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

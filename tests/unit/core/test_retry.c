@@ -354,7 +354,7 @@ static const struct {
      .after = {.snoozes = 1, .snoozed_since_ms = NOW - 600000}},
     /* A job without a handler is marked dead after unknown_handler_timeout (600 s here), counted
      * from snoozed_since_ms. That timeout is suspended while another worker has the handler.
-     * snoozed_since_ms then holds the time that has already elapsed, as a negative number. */
+     * snoozed_for_ms then holds the time that has already elapsed. */
     {.name = "F3 another worker has the handler: snooze 1 s and suspend the timeout",
      .limits = DEFAULTS,
      .before = {.snoozes = 3, .snoozed_since_ms = NOW - 500000},
@@ -362,22 +362,22 @@ static const struct {
      .handler_exists_elsewhere = true,
      .op = JOBQ_OP_RETRY,
      .delay_ms = 1000,
-     .after = {.snoozes = 3, .snoozed_since_ms = -500000}},
+     .after = {.snoozes = 3, .snoozed_for_ms = 500000}},
     {.name = "F3 the timeout stays suspended",
      .limits = DEFAULTS,
-     .before = {.snoozes = 3, .snoozed_since_ms = -500000},
+     .before = {.snoozes = 3, .snoozed_for_ms = 500000},
      .outcome = JOBQ_OUTCOME_UNKNOWN_NAME,
      .handler_exists_elsewhere = true,
      .op = JOBQ_OP_RETRY,
      .delay_ms = 1000,
-     .after = {.snoozes = 3, .snoozed_since_ms = -500000}},
+     .after = {.snoozes = 3, .snoozed_for_ms = 500000}},
     {.name = "F3 the timeout resumes",
      .limits = DEFAULTS,
-     .before = {.snoozes = 0, .snoozed_since_ms = -500000},
+     .before = {.snoozes = 0, .snoozed_for_ms = 500000},
      .outcome = JOBQ_OUTCOME_UNKNOWN_NAME,
      .op = JOBQ_OP_RETRY,
      .delay_ms = 10000,
-     .after = {.snoozes = 1, .snoozed_since_ms = NOW - 500000}},
+     .after = {.snoozes = 1, .snoozed_since_ms = NOW, .snoozed_for_ms = 500000}},
 };
 
 static jobq__policy policy_of(const limits *l)

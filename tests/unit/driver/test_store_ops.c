@@ -139,24 +139,14 @@ FAKE(control, jobq_control)
 FAKE(cancel, jobq_cancel_params)
 FAKE(clear, jobq_clear_params)
 FAKE(capacity, jobq_capacity_params)
-FAKE(read_metrics, jobq_read_metrics_params)
 FAKE(read_activity, jobq_activity_range)
 FAKE(trim_activity, const jobq_activity_range)
-FAKE(audit, jobq_audit)
 FAKE(diagnose, jobq_diagnose_params)
 
 static int fake_add_activity(void *store, const jobq_activity *entries, size_t n)
 {
     (void)store;
     (void)entries;
-    (void)n;
-    return 0;
-}
-
-static int fake_add_metrics(void *store, const jobq_metrics_record *records, size_t n)
-{
-    (void)store;
-    (void)records;
     (void)n;
     return 0;
 }
@@ -222,12 +212,9 @@ static const jobq_driver fake = {
     .cancel = fake_cancel,
     .clear = fake_clear,
     .capacity = fake_capacity,
-    .add_metrics = fake_add_metrics,
-    .read_metrics = fake_read_metrics,
     .add_activity = fake_add_activity,
     .read_activity = fake_read_activity,
     .trim_activity = fake_trim_activity,
-    .audit = fake_audit,
     .diagnose = fake_diagnose,
     .kv_read = fake_kv_read,
     .kv_commit = fake_kv_commit,
@@ -416,33 +403,6 @@ static void test_outage_is_reported(void **state)
     assert_false(x.settled);
 }
 
-static void test_rejects_invalid_driver_tables(void **state)
-{
-    jobq_driver bad = fake;
-
-    (void)state;
-    assert_ok(jobq__driver_check(&fake));
-    bad.attachments = NULL;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    bad = fake;
-    bad.update_dead = NULL;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    assert_error_contains("lacks a required operation");
-    bad = fake;
-    bad.open = NULL;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    bad = fake;
-    bad.features = JOBQ_FEATURE_TX_STATEMENT; /* without the operation */
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    bad = fake;
-    bad.max_batch = 0;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    bad = fake;
-    bad.options = NULL;
-    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    assert_error_contains("does not declare its options");
-}
-
 static void test_rejects_invalid_arguments(void **state)
 {
     jobq_exchange x = exchange_of(NULL, 0, NULL, /* want */ 0);
@@ -525,7 +485,6 @@ int main(void)
         cmocka_unit_test_setup(test_rejected_value_does_not_block_batch, set_up),
         cmocka_unit_test_setup(test_outage_during_individual_retries, set_up),
         cmocka_unit_test_setup(test_outage_is_reported, set_up),
-        cmocka_unit_test_setup(test_rejects_invalid_driver_tables, set_up),
         cmocka_unit_test_setup(test_rejects_invalid_arguments, set_up),
         cmocka_unit_test_setup(test_conflict_without_key_owner_is_an_error, set_up),
         cmocka_unit_test_setup(test_key_outside_its_range_is_an_error, set_up),

@@ -730,14 +730,14 @@ static void test_metrics_are_stored_once(void **state)
     finish_prefetched(f, 3);
     call_store(f, /* want */ 0);
     assert_true(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms) > 0);
-    scripted_fail(SCRIPTED_ADD_METRICS, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
+    scripted_fail(SCRIPTED_ADD_ACTIVITY, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
                      JOBQ_ECONNECT);
-    scripted_fail(SCRIPTED_ADD_METRICS, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    scripted_fail(SCRIPTED_ADD_ACTIVITY, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
                      JOBQ_EUNKNOWN);
     assert_ok(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store));
-    assert_int_equal(scripted_count(SCRIPTED_ADD_METRICS), 2);
+    assert_int_equal(scripted_count(SCRIPTED_ADD_ACTIVITY), 2);
     assert_int_equal(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms), 0);
     assert_ok(jobq_queue_metrics(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);

@@ -14,7 +14,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "audit/audit.h"
 #include "core/queue.h"
+#include "driver/sqlite/sqlite.h"
 #include "driver/store.h"
 #include "unit/core/limit_options.h"
 #include "unit/core/store.h"
@@ -119,12 +121,45 @@ static int faulty_exchange(void *store, jobq_exchange *x)
     return inject_error();
 }
 
+static int delete_rows(void *db, int count, char **values, char **names)
+{
+    (void)count;
+    (void)names;
+    return sqlite3_exec(db, values[0], NULL, NULL, NULL);
+}
+
+/* All runs share one connection, because creating the tables and preparing the statements takes
+ * several times as long as a run. */
+static int open_emptied_store(const jobq_driver_config *config, void **store_out)
+{
+    static const char list_deletions[] =
+        "SELECT 'DELETE FROM ' || name FROM sqlite_master WHERE type = 'table'";
+    static void *handle;
+    sqlite_store *store;
+
+    if (!handle) {
+        assert_ok(faults.memory->open(config, &handle));
+        assert_ok(faults.memory->schema(handle));
+    }
+    *store_out = store = handle;
+    store->cleanup_checked_us = 0;
+    assert_int_equal(sqlite3_exec(store->db, list_deletions, delete_rows, store->db, NULL), 0);
+    return 0;
+}
+
+static void keep_store_open(void *store)
+{
+    (void)store;
+}
+
 static void install_faulty_driver(jobq_queue *queue)
 {
     static jobq_driver faulty;
 
     faults.memory = queue->store->driver;
     faulty = *faults.memory;
+    faulty.open = open_emptied_store;
+    faulty.close = keep_store_open;
     faulty.exchange = faulty_exchange;
     faulty.renew = faulty_renew;
     faulty.list_reserved = faulty_list_reserved;
@@ -330,11 +365,11 @@ static void run_job(jobq_job *job, bool is_hook)
 
 /* ---- one run --------------------------------------------------------------------------------- */
 
-static bool is_all_done(void)
+static bool should_stop(void)
 {
     for (int kind = 0; kind < KINDS; kind++)
         if (run.completions[kind] == 0)
-            return false;
+            return jobq__clock_mono_ms() - run.started_ms > TIME_LIMIT_MS;
     return true;
 }
 
@@ -344,7 +379,7 @@ static void skip_wait(void *user_data)
     (void)user_data;
     limit_memory_shortage();
     jobq__clock_shift(IDLE_STEP_MS, IDLE_STEP_MS);
-    if (is_all_done() || jobq__clock_mono_ms() - run.started_ms > TIME_LIMIT_MS)
+    if (should_stop())
         jobq_worker_stop(run.worker);
     jobq_worker_wake(run.worker);
 }
@@ -405,6 +440,8 @@ static bool work_with_fault(void)
     close(null_fd);
     check(step == JOBQ_STEP_STOP, jobq_error_name(step));
     check(exit_code == 0, jobq_worker_stop_reason(run.worker));
+    /* The worker also stops if this program gets a signal, such as that of a test timeout. */
+    check(should_stop(), jobq_worker_stop_reason(run.worker));
     return was_reached;
 }
 
@@ -428,7 +465,7 @@ static void check_outcome(void)
         check(stats[JOBQ_STAT_BACKLOG] == 0, queues[i]);
         check(stats[JOBQ_STAT_DEAD] == (i == 0), queues[i]);
     }
-    assert_ok(jobq_queue_audit(run.queue, fail_on_problem, NULL, NULL));
+    assert_string_equal(audit_store(run.queue->store, NULL), "");
     assert_ok(jobq_queue_check_flows(run.queue, fail_on_problem, NULL));
 }
 
@@ -477,12 +514,19 @@ int main(void)
         cmocka_unit_test(test_work_survives_a_lost_request),
         cmocka_unit_test(test_work_survives_a_lost_reply),
         cmocka_unit_test(test_work_survives_several_lost_replies),
+    };
+    const struct CMUnitTest slow_tests[] = {
         cmocka_unit_test(test_work_survives_a_failed_allocation),
         cmocka_unit_test(test_work_survives_a_memory_shortage),
     };
+    int failed = 0;
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));
     /* A worker that spins instead of waiting never advances the simulated clock. */
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_LIMIT_S, CPU_LIMIT_S});
-    return cmocka_run_group_tests_name("worker/faults", tests, NULL, NULL);
+    if (jobq_test_is_selected(/* slow */ false))
+        failed += cmocka_run_group_tests_name("worker/faults", tests, NULL, NULL);
+    if (jobq_test_is_selected(/* slow */ true))
+        failed += cmocka_run_group_tests_name("worker/allocations", slow_tests, NULL, NULL);
+    return failed;
 }

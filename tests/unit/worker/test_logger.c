@@ -375,23 +375,7 @@ static void survives_broken_pipe(void **state)
     tear_down(&f);
 }
 
-static void drops_lines_when_disk_is_full(void **state)
-{
-    static fixture f;
-    int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
-
-    (void)state;
-    set_up(&f, "jobs");
-    jobq__output_init(&f.logger->out, fd);
-    log_case(&f, &lines[0]);
-    jobq__logger_tick(f.logger, 1);
-    assert_int_equal(f.logger->out.dropped, 1);
-    tear_down(&f);
-    close(fd);
-}
-
-/* When writing succeeds again, the logger reports the number of dropped lines. */
-static void reports_dropped_lines(void **state)
+static void keeps_lines_while_disk_is_full(void **state)
 {
     static fixture f;
     int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
@@ -403,11 +387,11 @@ static void reports_dropped_lines(void **state)
         log_case(&f, &lines[0]);
         jobq__logger_tick(f.logger, i + 1);
     }
+    assert_false(jobq__output_is_pending(&f.logger->out)); /* or the master's poll would spin */
     f.logger->out.fd = f.pipe[1];
     log_case(&f, &lines[0]);
     read_all(&f);
-    assert_int_equal(count_occurrences(f.text, "7 lines dropped\n["), 1);
-    assert_int_equal(count_occurrences(f.text, "Processed: "), 1);
+    assert_int_equal(count_occurrences(f.text, "Processed: "), 8);
     tear_down(&f);
     close(fd);
 }
@@ -490,8 +474,7 @@ int main(void)
         cmocka_unit_test(summarizes_releases_separately),
         cmocka_unit_test(drops_lines_when_pipe_is_full),
         cmocka_unit_test(survives_broken_pipe),
-        cmocka_unit_test(drops_lines_when_disk_is_full),
-        cmocka_unit_test(reports_dropped_lines),
+        cmocka_unit_test(keeps_lines_while_disk_is_full),
         cmocka_unit_test(reopens_rotated_file),
         cmocka_unit_test(rejects_invalid_path),
         cmocka_unit_test(events_round_trip),

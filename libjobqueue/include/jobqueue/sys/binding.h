@@ -18,15 +18,22 @@ JOBQ_BEGIN_DECLS
 
 /* Returns 0 if `name` is an option of this scope, or JOBQ_ECONF. @since 0.1 */
 JOBQ_API int jobq_conf_check(jobq_conf *conf, const char *name);
-/* Checks a value's type for a language binding. `kind` is a JOBQ_VALUE_*. `text` is the value if it
- * is a string, and may otherwise be NULL. A numeric option accepts a string only if it is a keyword
- * such as "auto".
+/* Changes the JOBQ_STYLE_* of the option names that are given from now on. @since 0.1 */
+JOBQ_API void jobq_conf_set_style(jobq_conf *conf, int style);
+/* Sets an option to a value of a binding's language. Unlike the functions of conf.h it checks the
+ * type, so that "no" is not taken as a bool. A numeric option accepts a string only if it is a
+ * keyword such as "auto", or with `numeric_strings`. A string must be followed by a NUL.
  *
- * Returns NULL if the type is accepted, or a static description of the expected type ("a number").
- * Also returns NULL for an invalid name, which the setters report. @since 0.1 */
-enum { JOBQ_VALUE_BOOL, JOBQ_VALUE_NUMBER, JOBQ_VALUE_TEXT, JOBQ_VALUE_LIST, JOBQ_VALUE_TIME };
-JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind,
-                                       const char *text);
+ * JOBQ_NIL keeps the default. After JOBQ_LIST, pass each element to jobq_conf_add_value. Pass
+ * JOBQ_MAP, which no option accepts, for a value of any other type.
+ *
+ * Both return what jobq_conf_set returns. If the type is wrong, *expected_out is a static
+ * description of the right one ("a number") for the binding's own error. Otherwise it is NULL.
+ * @since 0.1 */
+JOBQ_API int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
+                                 bool numeric_strings, const char **expected_out);
+JOBQ_API int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *element,
+                                 const char **expected_out);
 /* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if
  * the scopes differ, or JOBQ_ENOMEM. */
 JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
@@ -75,6 +82,23 @@ JOBQ_API void jobq_flow_track_members(jobq_flow *flow);
  * after each jobq_flow_add and after the commit. The result describes the member as it was added;
  * its state is JOBQ_BLOCKED if it has dependencies. Free it with jobq_info_free. @since 0.1 */
 JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
+
+/* ---- Redis scripts --------------------------------------------------------------------------- */
+
+/* Like jobq_message_set_guard and jobq_job_execute_fenced, for a statement that is encoded like a
+ * payload in `format` (JOBQ_FORMAT_*): a script, [script] or [script, [parameter, ...]]. They fail
+ * with JOBQ_EINVAL if it has another shape. @since 0.1 */
+JOBQ_API int jobq_message_set_encoded_guard(jobq_message *m, int format, const void *p, size_t n);
+JOBQ_API int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
+                                      jobq_param *value_out);
+
+/* ---- utilities ------------------------------------------------------------------------------- */
+
+/* Returns whether the bytes are valid UTF-8, which jobq_writer_str requires. @since 0.1 */
+JOBQ_API bool jobq_is_utf8(const char *p, size_t n);
+/* Returns a number that is constant within a process and different in each forked child. Unlike
+ * getpid(), it makes no system call. @since 0.1 */
+JOBQ_API int64_t jobq_fork_generation(void);
 
 /* Whether the loaded library suits these headers: it has the same minor version and is not older.
  * Call no other sys/ function unless this is true. */

@@ -62,8 +62,9 @@ typedef struct jobq_event jobq_event;
 
 /* Returns the name of the i-th event, or NULL if `i` is out of range. @since 0.1 */
 JOBQ_API const char *jobq_event_list(size_t i);
-/* Suggests an event name for a misspelled `name`. Returns NULL if none is similar. @since 0.1 */
-JOBQ_API const char *jobq_event_nearest(const char *name);
+/* Returns 0 if `name` is an event of a Queue (the producer) or, without `of_queue`, of a Worker.
+ * Otherwise returns JOBQ_EINVAL, with a suggestion in the message. @since 0.1 */
+JOBQ_API int jobq_event_check(const char *name, bool of_queue);
 /* Returns the event's name (borrowed), such as "job.retrying". */
 JOBQ_API const char *jobq_event_name(const jobq_event *event);
 /* Returns the event's job, or NULL. The job includes its payload but is read-only. It is borrowed

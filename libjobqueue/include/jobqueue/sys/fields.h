@@ -3,8 +3,7 @@
  * Enumerates the fields of jobs, workers and other records. Language bindings and the command
  * line's JSON output use it, so that they all expose the same names and units.
  *
- * These functions cannot fail and hold no resources while they call the visitor, so a visitor may
- * leave them with longjmp.
+ * These functions cannot fail.
  */
 #ifndef JOBQUEUE_SYS_FIELDS_H
 #define JOBQUEUE_SYS_FIELDS_H
@@ -13,6 +12,7 @@
 #include <jobqueue/inspect.h>
 #include <jobqueue/limits.h>
 #include <jobqueue/schedule.h>
+#include <jobqueue/steps.h>
 
 JOBQ_BEGIN_DECLS
 
@@ -24,14 +24,23 @@ typedef enum {
     JOBQ_FIELD_TIME,     /* `integer`: milliseconds since the Unix epoch */
     JOBQ_FIELD_REAL,     /* `real`; durations are in seconds */
     JOBQ_FIELD_STRING,   /* `string` and `length`; may be invalid UTF-8 */
+    JOBQ_FIELD_STATE,    /* `integer` is a jobq_state, and `string` and `length` are its name */
+    JOBQ_FIELD_VALUE,    /* the application's data, still encoded; see jobq_field */
     JOBQ_FIELD_LIST,     /* unnamed fields follow, up to the matching JOBQ_FIELD_LIST_END */
     JOBQ_FIELD_LIST_END, /* has no name or value */
     JOBQ_FIELD_MAP,      /* named fields follow, up to the matching JOBQ_FIELD_MAP_END */
     JOBQ_FIELD_MAP_END   /* has no name or value */
 } jobq_field_type;
 
-/* The maximum number of lists and maps that are open at the same time. */
-#define JOBQ_FIELD_MAX_DEPTH 4
+/* What a JOBQ_FIELD_MAP describes, in its `integer`. The bindings have classes for some records. */
+typedef enum {
+    JOBQ_RECORD_PLAIN,
+    JOBQ_RECORD_DATA, /* its names are the application's, and must not be converted to camelCase */
+    JOBQ_RECORD_JOB,
+    JOBQ_RECORD_STATS,
+    JOBQ_RECORD_FLOW,
+    JOBQ_RECORD_STEP
+} jobq_record_kind;
 
 /* One field. It is valid only during the call of the visitor. */
 typedef struct {
@@ -41,6 +50,11 @@ typedef struct {
     double real;
     const char *string;
     size_t length;
+    /* A JOBQ_FIELD_VALUE has `length` bytes at `string` in the JOBQ_FORMAT_* `integer`, and is null
+     * if `string` is NULL. `error_name` is static and names a second field: `error` if that is set,
+     * or why the value cannot be decoded, or null. Without that name, an undecodable value makes
+     * the whole conversion fail. */
+    const char *error_name, *error;
 } jobq_field;
 
 /* Receives the fields in order. The record itself is not enclosed in a JOBQ_FIELD_MAP, so that the
@@ -50,9 +64,17 @@ typedef struct {
     void *user_data;
 } jobq_field_visitor;
 
-/* Visits a job's fields. `state` is the state's name. The payload, result and context are user
- * data and are omitted; read them with their accessors. @since 0.1 */
+/* Visits a job's fields, except for the application's data. @since 0.1 */
 JOBQ_API void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *visitor);
+
+/* Visits the application's data in a job: `payload`, `result` and `context`. If `payload_error` is
+ * not NULL, the payload is omitted for that reason. Changes the last error. @since 0.1 */
+JOBQ_API void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
+                                    const jobq_field_visitor *visitor);
+
+/* Visits a step's fields. `value_error_name` is the `error_name` of its value. @since 0.1 */
+JOBQ_API void jobq_step_fields(const jobq_step_info *step, const char *value_error_name,
+                               const jobq_field_visitor *visitor);
 
 /* Visits `queue` (the name, `n` bytes) and the `values` read by jobq_queue_stats. @since 0.1 */
 JOBQ_API void jobq_stats_fields(const char *name, size_t n, const int64_t *values,

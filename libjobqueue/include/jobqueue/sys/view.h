@@ -19,22 +19,36 @@ JOBQ_API void jobq_rows_add(jobq_rows *rows, const char *p, size_t n);
 /* Executes a statement on the application's connection, and adds all values of its result to
  * `rows`. Returns false if the statement failed, which fails the push with JOBQ_ECALLBACK. It may
  * be called again after a failure, to clean up. The view's parent is not in use during the call, so
- * a binding can release the parent's lock. */
+ * a binding can release the parent's lock.
+ *
+ * If `statement` is NULL, the library has recovered from the failures so far, and the callback must
+ * discard the exception that it has kept for them. It returns false if it cannot. */
 typedef bool (*jobq_execute_fn)(void *user_data, const jobq_statement *statement, jobq_rows *rows);
 
 /* Creates a view without accessing the store. `placeholders` is the JOBQ_PLACEHOLDER_* of the
  * application's client, and cannot be NATIVE.
  *
+ * A push fails with JOBQ_ECONF if the connection is to another database than the store's. On a
+ * server, the first use of a connection takes one more statement to find that out without failing
+ * the transaction. Views of one parent that have the same connection share that check if they have
+ * the same `connection_id`. Never use an id for a second connection; 0 is the id of none.
+ *
  * A view may be passed only to jobq_queue_push, jobq_queue_push_many, jobq_bulk_send,
- * jobq_flow_new and jobq_view_add_members. These calls may also use `parent`, which must outlive
- * the view. A push cannot have a guard.
+ * jobq_queue_signal, jobq_flow_new and jobq_view_add_members. These calls may also use `parent`,
+ * which must outlive the view.
  *
  * Returns 0, JOBQ_EUNSUPPORTED if the store is not an SQL database, or another error code.
  * @since 0.1 */
 JOBQ_API int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute,
-                           void *user_data, jobq_queue **view_out);
+                           void *user_data, uint64_t connection_id, jobq_queue **view_out);
 /* Accepts NULL, and does not use the parent. @since 0.1 */
 JOBQ_API void jobq_view_free(jobq_queue *view);
+
+/* Tells the view whether its next statements may be part of a transaction, which it assumes at
+ * first. If so, a push with `unique` or `idempotent` is deferred: it is reported as stored, and
+ * is applied after the commit, even if the queue is full. on_duplicate=error fails with
+ * JOBQ_EINVAL. @since 0.1 */
+JOBQ_API void jobq_view_set_in_transaction(jobq_queue *view, bool in_transaction);
 
 /* Like jobq_job_add_members, but in the application's transaction, which must end before the job
  * does. @since 0.1 */

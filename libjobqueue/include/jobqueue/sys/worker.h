@@ -79,7 +79,7 @@ typedef struct {
     void (*idle_leave)(void *user_data);
     /* Called once in the master before the first fork. If the application has a database connection
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
-     * buffer of `size` bytes. The start then fails if preload and check_connections are on. */
+     * buffer of `size` bytes. The options preload and check_connections decide the result. */
     void (*prepare_pool)(void *user_data, char *client, size_t size);
 } jobq_worker_hooks;
 /* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
@@ -122,8 +122,8 @@ JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_even
  * An inline worker blocks as in jobq_worker_next and returns one job at a time. @since 0.1 */
 JOBQ_API int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 /* Returns a borrowed descriptor to wait on after JOBQ_STEP_WAIT. Call jobq_worker_poll, which
- * drains it, when it becomes readable and at least once a second. Returns -1 outside a child, if no
- * handler uses async_concurrency, or if a handler has closed it. @since 0.1 */
+ * drains it, when it becomes readable and at least once a second. Returns -1 outside a child, or if
+ * no handler uses async_concurrency. @since 0.1 */
 JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
 /* After JOBQ_STEP_HOOK, returns the dead job that the hook is for, borrowed until the next step.
  * Otherwise returns NULL. A job that has since been retried or deleted is still shown as dead. A
@@ -199,8 +199,8 @@ JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t 
  * calls this itself. */
 JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
 /* Declares that the handler can only have been interrupted at a point where it expects cancellation
- * (such as an `await`) and has left no thread running. The process is then reused, unless one of
- * the job's subprocesses is still running. Call it before jobq_job_settle. */
+ * (such as an `await`) and has left no thread running. The process is then reused, unless it has
+ * a subprocess. Call it before jobq_job_settle. */
 JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
 /* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
  * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The administrative methods of the bindings' Queue classes, as operations that take their
+ * arguments as data and return a document. A binding only converts values in both directions.
+ *
+ * An operation has the name of its method in snake_case, and the method's parameters in the same
+ * order. core/operations/operations.c has the table.
+ */
+#ifndef JOBQUEUE_SYS_ADMIN_H
+#define JOBQUEUE_SYS_ADMIN_H
+
+#include <jobqueue/sys/fields.h>
+
+JOBQ_BEGIN_DECLS
+
+/* ---- documents ------------------------------------------------------------------------------- */
+
+/* A copy of one value, which may be a list or a map. It does not depend on the queue handle. */
+typedef struct jobq_document jobq_document;
+
+/* Returns the value (borrowed). If it is a list or a map, the array continues with its contents. */
+JOBQ_API const jobq_field *jobq_document_fields(const jobq_document *document);
+/* Frees a document, which may be NULL. */
+JOBQ_API void jobq_document_free(jobq_document *document);
+/* Describes a job as a JOBQ_RECORD_JOB. See jobq_info_data_fields for `payload_error`. Returns NULL
+ * if out of memory. @since 0.1 */
+JOBQ_API jobq_document *jobq_info_document(const jobq_info *info, const char *payload_error);
+
+/* ---- operations ------------------------------------------------------------------------------ */
+
+/* The comments name the members of jobq_argument that hold the value. */
+typedef enum {
+    JOBQ_ARGUMENT_STRING,    /* `string`, without NUL bytes */
+    JOBQ_ARGUMENT_ANY_ID,    /* `string`; an invalid id, even with a NUL byte, is just not found */
+    JOBQ_ARGUMENT_STATE,     /* `string`: the name of a job's state */
+    JOBQ_ARGUMENT_KEY,       /* `string`: the key of a flow's member, or its position in decimal */
+    JOBQ_ARGUMENT_IDS,       /* `ids` and `id_count`; the methods also accept a single id */
+    JOBQ_ARGUMENT_BOOL,      /* `integer` is 0 or 1; never coerced, because "no" would be true */
+    JOBQ_ARGUMENT_INT,       /* `integer` */
+    JOBQ_ARGUMENT_EXACT_INT, /* `integer`; never coerced, because 0.9 would mean "unlimited" */
+    JOBQ_ARGUMENT_DURATION,  /* `integer`: milliseconds; the methods take seconds */
+    JOBQ_ARGUMENT_OPTIONS    /* `options`, with the scope JOBQ_SCOPE_LIMIT */
+} jobq_argument_type;
+
+typedef struct {
+    const char *name; /* in snake_case, for error messages */
+    jobq_argument_type type;
+    bool is_nullable;
+    int64_t default_integer;
+} jobq_parameter;
+
+/* An argument, whose pointers are borrowed. One that is omitted or null is all zeros. */
+typedef struct {
+    bool is_set;
+    const char *string; /* terminated */
+    size_t length;      /* of `string`; required for the types STRING and ID */
+    int64_t integer;
+    const char *const *ids;
+    size_t id_count;
+    const jobq_conf *options;
+} jobq_argument;
+
+#define JOBQ_MAX_ARGUMENTS 8
+
+typedef struct jobq_operation jobq_operation;
+
+/* Returns the operation with this name, or NULL. @since 0.1 */
+JOBQ_API const jobq_operation *jobq_operation_find(const char *name);
+/* Returns the operation's i-th parameter, or NULL if `i` is out of range. @since 0.1 */
+JOBQ_API const jobq_parameter *jobq_operation_parameter(const jobq_operation *operation, size_t i);
+/* Runs the operation with one argument for each parameter. The arguments that the method requires
+ * must be set.
+ *
+ * Returns 0 and the method's result in *document_out, or an error code. After an error, the
+ * document is NULL, or a map of further properties for the exception, such as `ids`. Free it with
+ * jobq_document_free in both cases. @since 0.1 */
+JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
+                                const jobq_argument *arguments, jobq_document **document_out);
+
+JOBQ_END_DECLS
+#endif

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and applies deferred pushes and signals (see deferred.h).
+ */
+#include "orchestration/coordinator/deferred.h"
+
+#include <string.h>
+
+#include "orchestration/steps/deliver_signal.h"
+#include "orchestration/steps/record.h"
+#include "util/error.h"
+#include "util/rng.h"
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+static int seal(jobq__buf *out)
+{
+    jobq__record_seal(out, /* start */ 0);
+    return out->failed ? jobq__error_nomem() : 0;
+}
+
+int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push)
+{
+    jobq__buf_reset(out);
+    jobq__buf_addc(out, JOBQ__OWNER_PUSHES);
+    jobq__encode_push(out, push);
+    jobq__encode_int(out, push->on_duplicate);
+    jobq__encode_int(out, push->max_wait_ms);
+    return seal(out);
+}
+
+int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
+                                 jobq_step_value value)
+{
+    jobq__buf_reset(out);
+    jobq__buf_addc(out, JOBQ__OWNER_SIGNALS);
+    jobq__encode_int(out, (int64_t)(jobq__rng_u64() | 1));
+    jobq__encode_bytes(out, jobq__slice(id, strlen(id) + 1));
+    jobq__encode_bytes(out, jobq__slice(name, strlen(name) + 1));
+    jobq__encode_int(out, value.format);
+    jobq__encode_bytes(out, jobq__slice(value.body, value.n));
+    return seal(out);
+}
+
+/* ---- in a round ------------------------------------------------------------------------------ */
+
+static bool is_for(const jobq_journal_entry *entry, jobq__owner owner)
+{
+    jobq__decoder in = jobq__decoder_of(entry->data);
+
+    return entry->kind == JOBQ_JOURNAL_MESSAGE && jobq__decode_byte(&in) == owner;
+}
+
+size_t jobq__deferred_limit_entries(const jobq_journal_entry *entries, size_t count)
+{
+    bool has_push = false;
+
+    for (size_t i = 0; i < count; i++) {
+        if (has_push && is_for(&entries[i], JOBQ__OWNER_SIGNALS))
+            return i;
+        has_push |= is_for(&entries[i], JOBQ__OWNER_PUSHES);
+    }
+    return count;
+}
+
+static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
+{
+    jobq_push push;
+
+    jobq__decode_push(in, &push);
+    push.on_duplicate =
+        (uint8_t)jobq__decode_int_in(in, JOBQ_DUPLICATE_KEEP, JOBQ_DUPLICATE_REPLACE);
+    push.max_wait_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+    if (in->failed) {
+        jobq__txn_fail_input(txn);
+        return;
+    }
+    if (push.delay_ms > 0)
+        push.at_ms = pushed_at_ms + push.delay_ms;
+    push.delay_ms = 0;
+    push.fresh_id = false;
+    /* Nobody would learn of a rejection. With must_fit, a job that is too large for the server
+     * fails the commit and is set aside. */
+    push.ignore_capacity = txn->commit.must_fit = true;
+    txn->commit.no_wait = true;
+    jobq__txn_push(txn, &push);
+}
+
+static const char *decode_text(jobq__decoder *in)
+{
+    const jobq_slice text = jobq__decode_bytes(in);
+
+    in->failed |= text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0';
+    return text.p;
+}
+
+/* The delivery is not part of the round's commit. The token makes a repetition harmless. */
+static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
+{
+    const int64_t token = jobq__decode_int(in);
+    const char *id = decode_text(in);
+    const char *name = decode_text(in);
+    const int format = (int)jobq__decode_int(in);
+    const jobq_slice body = jobq__decode_bytes(in);
+    int rc;
+
+    if (in->failed || jobq__step_check_name("signal", name) < 0) {
+        jobq__txn_fail_input(txn);
+        return;
+    }
+    rc = jobq__signal_deliver(txn->store, id, name,
+                              (jobq_step_value){.format = format, .body = body.p, .n = body.n},
+                              token);
+    if (rc == JOBQ_ENOTFOUND) /* the job has ended since */
+        jobq__error_clear();
+    else
+        jobq__txn_fail(txn, rc);
+}
+
+size_t jobq__deferred_run(const jobq__round *round)
+{
+    size_t signals = 0;
+
+    for (size_t i = 0; i < round->entry_count && !round->txn->error; i++) {
+        const jobq_journal_entry *entry = &round->entries[i];
+        jobq__decoder in = jobq__decoder_of(entry->data);
+
+        jobq__decode_byte(&in);
+        if (is_for(entry, JOBQ__OWNER_PUSHES)) {
+            add_push(round->txn, &in, entry->mark);
+        } else if (is_for(entry, JOBQ__OWNER_SIGNALS)) {
+            deliver_signal(round->txn, &in);
+            signals++;
+        }
+    }
+    return signals;
+}

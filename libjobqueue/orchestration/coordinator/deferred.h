@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Deferred pushes and signals (rule B8).
+ *
+ * Looking for a duplicate or delivering a signal would lock rows until the application commits. Its
+ * transaction therefore only inserts a message into the journal of the job's queue, and a round of
+ * the coordinator applies that after the commit. The entry's `id` is that of the job, which tells
+ * it from other messages, and its `mark` is the store's time at the insert.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_DEFERRED_H
+
+#include <jobqueue/steps.h>
+
+#include "orchestration/coordinator/txn/round.h"
+
+/* These replace the contents of `out` by the message, and return 0 or JOBQ_ENOMEM. */
+int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
+int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
+                                 jobq_step_value value);
+
+/* Returns how many of the unsealed entries one round may take. A signal must wait for the commit of
+ * the pushes before it, because one of them may create its job. */
+size_t jobq__deferred_limit_entries(const jobq_journal_entry *entries, size_t count);
+/* Adds the round's deferred pushes to its commit, and delivers its signals. Returns the number of
+ * signals. */
+size_t jobq__deferred_run(const jobq__round *round);
+
+#endif

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The rules that connect fetching jobs with the coordinator, for workers and jobq_queue_reserve.
+ *
+ * Blocked jobs are admitted (made ready) only on demand. The ready queue thus stays short, and a
+ * group that has just arrived does not wait behind another group's backlog.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_DEMAND_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_DEMAND_H
+
+#include "core/metrics.h"
+#include "driver/driver.h"
+
+/* What one exchange (the store call that fetches jobs) revealed about one of its queues. */
+typedef struct {
+    size_t fetched, unadmitted; /* the jobs reserved from it, and those without an admission */
+    /* How many blocked jobs to admit. If the queue ran out of ready jobs, that is twice as many as
+     * the exchange asked for. Otherwise it is one for each job without a group, so that those jobs
+     * cannot starve the groups. */
+    size_t demand;
+} jobq__queue_demand;
+
+/* Fills one element of `out` for each queue of a successful exchange. */
+void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out);
+/* Whether a round has work to do at `now_ms`, regardless of who has the queue's claim. */
+bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, int64_t now_ms);
+
+/* Whether a reserved job must wait for an admission instead of starting. That is so if its queue
+ * has a limit (`queue_flags`) and the job was never admitted, or if its admission under a rate
+ * limit was already used by an earlier delivery. */
+bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags);
+/* Requeues the fetched jobs, or blocks those that must wait for an admission. */
+int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags);
+/* Blocks one batch of the ready jobs of a queue that has a limit, by reserving and returning them
+ * on behalf of `worker`. This is much faster than blocking them at the pace of ordinary fetches.
+ * Returns 0 or an error code, after which the worker may own jobs that it does not know. */
+int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_ms,
+                           jobq_slice queue, jobq__metrics_buffer *metrics);
+
+#endif

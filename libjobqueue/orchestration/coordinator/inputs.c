@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The inputs of one round of the coordinator (see inputs.h). They are either the due timers, a page
+ * of arrivals and a page of the other journal entries, in that order, or inputs that earlier rounds
+ * have set aside.
+ */
+#include "orchestration/coordinator/inputs.h"
+
+#include "orchestration/coordinator/deferred.h"
+#include "orchestration/flows/advance.h"
+#include "util/str.h"
+
+/* Each of these may concern another group and change several keys, which must all fit into one
+ * commit (JOBQ_KV_MAX_KEYS). */
+enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static jobq_slice cursor_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_ARRIVAL_CURSOR, jobq__slice(NULL, 0));
+}
+
+/* Arrivals are ordered by group, and the claim's read returns the first page. If that page is full,
+ * one group's backlog may be hiding other groups. This function then reads the page after the group
+ * at which the last round stopped, so that all groups take turns. Any cursor is safe to use. */
+static void rotate_arrivals(jobq__txn *txn, jobq_kv_read *read)
+{
+    jobq_kv_read next = {.queue = txn->queue,
+                         .max_arrivals = MAX_ARRIVALS,
+                         .arrivals_after = jobq__txn_get(txn, cursor_key(txn)),
+                         .max_bytes = read->max_bytes,
+                         .out = read->out};
+
+    if (read->arrival_count < MAX_ARRIVALS || next.arrivals_after.n == 0 ||
+        next.arrivals_after.n > JOBQ_GROUP_MAX)
+        return;
+    jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
+    if (!txn->error && next.arrival_count > 0) {
+        read->arrivals = next.arrivals;
+        read->arrival_count = next.arrival_count;
+    }
+}
+
+/* Returns false if the entry is unreadable. The copy of a message has no seal. */
+static bool open_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy_out)
+{
+    jobq__decoder in;
+    jobq__owner owner;
+
+    *copy_out = *entry;
+    if (entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
+        entry->group.n > JOBQ_GROUP_MAX || entry->count < 0 || entry->count > INT32_MAX ||
+        entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX)
+        return false;
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE)
+        return true;
+    in = jobq__record_open(entry->data);
+    copy_out->data = jobq__slice(in.p, in.n);
+    owner = (jobq__owner)jobq__decode_byte(&in);
+    return jobq__owner_is_known(owner) || owner == JOBQ__OWNER_PUSHES ||
+           owner == JOBQ__OWNER_SIGNALS;
+}
+
+/* Drops the inputs from the first one on whose events would not fit into the commit. */
+static void limit_events(jobq__txn *txn, jobq__inputs *inputs)
+{
+    jobq_journal_entry *entries = jobq__txn_alloc(txn, inputs->count * sizeof(*entries));
+    size_t count;
+
+    if (!entries || !inputs->items)
+        return;
+    for (size_t i = 0; i < inputs->count; i++)
+        if (!open_entry(&inputs->items[i].entry, &entries[i]))
+            entries[i] = (jobq_journal_entry){.data = inputs->items[i].entry.data};
+    count = jobq__deferred_limit_entries(entries, inputs->count);
+    inputs->has_backlog |= count < inputs->count;
+    count = jobq__flows_limit_entries(entries, count, &inputs->has_backlog);
+    if (count < inputs->count)
+        inputs->next_aside = inputs->items[count].aside.key;
+    inputs->count = count;
+}
+
+static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
+{
+    const jobq_kv_read *read = &inputs->read;
+    const size_t timer_count = jobq__timers_count_due(txn, &inputs->timers);
+    jobq__input *next;
+
+    rotate_arrivals(txn, &inputs->read);
+    inputs->count = timer_count + read->arrival_count + read->entry_count;
+    inputs->items = next = jobq__txn_alloc(txn, inputs->count * sizeof(*next));
+    if (!next)
+        return;
+    for (size_t i = 0; i < timer_count; i++)
+        next++->timer = inputs->timers.items[i];
+    for (size_t i = 0; i < read->arrival_count; i++)
+        next++->entry = read->arrivals[i];
+    for (size_t i = 0; i < read->entry_count; i++)
+        next++->entry = read->entries[i];
+    inputs->has_backlog = read->entry_count == MAX_ENTRIES;
+}
+
+int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
+{
+    int claimed;
+
+    *out = (jobq__inputs){
+        .read = {.claim_ms = claim_ms, .max_entries = MAX_ENTRIES, .max_arrivals = MAX_ARRIVALS},
+        .timers = jobq__timers_range(txn, MAX_TIMERS)};
+    jobq__txn_prefetch(txn, cursor_key(txn));
+    jobq__aside_prefetch(txn);
+    jobq__txn_prefetch_range(txn, &out->timers);
+    claimed = jobq__txn_try_claim(txn, &out->read);
+    if (claimed <= 0)
+        return claimed;
+    out->retry = jobq__aside_retry_load(txn);
+    out->is_retry = out->has_backlog = jobq__aside_retry_is_due(txn, &out->retry);
+    if (!out->is_retry)
+        list_new_inputs(txn, out);
+    else if ((out->items = jobq__txn_alloc(txn, JOBQ__ASIDE_PAGE * sizeof(*out->items))) != NULL)
+        out->count = jobq__aside_read(txn, &out->retry, out->items, &out->next_aside);
+    if (!txn->error)
+        limit_events(txn, out);
+    return txn->error ? txn->error : 1;
+}
+
+bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
+{
+    jobq_kv_read *read = &inputs->read;
+    size_t count = 0;
+
+    for (size_t i = 0; i < read->entry_count; i++)
+        if (read->entries[i].kind != JOBQ_JOURNAL_MESSAGE || read->entries[i].id.n == 0)
+            read->entries[count++] = read->entries[i];
+    if (count == read->entry_count || inputs->is_retry)
+        return false;
+    read->entry_count = count;
+    jobq__txn_rollback(txn);
+    list_new_inputs(txn, inputs);
+    limit_events(txn, inputs);
+    return true;
+}
+
+/* ---- one attempt ----------------------------------------------------------------------------- */
+
+/* Returns false if the input is unreadable. */
+static bool show_input(jobq__round *round, const jobq__input *input)
+{
+    jobq_journal_entry entry;
+    jobq__timer timer;
+
+    if (input->timer.key.p) {
+        if (!jobq__timer_decode(input->timer, &timer))
+            return false;
+        if (timer.at_ms > round->txn->now_ms) /* a process that could not read it set it aside */
+            jobq__timer_set(round->txn, timer);
+        else
+            round->timers[round->timer_count++] = timer;
+    } else if (!open_entry(&input->entry, &entry)) {
+        return false;
+    } else if (entry.kind == JOBQ_JOURNAL_ARRIVAL) {
+        round->arrivals[round->arrival_count++] = entry;
+    } else {
+        round->entries[round->entry_count++] = entry;
+    }
+    return true;
+}
+
+/* Makes the commit delete the first `count` new inputs. */
+static void remove_new_inputs(jobq__txn *txn, const jobq__inputs *inputs, size_t count)
+{
+    const jobq_kv_read *read = &inputs->read;
+    jobq_kv_commit *commit = &txn->commit;
+    size_t timers = 0;
+
+    for (; timers < count && inputs->items[timers].timer.key.p; timers++)
+        jobq__txn_delete(txn, inputs->items[timers].timer.key);
+    jobq__timers_wake_at(txn, &inputs->timers, timers);
+    count -= timers;
+    commit->arrivals = read->arrivals;
+    commit->arrival_count = count < read->arrival_count ? count : read->arrival_count;
+    commit->entries = read->entries;
+    commit->entry_count = count - commit->arrival_count;
+    if (commit->arrival_count == MAX_ARRIVALS)
+        jobq__txn_put(txn, cursor_key(txn), read->arrivals[MAX_ARRIVALS - 1].group);
+    else
+        jobq__txn_delete(txn, cursor_key(txn));
+}
+
+void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__input *rejected,
+                        jobq__round *round)
+{
+    jobq__txn *txn = round->txn;
+
+    *round = (jobq__round){.txn = txn,
+                           .demand = round->demand,
+                           .has_backlog = inputs->has_backlog || count < inputs->count,
+                           .inputs = jobq__txn_alloc(txn, count * sizeof(*round->inputs)),
+                           .entries = jobq__txn_alloc(txn, count * sizeof(*round->entries)),
+                           .arrivals = jobq__txn_alloc(txn, count * sizeof(*round->arrivals)),
+                           .timers = jobq__txn_alloc(txn, count * sizeof(*round->timers))};
+    if (txn->error)
+        return;
+    if (!inputs->is_retry)
+        remove_new_inputs(txn, inputs, count);
+    for (size_t i = 0; i < count; i++) {
+        jobq__input *input = &round->inputs[round->input_count++];
+
+        *input = inputs->items[i];
+        input->is_unreadable = rejected ? rejected->is_unreadable : !show_input(round, input);
+        if (rejected)
+            input->problem = rejected->problem;
+        else
+            input->problem = input->is_unreadable ? jobq__slice_text("it " JOBQ__IS_UNREADABLE)
+                                                  : jobq__slice(NULL, 0);
+    }
+}
+
+void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char *warning,
+                      size_t size)
+{
+    jobq__txn *txn = round->txn;
+    const size_t count = round->input_count;
+    const jobq__input *first = NULL;
+    char text[JOBQ__INPUT_TEXT_SIZE];
+
+    for (size_t i = 0; i < count; i++) {
+        jobq__aside_update(txn, &round->inputs[i], i);
+        if (!first && round->inputs[i].problem.p)
+            first = &round->inputs[i];
+    }
+    if (inputs->is_retry)
+        jobq__aside_end_retry(txn, inputs->retry,
+                              count < inputs->count ? inputs->items[count].aside.key
+                                                    : inputs->next_aside);
+    else
+        jobq__aside_end_round(txn, inputs->retry, first != NULL);
+    if (!first)
+        return;
+    jobq__input_describe(first, text);
+    jobq__format(warning, size, "queue \"%.*s\" has set aside %s and will try it again: %.*s",
+                 (int)txn->queue.n, (const char *)txn->queue.p, text, (int)first->problem.n,
+                 (const char *)first->problem.p);
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the inputs of one round of the coordinator, passes them to the modules, and removes them
+ * or sets them aside (txn/aside.h) in the round's commit.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
+
+#include "orchestration/coordinator/txn/aside.h"
+
+/* What was read with the claim. The transaction owns the memory, which outlasts a rollback. */
+typedef struct {
+    jobq__input *items;
+    size_t count;
+    bool has_backlog; /* the journal may have more entries */
+    bool is_retry;    /* the items had been set aside */
+    /* Private: */
+    jobq_kv_read read;
+    jobq_kv_range timers;
+    jobq__aside_retry retry;
+    jobq_slice next_aside;
+} jobq__inputs;
+
+/* Takes the claim. Returns 1, 0 if another process has it, or an error code. */
+int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out);
+/* Removes the deferred pushes and signals from the inputs, so that they stay in the journal.
+ * Returns false if there are none. Otherwise the transaction has been rolled back. */
+bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs);
+/* Gives the round the first `count` inputs. Those that are unreadable, and all of them if
+ * `rejected` is not NULL, are hidden from the modules and will be set aside. `rejected` supplies
+ * the problem and is_unreadable. */
+void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__input *rejected,
+                        jobq__round *round);
+/* Call after the modules have run. Describes an input that is set aside in `warning`. */
+void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char *warning,
+                      size_t size);
+
+#endif

@@ -1,0 +1,361 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * One round of the coordinator. It takes the queue's claim (a lock that expires), reads a page of
+ * the journal and the due timers, lets each module react, and commits the result atomically. If the
+ * process dies before the commit, nothing has changed and the next round reads the same input.
+ *
+ * A round that fails is repeated with the first half of its inputs, and so on. If it still fails
+ * with a single input, that input is set aside. If that fails too, the queue's rounds back off.
+ *
+ * A round that finds a job locked is repeated without its deferred pushes and signals. All of them
+ * stay in the journal, which keeps their order.
+ */
+#include "orchestration/coordinator/round.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "orchestration/coordinator/deferred.h"
+#include "orchestration/coordinator/inputs.h"
+#include "orchestration/coordinator/txn/round.h"
+#include "orchestration/flows/advance.h"
+#include "orchestration/limits/admission.h"
+#include "orchestration/schedules/fire.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MIN_BACKOFF_MS = 250, MAX_BACKOFF_DOUBLINGS = 5 };
+
+/* A claim must outlast its round, or processes would keep invalidating each other's work. It must
+ * also be short, because the queue waits for it to expire if its process dies. */
+enum { MIN_CLAIM_MS = 250, MAX_CLAIM_MS = 10000, CLAIM_PER_DURATION = 4 };
+
+static int64_t claim_length(int64_t last_duration_ms)
+{
+    const int64_t ms = CLAIM_PER_DURATION * last_duration_ms;
+
+    return ms < MIN_CLAIM_MS ? MIN_CLAIM_MS : ms > MAX_CLAIM_MS ? MAX_CLAIM_MS : ms;
+}
+
+typedef struct {
+    jobq__round_params *params;
+    jobq__txn txn;
+    jobq__inputs inputs;
+    /* Of the current attempt: */
+    jobq__round round;
+    jobq_kv_range next_groups;
+    jobq__outbox outbox;
+    const jobq__tick_result *ticks;
+} runner;
+
+static jobq_slice failure_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_FAILURE, jobq__slice(NULL, 0));
+}
+
+static void prefetch(runner *self)
+{
+    jobq__txn_prefetch(&self->txn, failure_key(&self->txn));
+    jobq__limits_prefetch(&self->round, &self->next_groups);
+    jobq__schedules_prefetch(&self->txn);
+    jobq__outbox_init(&self->outbox, &self->txn);
+}
+
+/* A round that a failover loses is run again, because its journal entries and timers reappear. That
+ * is not enough if another queue has acted on it. The destination of a message would ignore a
+ * different message with the same number, and a sender would have deleted its reminder. */
+static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
+{
+    jobq_kv_commit *commit = &outbox->txn->commit;
+    const bool is_local = !params->sender && jobq__outbox_is_empty(outbox);
+    int rc;
+
+    commit->replicas = is_local ? JOBQ_REPLICAS_NO_WAIT : JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
+    rc = jobq__txn_commit(outbox->txn);
+    if (rc != 0)
+        return rc == JOBQ_COMMIT_CLAIM_LOST ? 0 : rc;
+    params->committed = true;
+    params->now_ms = commit->now_ms;
+    params->status = commit->status;
+    params->added += commit->push_count;
+    for (size_t i = 0; i < commit->admission_count; i++)
+        params->added += (size_t)commit->admissions[i].count;
+    return 0;
+}
+
+/* Handles the first `count` inputs and commits. See jobq__inputs_begin for `rejected`. */
+static int attempt(runner *self, size_t count, const jobq__input *rejected)
+{
+    jobq__round_params *params = self->params;
+    const size_t size = sizeof(params->warning);
+    jobq__round *round = &self->round;
+
+    params->warning[0] = '\0';
+    jobq__txn_fetch(&self->txn);
+    jobq__txn_delete(&self->txn, failure_key(&self->txn));
+    jobq__inputs_begin(&self->inputs, count, rejected, round);
+    jobq__limits_run(round, &self->next_groups); /* first, because it cannot postpone its writes */
+    params->added = jobq__deferred_run(round);
+    params->added += jobq__flows_run(round, &self->outbox, params->warning, size);
+    jobq__outbox_store(&self->outbox);
+    self->ticks = jobq__schedules_tick(round, params->warning, size);
+    jobq__inputs_end(&self->inputs, round, params->warning, size);
+    return commit_round(&self->outbox, params);
+}
+
+static int attempt_again(runner *self, size_t count, const jobq__input *rejected)
+{
+    jobq__error_clear();
+    jobq__outbox_free(&self->outbox);
+    jobq__txn_rollback(&self->txn);
+    prefetch(self);
+    return attempt(self, count, rejected);
+}
+
+/* Whether the same attempt would probably fail again. It has then changed nothing. */
+static bool is_repeatable(int rc)
+{
+    return rc < 0 && rc != JOBQ_EUNKNOWN && rc != JOBQ_ENOMEM &&
+           !jobq_error_is_retryable(jobq_error_last());
+}
+
+static jobq_slice copy_last_error(jobq__txn *txn)
+{
+    return jobq__txn_copy(txn, jobq__slice_text(jobq_error_message(jobq_error_last())));
+}
+
+static int run_attempts(runner *self)
+{
+    size_t count = self->inputs.count;
+    int rc = attempt(self, count, /* rejected */ NULL);
+
+    if (rc == JOBQ_EBUSY && jobq__inputs_omit_deferred(&self->txn, &self->inputs)) {
+        self->params->found_lock = true;
+        count = self->inputs.count;
+        rc = self->txn.error ? self->txn.error : attempt_again(self, count, /* rejected */ NULL);
+    }
+    /* A single input is tried twice too, so that one unlucky call does not set it aside. */
+    while (count > 0 && is_repeatable(rc)) {
+        count = (count + 1) / 2;
+        rc = attempt_again(self, count, /* rejected */ NULL);
+        if (count == 1 && is_repeatable(rc)) {
+            const jobq__input rejected = {.problem = copy_last_error(&self->txn),
+                                          .is_unreadable = self->txn.has_unreadable_input};
+
+            return rejected.problem.p ? attempt_again(self, count, &rejected) : rc;
+        }
+    }
+    return rc;
+}
+
+/* Stores the error for `doctor`, and takes a claim that nobody will use. Until that expires, the
+ * store reports to no process that the queue needs a round. */
+static void share_backoff(jobq__txn *txn, jobq__round_params *params)
+{
+    jobq_kv_read read = {.claim_ms = params->backoff_ms};
+    struct jobq_error cause;
+
+    jobq__error_save(&cause);
+    jobq__txn_rollback(txn);
+    jobq__buf_adds(jobq__txn_encoder(txn), jobq_error_message(&cause));
+    jobq__txn_put(txn, failure_key(txn), jobq__txn_sealed(txn));
+    txn->commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    jobq__txn_commit(txn);
+    jobq__txn_rollback(txn);
+    params->is_backoff_shared = jobq__txn_try_claim(txn, &read) > 0;
+    jobq__error_restore(&cause);
+}
+
+static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
+{
+    const int doublings =
+        params->failures < MAX_BACKOFF_DOUBLINGS ? params->failures : MAX_BACKOFF_DOUBLINGS;
+
+    params->backoff_ms = (int64_t)MIN_BACKOFF_MS << doublings;
+    params->failures = doublings + 1;
+    jobq__format(params->warning, sizeof(params->warning),
+                 "cannot advance the limits, schedules and flows of queue \"%.*s\", will try "
+                 "again: %s",
+                 (int)txn->queue.n, (const char *)txn->queue.p,
+                 jobq_error_message(jobq_error_last()));
+    if (is_repeatable(rc))
+        share_backoff(txn, params);
+}
+
+/* ---- delivering messages --------------------------------------------------------------------- */
+
+/* After the commit, the messages in the outbox (txn/outbox.h) are delivered to other queues. A
+ * destination may have no worker, so the sender also runs its rounds. If it cannot finish them, it
+ * leaves a reminder in the outbox: an empty message, which is not delivered but makes the sender's
+ * later rounds try again. */
+
+enum {
+    ROUNDS_PER_DESTINATION = 4,
+    MAX_NESTED_ROUNDS = 16 /* for all destinations, and for the destinations of those */
+};
+
+/* The name is empty if the key is damaged, so the delivery fails and is reported. */
+static jobq_slice destination_of(const jobq_kv *item)
+{
+    return jobq__outbox_destination_of(item->key);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    const jobq_slice x = ((const jobq_kv *)a)->key, y = ((const jobq_kv *)b)->key;
+    const int order = memcmp(x.p, y.p, x.n < y.n ? x.n : y.n);
+
+    return order ? order : (x.n > y.n) - (x.n < y.n);
+}
+
+/* Returns the number of messages that were appended to the journal. The result is negative if the
+ * sender must keep them, because the append failed or a failover could undo it. */
+static int append_messages(jobq__store *store, jobq__round_params *round, const jobq_kv *items,
+                           size_t count)
+{
+    jobq__txn txn;
+    int rc = 0;
+
+    jobq__txn_init(&txn, store, destination_of(items));
+    if (txn.queue.n == 0)
+        rc = jobq__error_set(JOBQ_EPROTO, "the message's key is damaged; run \"jobqueue doctor\"");
+    for (size_t i = 0; i < count; i++)
+        if (items[i].value.n > 0)
+            jobq__txn_append(&txn, items[i].value);
+    txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
+    txn.commit.helps_to_drain = true;
+    if (rc == 0 && txn.commit.message_count > 0)
+        rc = jobq__txn_commit(&txn);
+    if (rc < 0)
+        jobq__format(
+            round->warning, sizeof(round->warning),
+            "cannot advance the flows of queue \"%.*s\" into queue \"%s\", will try again: %s",
+            (int)round->queue.n, (const char *)round->queue.p, (const char *)txn.queue.p,
+            jobq_error_message(jobq_error_last()));
+    jobq__txn_free(&txn);
+    return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
+}
+
+/* Runs rounds for `queue`. Returns true if the sender no longer has to look after it. */
+static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
+{
+    jobq__round_params round = {.queue = queue, .sender = sender}, *first = sender;
+
+    /* If a round of that queue led to this one, its caller runs the next. Two queues that send to
+     * each other would otherwise keep their reminders forever. */
+    while (first->sender && !jobq__slice_equal(first->queue, queue))
+        first = first->sender;
+    if (jobq__slice_equal(first->queue, queue)) {
+        first->unfinished = true;
+        first->status.due_at_ms = first->now_ms;
+        return true;
+    }
+    for (int i = 0; i < ROUNDS_PER_DESTINATION && first->nested_rounds < MAX_NESTED_ROUNDS; i++) {
+        first->nested_rounds++;
+        jobq__coordinator_run_round(store, &round);
+        if (round.warning[0])
+            memcpy(sender->warning, round.warning, sizeof(round.warning));
+        if (!round.committed || round.unreplicated)
+            return false;
+        if (!round.unfinished)
+            return true;
+    }
+    return false;
+}
+
+/* Delivers the messages for one destination, and adds the changes of their keys to `cleanup`. */
+static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq_kv *items,
+                       size_t count)
+{
+    const int appended = append_messages(cleanup->store, round, items, count);
+    const jobq_kv *last = &items[count - 1];
+
+    if (appended < 0) {
+        round->unfinished = true;
+        return;
+    }
+    round->added += (size_t)appended; /* the worker may also serve the destination */
+    for (const jobq_kv *item = items; item < last; item++)
+        jobq__txn_delete(cleanup, item->key);
+    if (run_rounds(cleanup->store, round, destination_of(items))) {
+        jobq__txn_delete(cleanup, last->key);
+        return;
+    }
+    round->unfinished = true;
+    if (last->value.n > 0)
+        jobq__txn_put(cleanup, last->key, jobq__slice_text(""));
+}
+
+/* Updates the output in `round`. Whatever fails is repeated by a later round. */
+static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
+{
+    jobq__buf *all = &outbox->written;
+    jobq__txn cleanup;
+    jobq_kv *items;
+    size_t count;
+
+    /* New messages must not overtake stored ones that this round has not read. */
+    if (outbox->stored.more) {
+        jobq__buf_reset(all);
+        round->unfinished = true;
+    }
+    if (outbox->stored.count > 0)
+        jobq__buf_add(all, outbox->stored.items, outbox->stored.count * sizeof(*items));
+    round->unfinished |= all->failed;
+    if (all->n == 0 || all->failed)
+        return;
+    items = (void *)all->p;
+    count = all->n / sizeof(*items);
+    qsort(items, count, sizeof(*items), compare_keys);
+    /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
+    jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
+    cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    cleanup.commit.helps_to_drain = true;
+    for (size_t start = 0, end = 0; start < count; start = end) {
+        while (end < count &&
+               jobq__slice_equal(destination_of(&items[start]), destination_of(&items[end])))
+            end++;
+        deliver_to(&cleanup, round, &items[start], end - start);
+    }
+    if (cleanup.commit.write_count > 0)
+        jobq__txn_commit(&cleanup);
+    jobq__txn_free(&cleanup);
+    jobq__error_clear(); /* an unreachable destination must not stop the work on this queue */
+}
+
+/* ---- the round ------------------------------------------------------------------------------- */
+
+int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
+{
+    const int64_t started_ms = jobq__clock_mono_ms();
+    runner self = {.params = params, .round = {.txn = &self.txn, .demand = params->demand}};
+    jobq__txn *txn = &self.txn;
+    int rc;
+
+    params->committed = params->found_lock = params->is_backoff_shared = false;
+    params->added = 0;
+    params->nested_rounds = 0;
+    params->warning[0] = '\0';
+    jobq__txn_init(txn, store, params->queue);
+    prefetch(&self);
+    rc = jobq__inputs_read(txn, claim_length(params->duration_ms), &self.inputs);
+    params->now_ms = self.inputs.read.now_ms;
+    if (rc > 0) {
+        rc = run_attempts(&self);
+        params->duration_ms = jobq__clock_mono_ms() - started_ms;
+    }
+    if (params->committed &&
+        jobq__schedules_report(txn, self.ticks, params->on_skip, params->user_data))
+        params->status.due_at_ms = params->now_ms;
+    params->unreplicated = txn->commit.unreplicated;
+    params->unfinished = self.round.has_backlog || params->unreplicated ||
+                         (txn->wake_at_ms > 0 && txn->wake_at_ms <= txn->now_ms);
+    if (params->committed && !params->unreplicated)
+        deliver_messages(&self.outbox, params);
+    if (rc < 0)
+        back_off(txn, params, rc);
+    jobq__outbox_free(&self.outbox);
+    jobq__txn_free(txn);
+    return rc;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Runs the coordinator, which implements limits, schedules and flows. Any process may run it for
+ * any queue. See doc/internals/coordination.md.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_ROUND_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_ROUND_H
+
+#include "driver/driver.h"
+#include "orchestration/schedules/fire.h"
+
+typedef struct jobq__round_params {
+    jobq_slice queue;
+    size_t demand; /* the maximum number of blocked jobs to admit */
+    /* How long this process's last round for the queue took, or 0. The claim is sized from it, and
+     * the round updates it. */
+    int64_t duration_ms;
+    /* This process's consecutive failed rounds, for the backoff. A failure updates it. */
+    int failures;
+    jobq__skip_listener on_skip; /* may be NULL */
+    void *user_data;
+    /* For the delivery of messages, which runs the rounds of other queues: the round that led to
+     * this one, or NULL, and the number of rounds that this one has led to. */
+    struct jobq__round_params *sender;
+    int nested_rounds;
+    /* Output: */
+    bool unfinished;   /* the round left work that could be done now, here or in another queue */
+    bool committed;    /* false if another process had the claim or took it */
+    bool unreplicated; /* other queues cannot rely on the commit yet; implies `unfinished` */
+    /* A locked job has kept the deferred pushes and signals in the journal. `status` then says that
+     * a round is due, but the next one should wait for JOBQ__LOCK_RETRY_MS. */
+    bool found_lock;
+    size_t added;             /* jobs that were admitted, pushed or woken, and sent messages */
+    int64_t now_ms;           /* the store's clock */
+    jobq_queue_status status; /* set if the round was committed */
+    /* After an error: how long the queue's rounds should pause, and whether a claim makes all
+     * processes do so. */
+    int64_t backoff_ms;
+    bool is_backoff_shared;
+    char warning[1024]; /* a problem that should be logged, or "" */
+} jobq__round_params;
+
+/* Runs one round, which does a bounded amount of work. `status` says when the next one is due.
+ * An input that makes the round fail is set aside (txn/aside.h). Returns 0, or an error code if
+ * that does not help. It is always safe to run another round after an error. */
+int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params);
+
+#endif

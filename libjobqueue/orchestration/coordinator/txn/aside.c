@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stores the inputs that rounds have set aside, and decides when to try them again (see aside.h).
+ */
+#include "orchestration/coordinator/txn/aside.h"
+
+#include <jobqueue/flow.h>
+#include <jobqueue/sys/array.h>
+
+#include "util/str.h"
+
+enum { MIN_DELAY_MS = 1000, MAX_DELAY_MS = 60000 };
+
+/* ---- inputs ---------------------------------------------------------------------------------- */
+
+static jobq_slice encode_input(jobq__txn *txn, const jobq__input *input)
+{
+    const jobq_journal_entry *entry = &input->entry;
+    const jobq_slice strings[] = {input->problem, input->timer.key, input->timer.value,
+                                  entry->group,   entry->id,        entry->header,
+                                  entry->data};
+    const uint8_t bytes[] = {input->is_unreadable, entry->kind,  entry->old_admission,
+                             entry->new_admission, entry->event, entry->reason};
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        jobq__encode_bytes(out, strings[i]);
+    jobq__buf_add(out, bytes, sizeof(bytes));
+    jobq__encode_int(out, entry->count);
+    jobq__encode_int(out, entry->mark);
+    return jobq__txn_sealed(txn);
+}
+
+bool jobq__aside_decode(jobq_kv stored, jobq__input *input_out)
+{
+    jobq__input input = {.aside = stored};
+    jobq_journal_entry *entry = &input.entry;
+    jobq_slice *const strings[] = {&input.problem, &input.timer.key, &input.timer.value,
+                                   &entry->group,  &entry->id,       &entry->header,
+                                   &entry->data};
+    uint8_t *const bytes[] = {&entry->kind, &entry->old_admission, &entry->new_admission,
+                              &entry->event, &entry->reason};
+    jobq__decoder in = jobq__record_open(stored.value);
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        *strings[i] = jobq__decode_bytes(&in);
+    input.is_unreadable = jobq__decode_byte(&in);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(bytes); i++)
+        *bytes[i] = jobq__decode_byte(&in);
+    entry->count = jobq__decode_int(&in);
+    entry->mark = jobq__decode_int(&in);
+    if (jobq__record_close(&in) != JOBQ__RECORD_READABLE || !input.problem.p)
+        return false;
+    *input_out = input;
+    return true;
+}
+
+/* The claim's token distinguishes the rounds of one millisecond. */
+static jobq_slice new_key(jobq__txn *txn, size_t position)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_ASIDE);
+    jobq__encode_int(key, txn->now_ms);
+    jobq__encode_int(key, txn->commit.claim);
+    jobq__encode_int(key, (int64_t)position);
+    return jobq__txn_encoded(txn);
+}
+
+void jobq__aside_update(jobq__txn *txn, const jobq__input *input, size_t position)
+{
+    const jobq_slice value = input->problem.p ? encode_input(txn, input) : jobq__slice(NULL, 0);
+
+    if (!jobq__slice_equal(value, input->aside.value))
+        jobq__txn_put(txn, input->aside.key.p ? input->aside.key : new_key(txn, position), value);
+}
+
+/* Returns the first flow id in bytes whose format may be unknown, or an absent slice. */
+static jobq_slice find_flow_id(jobq_slice bytes)
+{
+    const size_t n = JOBQ_FLOW_ID_SIZE - 1;
+
+    for (size_t i = 0; i + n <= bytes.n; i++)
+        if (jobq_id_is_flow((const char *)bytes.p + i, n))
+            return jobq__slice((const char *)bytes.p + i, n);
+    return jobq__slice(NULL, 0);
+}
+
+void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SIZE])
+{
+    const jobq_journal_entry *entry = &input->entry;
+    const bool is_message = entry->kind == JOBQ_JOURNAL_MESSAGE;
+    const char *what = is_message ? "a message" : "a journal entry", *of = "flow";
+    jobq_slice name = find_flow_id(is_message ? entry->data : entry->header);
+    char printable[JOBQ__INPUT_TEXT_SIZE - 50];
+    jobq__timer timer;
+
+    if (input->timer.key.p) {
+        jobq__timer_decode(input->timer, &timer);
+        what = "a timer";
+        name = find_flow_id(timer.subject);
+        if (timer.owner == JOBQ__OWNER_SCHEDULES || timer.owner == JOBQ__OWNER_LIMITS) {
+            of = timer.owner == JOBQ__OWNER_SCHEDULES ? "schedule" : "group";
+            name = timer.subject;
+        }
+    } else if (!name.p) {
+        of = entry->id.p ? "job" : "group";
+        name = entry->id.p ? entry->id : entry->group;
+    }
+    if (name.n == 0 || jobq__slice_equal(name, jobq__slice_text(JOBQ__DEFAULT_GROUP))) {
+        jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", what);
+        return;
+    }
+    jobq__str_one_line(printable, sizeof(printable), name.p, name.n);
+    jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s of %s \"%s\"", what, of, printable);
+}
+
+/* ---- retries --------------------------------------------------------------------------------- */
+
+static jobq_slice retry_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_ASIDE_RETRY, jobq__slice(NULL, 0));
+}
+
+static void save_retry(jobq__txn *txn, jobq__aside_retry retry)
+{
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__encode_int(out, retry.at_ms);
+    jobq__encode_int(out, retry.delay_ms);
+    jobq__encode_bytes(out, retry.cursor);
+    jobq__txn_put(txn, retry_key(txn), jobq__txn_sealed(txn));
+    jobq__txn_wake_by(txn, retry.at_ms > 0 ? retry.at_ms : txn->now_ms);
+}
+
+void jobq__aside_prefetch(jobq__txn *txn)
+{
+    jobq__txn_prefetch(txn, retry_key(txn));
+}
+
+/* The record is only a reminder. If it is unreadable, or too far ahead because the clock has
+ * stepped back, the backoff starts again. */
+jobq__aside_retry jobq__aside_retry_load(jobq__txn *txn)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, retry_key(txn)));
+    jobq__aside_retry retry = {.exists = true};
+
+    retry.at_ms = jobq__decode_int_in(&in, 0, txn->now_ms + MAX_DELAY_MS);
+    retry.delay_ms = jobq__decode_int_in(&in, MIN_DELAY_MS, MAX_DELAY_MS);
+    retry.cursor = jobq__decode_cursor(&in, JOBQ__KEY_ASIDE);
+    if (jobq__record_close(&in) != JOBQ__RECORD_READABLE)
+        return (jobq__aside_retry){.exists = !in.is_absent, .delay_ms = MIN_DELAY_MS};
+    return retry;
+}
+
+bool jobq__aside_retry_is_due(const jobq__txn *txn, const jobq__aside_retry *retry)
+{
+    return retry->at_ms > 0 && retry->at_ms <= txn->now_ms;
+}
+
+static jobq_kv_range aside_range(jobq__txn *txn, size_t limit)
+{
+    return jobq__txn_prefix_range(txn, jobq__txn_key(txn, JOBQ__KEY_ASIDE, jobq__slice(NULL, 0)),
+                                  limit);
+}
+
+size_t jobq__aside_read(jobq__txn *txn, const jobq__aside_retry *retry, jobq__input *inputs_out,
+                        jobq_slice *next_out)
+{
+    jobq_kv_range page = aside_range(txn, JOBQ__ASIDE_PAGE);
+    size_t count = 0;
+
+    *next_out = jobq__slice(NULL, 0);
+    page.from = retry->cursor.p ? retry->cursor : page.from;
+    if (!jobq__txn_next_page(txn, &page))
+        return 0;
+    for (size_t i = 0; i < page.count; i++)
+        count += jobq__aside_decode(page.items[i], &inputs_out[count]);
+    if (page.more)
+        *next_out = jobq__txn_key_after(txn, page.items[page.count - 1].key);
+    return count;
+}
+
+void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice next)
+{
+    if (!next.p)
+        retry.delay_ms = 2 * retry.delay_ms < MAX_DELAY_MS ? 2 * retry.delay_ms : MAX_DELAY_MS;
+    save_retry(txn, (jobq__aside_retry){.delay_ms = retry.delay_ms, .cursor = next});
+}
+
+void jobq__aside_end_round(jobq__txn *txn, jobq__aside_retry retry, bool has_added)
+{
+    if (!retry.exists && !has_added)
+        return;
+    if (retry.at_ms == 0 && !has_added) {
+        jobq_kv_range first = aside_range(txn, /* limit */ 1);
+
+        if (!jobq__txn_next_page(txn, &first)) {
+            jobq__txn_delete(txn, retry_key(txn));
+            return;
+        }
+    }
+    if (retry.at_ms == 0)
+        retry.at_ms = txn->now_ms + (retry.cursor.p ? 0 : retry.delay_ms);
+    save_retry(txn, retry);
+}
+
+void jobq__aside_retry_now(jobq__txn *txn)
+{
+    if (jobq__txn_get(txn, retry_key(txn)).p)
+        save_retry(txn, (jobq__aside_retry){.at_ms = txn->now_ms, .delay_ms = MIN_DELAY_MS});
+}
+
+/* This needs no claim: a round that has read such an input can at worst store it again. */
+int jobq__aside_delete_unreadable(jobq__store *store, jobq_slice queue)
+{
+    jobq__txn txn;
+    jobq_kv_range page;
+    jobq__input input;
+    int rc;
+
+    jobq__txn_init(&txn, store, queue);
+    page = aside_range(&txn, JOBQ_KV_MAX_ITEMS);
+    while (jobq__txn_has_room(&txn) && jobq__txn_next_page(&txn, &page))
+        for (size_t i = 0; i < page.count && jobq__txn_has_room(&txn); i++)
+            if (!jobq__aside_decode(page.items[i], &input) || input.is_unreadable)
+                jobq__txn_delete(&txn, page.items[i].key);
+    if (txn.commit.write_count > 0)
+        jobq__txn_commit(&txn);
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}

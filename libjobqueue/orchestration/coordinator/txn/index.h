@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The store-wide index. Schedules and flows are keys of their queues, and the index names those
+ * queues, so that a lookup need not read every queue. Its entries are the keys of an internal queue
+ * that has no jobs.
+ *
+ * No commit spans two queues. An entry is therefore written before the data that it refers to, and
+ * readers must tolerate an entry without data. The entry of a queue is never deleted.
+ */
+#ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_INDEX_H
+#define JOBQ_ORCHESTRATION_COORDINATOR_TXN_INDEX_H
+
+#include "orchestration/coordinator/txn/txn.h"
+
+/* The name starts with JOBQ__INTERNAL_QUEUE_MARK. No application's queue has a comma. */
+#define JOBQ__INDEX_QUEUE jobq__slice_text("\x01,index")
+
+/* In these functions, `kind` is JOBQ__KEY_SCHEDULE or JOBQ__KEY_FLOW. */
+
+/* Records that `queue` may have keys of this kind. This takes one read, and a write the first time.
+ * Returns 0 or an error code. */
+int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue);
+/* Lists the queues that may have schedules or flows, depending on `kind`. The result has the same
+ * form as that of jobq__store_queues. */
+int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
+/* Validates a name that was read from the store, without setting an error. */
+bool jobq__is_queue_name(jobq_slice name);
+
+#endif

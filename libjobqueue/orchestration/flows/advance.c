@@ -1,0 +1,408 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Applies events to flows during a round of the coordinator. An event says what has happened to a
+ * member, or what a client wants. Events for a flow whose home is another queue are forwarded
+ * there. The summary of a flow holds its state and counters (format.h).
+ */
+#include "orchestration/flows/advance.h"
+
+#include <string.h>
+
+#include "core/job/result.h"
+#include "orchestration/flows/failure.h"
+#include "orchestration/flows/parent.h"
+#include "orchestration/flows/sweep.h"
+#include "orchestration/flows/tasks.h"
+#include "payload/header.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
+
+typedef struct pending_event {
+    struct pending_event *next;
+    jobq__flow_event event;
+    jobq__live_flow *flow; /* NULL unless this queue is the flow's home and must apply the event */
+} pending_event;
+
+size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count, bool *is_full_out)
+{
+    size_t events = 0, bytes = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        /* An entry with an id is one job's event, or a deferred push or signal. */
+        events += entries[i].event || entries[i].id.p ? 1 : jobq__message_event_count(&entries[i]);
+        bytes += entries[i].header.n + entries[i].data.n;
+        *is_full_out |= events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES;
+        if (i > 0 && (events > MAX_EVENTS || bytes > MAX_ENTRY_BYTES))
+            return i;
+    }
+    return count;
+}
+
+/* ---- events of jobs -------------------------------------------------------------------------- */
+
+static bool is_nil_result(jobq__txn *txn, jobq_slice stored)
+{
+    jobq__stored_result result;
+
+    return jobq__stored_result_read(stored, &txn->batch.arena, &result) && !result.error.p &&
+           (!result.body.p || jobq__slice_equal(result.body, jobq__slice_text(JOBQ__MSGPACK_NIL)));
+}
+
+static jobq_slice result_key(jobq__txn *txn, const jobq__flow_event *event)
+{
+    return jobq__member_result_key(txn, event->flow, event->key, event->index);
+}
+
+/* The stored result of such a member of a batch is kept for its name and run time. */
+static bool is_listed(int64_t index)
+{
+    return index < JOBQ_FLOW_LISTED_MEMBERS;
+}
+
+static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
+                            const jobq__flow_event *event)
+{
+    jobq__txn *txn = pass->txn;
+    const bool is_batch = flow->summary.kind == JOBQ_FLOW_BATCH;
+
+    flow->summary.done++;
+    if (event->data.n == 0) {
+        jobq__member_result_put(txn, result_key(txn, event),
+                                jobq__slice_text(JOBQ__RESULT_UNKNOWN));
+    } else if (flow->summary.parent.p) {
+        const jobq_slice result = jobq__child_result_limit(txn, &flow->summary, event->data);
+
+        jobq__member_result_put(txn, result_key(txn, event), result);
+    } else if (!is_batch || is_listed(event->index) || !is_nil_result(txn, event->data)) {
+        jobq__member_result_put(txn, result_key(txn, event), event->data);
+    }
+    if (is_batch || event->index >= JOBQ__FIRST_ADDED_INDEX)
+        return;
+    flow->summary.notifying++;
+    jobq__task_add(pass,
+                   (jobq__task){.type = JOBQ__TASK_NOTIFY, .flow = flow, .index = event->index});
+}
+
+/* The dependents of a failed member need no change. They keep waiting for it, so a retry of the
+ * member resumes the flow. */
+static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    flow->summary.failed++;
+    jobq__member_result_put(pass->txn, result_key(pass->txn, event),
+                            jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    if (flow->summary.parent.p)
+        jobq__child_failure_store(pass->txn, &flow->summary, event);
+    if (jobq__flow_is_stopped(&flow->summary))
+        return;
+    if (!flow->summary.has_failure)
+        flow->summary.failure = jobq__failure_read(pass->txn, event);
+    flow->summary.has_failure = true;
+    jobq__pass_trigger(pass, flow, JOBQ_FLOW_CATCH);
+    if (flow->summary.cancels_on_failure)
+        jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
+}
+
+/* Whether a worker or the sweep has deleted the member instead of running it. */
+static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    if (event->type == JOBQ_JOB_EVENT_CLEARED)
+        return jobq__flow_is_stopped(&flow->summary);
+    return event->type == JOBQ_JOB_EVENT_DONE &&
+           jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+}
+
+static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    if (event->type == JOBQ_JOB_EVENT_DEAD) {
+        flow->summary.dead++;
+        jobq__txn_put(txn, jobq__member_dead_key(txn, flow->id, event->job_id),
+                      jobq__slice_text(""));
+    } else if (event->type == JOBQ_JOB_EVENT_RETRIED ||
+               event->type == JOBQ_JOB_EVENT_DEAD_DELETED) {
+        flow->summary.dead--;
+        jobq__txn_delete(txn, jobq__member_dead_key(txn, flow->id, event->job_id));
+    }
+}
+
+static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
+                            const jobq__flow_event *event)
+{
+    track_dead_job(pass->txn, flow, event);
+    if (event->index >= JOBQ__FIRST_CALLBACK_INDEX) {
+        if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
+            flow->summary.open_callbacks--;
+    } else if (is_skip(flow, event)) {
+        flow->summary.skipped++;
+        jobq__member_result_put(pass->txn, result_key(pass->txn, event),
+                                jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+    } else if (event->type == JOBQ_JOB_EVENT_DONE) {
+        complete_member(pass, flow, event);
+    } else if (event->type == JOBQ_JOB_EVENT_DEAD || event->type == JOBQ_JOB_EVENT_CLEARED) {
+        fail_member(pass, flow, event);
+    } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
+        flow->summary.failed--;
+        if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
+            flow->summary.has_failure = false;
+        flow->summary.finished_at_ms = 0;
+        jobq__txn_delete(pass->txn, result_key(pass->txn, event));
+    }
+}
+
+/* ---- events of clients ----------------------------------------------------------------------- */
+
+static void apply_chunk(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    jobq__flow_summary *summary = &flow->summary;
+    const int64_t now_ms = pass->txn->now_ms;
+    jobq_slice queues = event->data, queue;
+
+    summary->created = event->index;
+    summary->started += event->count;
+    summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
+    while (jobq__flow_next_queue(&queues, &queue))
+        jobq__flow_note_queue(pass->txn, summary, queue);
+    if (!summary->is_sealed && summary->last_chunk_at_ms == 0)
+        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_ABANDON, .flow = flow},
+                         now_ms + JOBQ__ABANDON_AFTER_MS);
+    summary->last_chunk_at_ms = now_ms;
+    if (jobq__flow_is_stopped(summary) && event->count > 0)
+        jobq__pass_stop(pass, flow,
+                        JOBQ_FLOW_CANCELLED); /* the earlier sweep did not cover this chunk */
+}
+
+static void add_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    jobq__flow_summary *summary = &flow->summary;
+    jobq__decoder in = jobq__decoder_of(event->data);
+    char id[JOBQ__MEMBER_ID_SIZE];
+    jobq_push push;
+
+    /* The flow can have finished only if the sender had lost its lease. */
+    jobq__decode_push(&in, &push);
+    if (in.failed || summary->finished_at_ms > 0)
+        return;
+    jobq__member_id(flow->id, JOBQ__FIRST_ADDED_INDEX + summary->added++, push.queue, id);
+    if (jobq__flow_is_stopped(summary))
+        return;
+    summary->started++;
+    jobq__flow_note_queue(pass->txn, summary, push.queue);
+    push.id = jobq__slice_text(id);
+    jobq__encode_push(jobq__txn_encoder(pass->txn), &push);
+    jobq__pass_send(pass, &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH,
+                                              .to = push.queue,
+                                              .data = jobq__txn_encoded(pass->txn)});
+}
+
+static void apply_event(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+{
+    if (flow->summary.is_discarded)
+        return;
+    switch (event->type) {
+    case JOBQ__FLOW_EVENT_CHUNK:
+    case JOBQ__FLOW_EVENT_SEAL:
+        apply_chunk(pass, flow, event);
+        break;
+    case JOBQ__FLOW_EVENT_ABANDON:
+        jobq__pass_abandon(pass, flow);
+        break;
+    case JOBQ__FLOW_EVENT_CANCEL:
+        flow->summary.cancels_hard |= event->count;
+        if (flow->summary.finished_at_ms == 0)
+            jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
+        break;
+    case JOBQ__FLOW_EVENT_WITHDRAW:
+        flow->summary.cancels_hard |= event->count;
+        jobq__pass_withdraw(pass, flow);
+        break;
+    case JOBQ__FLOW_EVENT_ADD:
+        add_member(pass, flow, event);
+        break;
+    default:
+        apply_job_event(pass, flow, event);
+    }
+}
+
+/* Derives the state from the counters, once all events of the round have been applied. */
+static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__flow_summary *summary = &flow->summary;
+    const bool is_finished =
+        summary->is_sealed && !jobq__flow_has_active_members(summary) && summary->notifying <= 0;
+    const bool is_complete = summary->done >= summary->created + summary->added;
+
+    if (!jobq__flow_is_stopped(summary))
+        summary->state = !is_finished  ? JOBQ_FLOW_RUNNING
+                         : is_complete ? JOBQ_FLOW_DONE
+                                       : JOBQ_FLOW_FAILED;
+    if (!is_finished) {
+        summary->finished_at_ms = 0;
+        return;
+    }
+    /* The report cannot be undone, so it waits until this round has been committed. */
+    if (summary->finished_at_ms == 0 && summary->parent.p)
+        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
+                         pass->txn->now_ms);
+    if (summary->finished_at_ms == 0)
+        summary->finished_at_ms = pass->txn->now_ms;
+    if (summary->state == JOBQ_FLOW_DONE)
+        jobq__pass_trigger(pass, flow, JOBQ_FLOW_THEN);
+    jobq__pass_trigger(pass, flow, JOBQ_FLOW_FINALLY);
+}
+
+static void schedule_expiry(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__flow_summary *summary = &flow->summary;
+
+    if (summary->expires_at_ms == 0 && jobq__flow_may_expire(summary)) {
+        summary->expires_at_ms = pass->txn->now_ms + summary->keep_for_ms;
+        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = flow},
+                         summary->expires_at_ms);
+    }
+}
+
+/* ---- the round ------------------------------------------------------------------------------- */
+
+static void load_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+
+    flow->exists = jobq__flow_summary_get(txn, flow->id, &flow->summary);
+    flow->is_unreadable = !flow->exists && jobq__flow_exists(txn, flow->id);
+    if (flow->is_unreadable)
+        jobq__format(pass->warning, pass->warning_size,
+                     "flow \"%.*s\" in queue \"%.*s\" is damaged or was written by a later "
+                     "version; upgrade, or cancel the flow",
+                     (int)flow->id.n, (const char *)flow->id.p, (int)txn->queue.n,
+                     (const char *)txn->queue.p);
+}
+
+static void store_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+    const bool is_unfinished =
+        flow->is_unreadable || (flow->exists && flow->summary.finished_at_ms == 0);
+
+    jobq__txn_put(txn, jobq__flow_unfinished_key(txn, flow->id),
+                  jobq__slice_text(is_unfinished ? "" : NULL));
+    if (!flow->exists)
+        return;
+    schedule_expiry(pass, flow);
+    flow->summary.changed_at_ms = txn->now_ms;
+    jobq__flow_summary_put(txn, &flow->summary);
+}
+
+static void dispatch_event(jobq__flow_pass *pass, const pending_event *pending)
+{
+    jobq__live_flow *flow = pending->flow;
+
+    if (!flow)
+        jobq__pass_send(pass, &pending->event);
+    else if (flow->is_unreadable) /* setting the input aside would hold up limits and other flows */
+        jobq__pass_report_damage(pass, flow, "its count of members");
+    else if (flow->exists)
+        apply_event(pass, flow, &pending->event);
+}
+
+/* Appends the event to the list that ends at `end`, and returns the new end. */
+static pending_event **queue_event(jobq__flow_pass *pass, pending_event **end,
+                                   const jobq__flow_event *event)
+{
+    pending_event *pending = jobq__txn_alloc(pass->txn, sizeof(*pending));
+    const jobq__live_flow *previous_first = pass->flows;
+
+    if (!pending)
+        return end;
+    pending->event = *event;
+    if (event->type < JOBQ__FLOW_EVENT_PUSH && jobq__slice_equal(event->to, pass->txn->queue))
+        pending->flow = jobq__pass_flow(pass, event->flow);
+    /* This saves a chain one round trip per member, and costs a batch one key per round. */
+    if (pass->flows != previous_first && event->type == JOBQ_JOB_EVENT_DONE)
+        jobq__txn_prefetch(pass->txn, jobq__member_node_key(pass->txn, event->flow, event->index));
+    *end = pending;
+    return &pending->next;
+}
+
+/* Returns false if the entry is not about a member or callback. */
+static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq__flow_event *out)
+{
+    jobq__header header = {0};
+
+    if (!entry->event)
+        return false;
+    if (jobq__header_read(entry->header, &txn->batch.arena, &header) == JOBQ_ENOMEM)
+        jobq__txn_fail(txn, JOBQ_ENOMEM);
+    *out =
+        (jobq__flow_event){.type = entry->event,
+                           .to = header.flow.home,
+                           .flow = header.flow.id,
+                           .index = jobq__member_index(header.flow.id, entry->id),
+                           .job_id = entry->id,
+                           .key = header.flow.key,
+                           .data = entry->event == JOBQ_JOB_EVENT_DONE ? entry->data : txn->queue};
+    return out->index >= 0;
+}
+
+/* Returns the events in the order of the journal. */
+static pending_event *collect_events(jobq__flow_pass *pass, const jobq__round *round)
+{
+    pending_event *first = NULL, **end = &first;
+    jobq__flow_event event;
+
+    for (size_t i = 0; i < round->entry_count; i++)
+        jobq__message_prefetch(pass->txn, &round->entries[i]);
+    for (size_t i = 0; i < round->entry_count; i++) {
+        jobq__decoder in = jobq__decoder_of(jobq__message_receive(pass->txn, &round->entries[i]));
+
+        if (read_job_event(pass->txn, &round->entries[i], &event))
+            end = queue_event(pass, end, &event);
+        while (in.n > 0 && !in.failed) {
+            jobq__flow_event_decode(&in, &event);
+            if (!in.failed)
+                end = queue_event(pass, end, &event);
+        }
+        if (in.failed)
+            jobq__txn_fail_input(pass->txn);
+    }
+    return first;
+}
+
+/* Calls `visit` for the timers that are sweeps, or for the other timers of flows. */
+static void visit_timers(jobq__flow_pass *pass, const jobq__round *round, bool sweeps,
+                         void (*visit)(jobq__flow_pass *pass, jobq_slice subject))
+{
+    for (size_t i = 0; i < round->timer_count; i++) {
+        const jobq__timer *timer = &round->timers[i];
+
+        if (timer->owner == JOBQ__OWNER_FLOWS && timer->subject.n > 0 &&
+            sweeps == (*(const char *)timer->subject.p == JOBQ__TASK_SWEEP))
+            visit(pass, timer->subject);
+    }
+}
+
+size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
+{
+    jobq__txn *txn = round->txn;
+    jobq__flow_pass pass = {.txn = txn, .outbox = outbox, .has_backlog = round->has_backlog};
+    const pending_event *events;
+
+    pass.warning = warning;
+    pass.warning_size = size;
+    pass.tasks_end = &pass.tasks;
+    visit_timers(&pass, round, /* sweeps */ false, jobq__task_resume);
+    events = collect_events(&pass, round);
+    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
+        load_flow(&pass, flow);
+    for (; events; events = events->next)
+        dispatch_event(&pass, events);
+    jobq__tasks_run(&pass);
+    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
+        if (flow->exists)
+            update_state(&pass, flow);
+    jobq__tasks_run(&pass); /* the callbacks of the flows that have just finished */
+    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
+        store_flow(&pass, flow);
+    visit_timers(&pass, round, /* sweeps */ true, jobq__sweep_continue);
+    return pass.woken;
+}

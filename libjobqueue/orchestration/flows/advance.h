@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The part of a round of the coordinator that advances flows (doc/internals/flows.md).
+ */
+#ifndef JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
+#define JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
+
+#include "orchestration/coordinator/txn/outbox.h"
+
+/* One journal message can contain many events. Returns how many of the entries one commit can
+ * handle, which is at least one if there are any. Sets *is_full_out if they reach that limit. */
+size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count,
+                                 bool *is_full_out);
+/* Handles the entries and timers that concern flows. Call it before the other modules, because the
+ * events may need half of the commit's pushes. Damaged records are reported in `warning`.
+ * Returns the number of jobs that were woken because their children have ended. */
+size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size);
+
+#endif

@@ -1,0 +1,471 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes the ids, keys, values and events of flows. format.h explains them.
+ */
+#include "orchestration/flows/format.h"
+
+#include <inttypes.h>
+#include <jobqueue/sys/array.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include "core/job/id.h"
+#include "driver/queue_tag.h"
+#include "orchestration/coordinator/txn/outbox.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* ---- ids ------------------------------------------------------------------------------------- */
+
+/* A flow id contains a generated job id with the tag (a hash) of the home queue. A member's id is
+ * that job id with the tag of its own queue, and with its index added to the last 32 bits. */
+enum {
+    PREFIX_LENGTH = sizeof(JOBQ__FLOW_ID_PREFIX) - 1,
+    NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH
+};
+
+static const char *uuid_of(jobq_slice flow)
+{
+    return (const char *)flow.p + PREFIX_LENGTH;
+}
+
+static uint32_t number_of(const char *uuid)
+{
+    uint32_t number = 0;
+
+    for (int i = NUMBER_OFFSET; i < JOBQ__TAGGED_ID_LENGTH; i++)
+        number = number << 4 | ((uint32_t)jobq__hex_digit(uuid[i]) & 15);
+    return number;
+}
+
+void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
+{
+    memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
+    jobq__id_new_job(out + PREFIX_LENGTH);
+    jobq__queue_tag(home, out + PREFIX_LENGTH + JOBQ__TAG_OFFSET);
+}
+
+int64_t jobq__flow_id_time_ms(jobq_slice flow)
+{
+    int64_t ms = 0;
+
+    for (size_t i = 0; i < sizeof("00000000-0000") - 1; i++)
+        if (uuid_of(flow)[i] != '-')
+            ms = ms << 4 | ((uint32_t)jobq__hex_digit(uuid_of(flow)[i]) & 15);
+    return ms;
+}
+
+bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
+{
+    return jobq__id_has_queue_tag(jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH), queue);
+}
+
+void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
+                     char out[JOBQ__MEMBER_ID_SIZE])
+{
+    memcpy(out, uuid_of(flow), JOBQ__TAG_OFFSET);
+    jobq__queue_tag(queue, out + JOBQ__TAG_OFFSET);
+    snprintf(out + NUMBER_OFFSET, JOBQ__MEMBER_ID_SIZE - NUMBER_OFFSET, "%08" PRIx32,
+             number_of(uuid_of(flow)) + (uint32_t)index);
+}
+
+int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
+{
+    if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
+        memcmp(job_id.p, uuid_of(flow), JOBQ__TAG_OFFSET) != 0)
+        return -1;
+    return (uint32_t)(number_of(job_id.p) - number_of(uuid_of(flow)));
+}
+
+jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index)
+{
+    if (index < JOBQ__FIRST_ADDED_INDEX)
+        jobq__buf_addf(jobq__txn_encoder(txn), "%" PRId64, index);
+    else
+        jobq__buf_addf(jobq__txn_encoder(txn), "#%" PRId64, index - JOBQ__FIRST_ADDED_INDEX);
+    return jobq__txn_encoded(txn);
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
+{
+    unsigned char inverted[JOBQ__TAGGED_ID_LENGTH];
+
+    /* Ranges are read in ascending order, and a UUID begins with its creation time. */
+    for (size_t i = 0; i < sizeof(inverted); i++)
+        inverted[i] = (unsigned char)~uuid_of(flow)[i];
+    return jobq__txn_key(txn, JOBQ__KEY_FLOW, jobq__slice(inverted, sizeof(inverted)));
+}
+
+bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE])
+{
+    if (key.n != 1 + JOBQ__TAGGED_ID_LENGTH)
+        return false;
+    memcpy(out, JOBQ__FLOW_ID_PREFIX, sizeof(JOBQ__FLOW_ID_PREFIX));
+    for (size_t i = 0; i < JOBQ__TAGGED_ID_LENGTH; i++)
+        out[PREFIX_LENGTH + i] = (char)~((const unsigned char *)key.p)[1 + i];
+    out[JOBQ_FLOW_ID_SIZE - 1] = '\0';
+    return strspn(out + PREFIX_LENGTH, "0123456789abcdef-") == JOBQ__TAGGED_ID_LENGTH;
+}
+
+jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_DAMAGED_FLOW, flow);
+}
+
+jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_UNFINISHED_FLOW, flow);
+}
+
+jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_FLOW_DATA,
+                         jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH));
+}
+
+static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_FLOW_DATA);
+    jobq__buf_add(key, uuid_of(flow), JOBQ__TAGGED_ID_LENGTH);
+    jobq__buf_addc(key, kind);
+    return key;
+}
+
+jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'n'), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'u'), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
+{
+    jobq__buf *key = begin_data_key(txn, flow, 'd');
+
+    if (job_id.p)
+        jobq__buf_add(key, job_id.p, job_id.n);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'e'), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
+{
+    if (!key.p)
+        key = jobq__member_default_key(txn, index);
+    jobq__buf_add(begin_data_key(txn, flow, 'r'), key.p, key.n);
+    return jobq__txn_encoded(txn);
+}
+
+/* ---- results and dependencies ---------------------------------------------------------------- */
+
+jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
+    const jobq_slice result = jobq__decode_rest(&in);
+
+    return jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE
+               ? jobq__slice_text(JOBQ__RESULT_UNREADABLE)
+               : result;
+}
+
+void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result)
+{
+    jobq__buf_add(jobq__txn_encoder(txn), result.p, result.n);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in =
+        jobq__record_open(jobq__txn_get(txn, jobq__member_unmet_key(txn, flow, index)));
+    const int64_t count = jobq__decode_int_in(&in, 1, JOBQ__FIRST_ADDED_INDEX);
+    const jobq__record_state state = jobq__record_close(&in);
+
+    return state == JOBQ__RECORD_ABSENT ? 1 : state == JOBQ__RECORD_READABLE ? count : 0;
+}
+
+void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count)
+{
+    const jobq_slice key = jobq__member_unmet_key(txn, flow, index);
+
+    jobq__encode_int(jobq__txn_encoder(txn), count);
+    jobq__txn_put(txn, key, count > 0 ? jobq__txn_sealed(txn) : jobq__slice(NULL, 0));
+}
+
+/* ---- the summary ----------------------------------------------------------------------------- */
+
+/* The fields from `kind` to the end are all of type int64_t, and are stored in that order. */
+enum { NUMBERS_OFFSET = offsetof(jobq__flow_summary, kind) };
+
+/* No sum of a few such numbers overflows. A counter can be negative after the store lost writes. */
+#define MAX_NUMBER (INT64_C(1) << 53)
+enum { MAX_QUEUE_BYTES = sizeof(((jobq_flow_status *)NULL)->queue) - 1 };
+
+static bool is_between(int64_t value, int64_t min, int64_t max)
+{
+    return value >= min && value <= max;
+}
+
+static bool is_valid_summary(const jobq__flow_summary *s)
+{
+    jobq_slice queues = s->queues, queue;
+
+    while (jobq__flow_next_queue(&queues, &queue))
+        if (!is_between((int64_t)queue.n, 1, MAX_QUEUE_BYTES))
+            return false;
+    return is_between(s->kind, 0, JOBQ_FLOW_UNKNOWN) &&
+           is_between(s->state, 0, JOBQ_FLOW_ABANDONED) &&
+           is_between(s->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
+           is_between(s->added, 0, JOBQ__FIRST_ADDED_INDEX) && s->alias.n < JOBQ_ID_SIZE &&
+           s->keep_for_ms >= 0 && s->keep_dead_ms >= 0;
+}
+
+bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->id = jobq__decode_bytes(&in);
+    out->name = jobq__decode_bytes(&in);
+    out->alias = jobq__decode_bytes(&in);
+    out->queues = jobq__decode_bytes(&in);
+    out->parent = jobq__decode_bytes(&in);
+    out->failure.job_id = jobq__decode_bytes(&in);
+    out->failure.key = jobq__decode_bytes(&in);
+    out->failure.name = jobq__decode_bytes(&in);
+    out->failure.error = jobq__decode_bytes(&in);
+    for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*out); offset += sizeof(int64_t)) {
+        const int64_t number = jobq__decode_int_in(&in, -MAX_NUMBER, MAX_NUMBER);
+
+        memcpy((char *)out + offset, &number, sizeof(number));
+    }
+    return jobq__record_close(&in) == JOBQ__RECORD_READABLE && jobq__slice_equal(out->id, flow) &&
+           is_valid_summary(out);
+}
+
+bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out)
+{
+    return jobq__flow_summary_decode(flow, jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)),
+                                     out);
+}
+
+bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)).p != NULL;
+}
+
+int jobq__flow_unreadable(jobq_slice flow)
+{
+    return jobq__error_set_subject(JOBQ_EPAYLOAD, flow.p, flow.n,
+                                   "flow \"%.*s\" is damaged or was written by a later version; "
+                                   "upgrade, or cancel the flow",
+                                   (int)flow.n, (const char *)flow.p);
+}
+
+void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    jobq__encode_bytes(value, summary->id);
+    jobq__encode_bytes(value, summary->name);
+    jobq__encode_bytes(value, summary->alias);
+    jobq__encode_bytes(value, summary->queues);
+    jobq__encode_bytes(value, summary->parent);
+    jobq__encode_bytes(value, summary->failure.job_id);
+    jobq__encode_bytes(value, summary->failure.key);
+    jobq__encode_bytes(value, summary->failure.name);
+    jobq__encode_bytes(value, summary->failure.error);
+    for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*summary); offset += sizeof(int64_t)) {
+        int64_t number;
+
+        memcpy(&number, (const char *)summary + offset, sizeof(number));
+        jobq__encode_int(value, number);
+    }
+    jobq__txn_update(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_sealed(txn));
+}
+
+void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue)
+{
+    jobq__buf *queues = jobq__txn_encoder(txn);
+
+    if (jobq__lines_contain(summary->queues, queue.p, queue.n))
+        return;
+    jobq__buf_add(queues, summary->queues.p, summary->queues.n);
+    jobq__buf_add(queues, queue.p, queue.n);
+    jobq__buf_addc(queues, '\n');
+    summary->queues = jobq__txn_encoded(txn);
+}
+
+bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
+{
+    const char *end = list->n > 0 ? memchr(list->p, '\n', list->n) : NULL;
+
+    if (!end)
+        return false;
+    *queue_out = jobq__slice(list->p, (size_t)(end - (const char *)list->p));
+    *list = jobq__slice(end + 1, list->n - queue_out->n - 1);
+    return true;
+}
+
+/* ---- aliases --------------------------------------------------------------------------------- */
+
+jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out)
+{
+    jobq__decoder in =
+        jobq__record_open(jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, alias)));
+
+    *flow_out = jobq__decode_bytes(&in);
+    in.failed |= !jobq_id_is_flow(flow_out->p, flow_out->n);
+    return jobq__record_close(&in);
+}
+
+void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow)
+{
+    jobq__encode_bytes(jobq__txn_encoder(txn), flow);
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, alias), jobq__txn_sealed(txn));
+}
+
+void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    jobq_slice owner;
+
+    if (summary->alias.p &&
+        jobq__flow_alias_get(txn, summary->alias, &owner) == JOBQ__RECORD_READABLE &&
+        jobq__slice_equal(owner, summary->id))
+        jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, summary->alias));
+}
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    const jobq_slice value = jobq__txn_get(txn, jobq__member_node_key(txn, flow, index));
+    jobq__decoder in = jobq__record_open(value);
+    jobq__node node = {0};
+
+    node.dependents = jobq__decode_bytes(&in);
+    node.push = jobq__decode_rest(&in);
+    if (value.p && (in.failed || node.dependents.n % JOBQ__DEPENDENT_SIZE != 0))
+        return (jobq__node){.is_damaged = true};
+    return node;
+}
+
+void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node)
+{
+    const jobq_slice key = jobq__member_node_key(txn, flow, index);
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    if (node.dependents.n == 0 && node.push.n == 0) {
+        jobq__txn_delete(txn, key);
+        return;
+    }
+    jobq__encode_bytes(value, node.dependents);
+    if (node.push.n > 0)
+        jobq__buf_add(value, node.push.p, node.push.n);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent)
+{
+    jobq__encode_int(out, dependent.index);
+    jobq__encode_int(out, dependent.bytes);
+}
+
+jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
+{
+    const char *entry = (const char *)dependents.p + i * JOBQ__DEPENDENT_SIZE;
+    jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__DEPENDENT_SIZE));
+    jobq__dependent dependent;
+
+    dependent.index = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
+    dependent.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
+    return dependent;
+}
+
+/* ---- the outline ----------------------------------------------------------------------------- */
+
+jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'o'), index / JOBQ__OUTLINE_PAGE);
+    return jobq__txn_encoded(txn);
+}
+
+void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry)
+{
+    jobq__encode_bytes(out, entry->key);
+    jobq__encode_bytes(out, entry->name);
+    jobq__encode_bytes(out, entry->queue);
+    jobq__encode_bytes(out, entry->dependencies);
+}
+
+jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__outline_key(txn, flow, index)));
+    jobq__outline_entry entry = {0};
+
+    for (int64_t i = 0; i <= index % JOBQ__OUTLINE_PAGE; i++) {
+        entry.key = jobq__decode_bytes(&in);
+        entry.name = jobq__decode_bytes(&in);
+        entry.queue = jobq__decode_bytes(&in);
+        entry.dependencies = jobq__decode_bytes(&in);
+    }
+    if (in.failed)
+        entry = (jobq__outline_entry){.is_damaged = !in.is_absent};
+    return entry;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
+{
+    const jobq_slice strings[] = {event->to, event->flow, event->job_id, event->key, event->data};
+
+    jobq__buf_addc(out, (char)event->type);
+    jobq__encode_int(out, event->index);
+    jobq__encode_int(out, event->count);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        jobq__encode_bytes(out, strings[i]);
+}
+
+void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
+{
+    jobq_slice *const strings[] = {&out->to, &out->flow, &out->job_id, &out->key, &out->data};
+
+    out->type = jobq__decode_byte(in);
+    out->index = jobq__decode_int_in(in, 0, UINT32_MAX);
+    out->count = jobq__decode_int_in(in, 0, JOBQ__FIRST_ADDED_INDEX);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        *strings[i] = jobq__decode_bytes(in);
+    in->failed |= !is_between((int64_t)out->to.n, 1, MAX_QUEUE_BYTES) ||
+                  !(is_between(out->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED) ||
+                    is_between(out->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_SWEEP));
+}
+
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
+{
+    jobq__event_list list = {.count = 1};
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, event->to);
+    txn.commit.helps_to_drain = true; /* a flow may be abandoned because the store is full */
+    jobq__flow_event_encode(&list.events, event);
+    jobq__event_list_append(&list, &txn);
+    rc = jobq__txn_commit(&txn);
+    jobq__buf_free(&list.events);
+    jobq__txn_free(&txn);
+    return rc;
+}

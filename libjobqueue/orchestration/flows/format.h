@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * How flows are stored (doc/internals/flows.md). A flow's data is in the keys of its home queue,
+ * which is the queue of its first member. Each member and callback has an index, from which its job
+ * id is derived. An event is an item of a journal message that concerns a flow.
+ */
+#ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
+#define JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
+
+#include <jobqueue/flow.h>
+
+#include "core/job/result.h"
+#include "orchestration/coordinator/txn/txn.h"
+
+/* ---- ids ------------------------------------------------------------------------------------- */
+
+/* The creator numbers its members from 0. Running members may add others at the same time, so those
+ * are numbered separately. */
+#define JOBQ__FIRST_ADDED_INDEX INT64_C(0x80000000)
+#define JOBQ__FIRST_CALLBACK_INDEX INT64_C(0xfffffff0)
+
+void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE]);
+/* Returns the time at which the id was generated. */
+int64_t jobq__flow_id_time_ms(jobq_slice flow);
+/* Whether `queue` has the hash that is part of the id. Several queues may have it. */
+bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue);
+enum { JOBQ__MEMBER_ID_SIZE = 37 };
+void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
+                     char out[JOBQ__MEMBER_ID_SIZE]);
+/* The inverse. Returns -1 if either id is malformed. */
+int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
+
+/* Returns the key of a member that has none of its own, such as "7" or "#0". */
+jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index);
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* Summaries sort from the newest flow to the oldest. */
+jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
+/* The inverse. Returns false if no flow has that key. */
+bool jobq__flow_id_of_summary_key(jobq_slice key, char out[JOBQ_FLOW_ID_SIZE]);
+/* A key that names a damaged record of the flow, for `doctor`. An absent `flow` gives the common
+ * prefix of these keys. */
+jobq_slice jobq__flow_damage_key(jobq__txn *txn, jobq_slice flow);
+
+/* An empty key that exists while the flow is unfinished or unreadable, so that `doctor` need not
+ * read all summaries. These keys sort from the oldest flow to the newest. */
+jobq_slice jobq__flow_unfinished_key(jobq__txn *txn, jobq_slice flow);
+
+/* All other keys of a flow start with this prefix. */
+jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
+/* The key of a jobq__node, which exists until the node's dependents have been notified. */
+jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* The key of a member's number of unfinished dependencies. If it is absent, that number is 1. */
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
+jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
+/* The key of the outcome of a child job that has failed (parent.h). */
+jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
+ * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED
+ * or one of these strings. */
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
+#define JOBQ__RESULT_OF_FAILED "failed"
+#define JOBQ__RESULT_UNKNOWN "unknown" /* the settlement had no stored_result */
+#define JOBQ__MSGPACK_NIL "\xc0"
+#define JOBQ__RESULT_UNREADABLE "unreadable" /* never stored; returned for a damaged record */
+/* `key` is from jobq__member_result_key. The result is absent if there is none. */
+jobq_slice jobq__member_result_get(jobq__txn *txn, jobq_slice key);
+void jobq__member_result_put(jobq__txn *txn, jobq_slice key, jobq_slice result);
+
+/* Returns a member's number of unfinished dependencies, or 0 if the record is unreadable. */
+int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count);
+
+/* ---- the summary ----------------------------------------------------------------------------- */
+
+/* The first member that failed (see jobq_flow_status). The slices are absent if there is none. */
+typedef struct {
+    jobq_slice job_id, key, name, error;
+} jobq__flow_failure;
+
+typedef struct {
+    jobq_slice id, name;
+    jobq_slice alias;  /* the option `id`, or absent */
+    jobq_slice queues; /* the queues of all members, each followed by a newline */
+    jobq_slice parent; /* the job that has called the members (parent.h), or absent */
+    jobq__flow_failure failure;
+    int64_t kind, state;
+    int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
+    int64_t cancels_on_failure, keep_for_ms;
+    int64_t keep_dead_ms, cancels_hard; /* for cancelling the members */
+    int64_t is_discarded;          /* replaces an unreadable summary; the flow ignores its events */
+    int64_t is_sealed;             /* the creator will store no more members */
+    int64_t created, added;        /* the members of the creator, and the others */
+    int64_t started, done, failed; /* a member is started when it is enqueued */
+    int64_t skipped;        /* started members that were deleted because the flow was stopped */
+    int64_t dead;           /* includes callbacks */
+    int64_t notifying;      /* done members whose dependents have not all been notified */
+    int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
+    int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
+    int64_t triggered;                           /* a bit for each callback */
+    int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
+    int64_t changed_at_ms; /* the last round that concerned the flow; 0 = none */
+    int64_t is_withdrawn, is_reported, result_bytes; /* with a parent */
+} jobq__flow_summary;
+
+/* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
+ * the transaction. */
+bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
+bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out);
+/* Whether the flow has a summary, be it readable or not. */
+bool jobq__flow_exists(jobq__txn *txn, jobq_slice flow);
+/* Sets and returns JOBQ_EPAYLOAD. */
+int jobq__flow_unreadable(jobq_slice flow);
+void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
+
+/* Adds a queue to `queues`, unless it is there. */
+void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue);
+/* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
+bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
+
+/* A stopped flow enqueues no more members, and those in the queues do not start. */
+static inline bool jobq__flow_is_stopped(const jobq__flow_summary *summary)
+{
+    return summary->state == JOBQ_FLOW_CANCELLED || summary->state == JOBQ_FLOW_ABANDONED;
+}
+
+/* Whether any member is waiting in a queue or running. */
+static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summary)
+{
+    return summary->started > summary->done + summary->failed + summary->skipped;
+}
+
+/* A finished flow is deleted after keep_for, unless one of its jobs may still need it. */
+static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
+{
+    return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0 &&
+           (!summary->parent.p || summary->is_reported);
+}
+
+/* Whether the flow is due to be deleted. Only a round of its home queue does that. */
+static inline bool jobq__flow_is_expired(const jobq__flow_summary *summary, int64_t now_ms)
+{
+    return jobq__flow_may_expire(summary) && summary->expires_at_ms > 0 &&
+           summary->expires_at_ms <= now_ms;
+}
+
+/* ---- aliases --------------------------------------------------------------------------------- */
+
+/* An alias is the option `id` of a flow. Its record has the generated id of that flow. */
+jobq__record_state jobq__flow_alias_get(jobq__txn *txn, jobq_slice alias, jobq_slice *flow_out);
+void jobq__flow_alias_put(jobq__txn *txn, jobq_slice alias, jobq_slice flow);
+/* Deletes the flow's alias, unless a later flow has it. */
+void jobq__flow_alias_release(jobq__txn *txn, const jobq__flow_summary *summary);
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+/* A node is what the flow keeps of a callback, or of a member of a chain or graph. */
+typedef struct {
+    jobq_slice dependents; /* the encoded jobq__dependent entries */
+    jobq_slice push;       /* the encoded job; empty once it has been enqueued */
+    bool is_damaged;       /* the slices are then empty */
+} jobq__node;
+
+/* A member that depends on the node. `bytes` is the size of that member's node, which lets a round
+ * bound the amount of data that it reads. */
+typedef struct {
+    int64_t index, bytes;
+} jobq__dependent;
+enum { JOBQ__DEPENDENT_SIZE = 16 };
+
+jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* Deletes the key if the node is empty. */
+void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node);
+void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent);
+jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i);
+
+/* ---- the outline ----------------------------------------------------------------------------- */
+
+/* Nodes disappear as a chain or graph runs. Its outline keeps what is needed to list the members,
+ * and never changes. One key holds the entries of JOBQ__OUTLINE_PAGE consecutive members. */
+typedef struct {
+    jobq_slice key; /* absent in a chain */
+    jobq_slice name, queue;
+    jobq_slice dependencies; /* the encoded indexes of up to JOBQ__OUTLINE_DEPENDENCIES members */
+    bool is_damaged;         /* the slices are then absent */
+} jobq__outline_entry;
+enum { JOBQ__OUTLINE_PAGE = 64, JOBQ__OUTLINE_DEPENDENCIES = 100 };
+
+/* The key of the page that has the entry of the member `index`. */
+jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry);
+/* The entry's slices are absent if it has not been stored. */
+jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+/* The types below 16 are the jobq_job_event values. Their `data` is the stored_result of a done
+ * job, and otherwise the job's queue. */
+enum {
+    /* For the home queue: */
+    JOBQ__FLOW_EVENT_CHUNK = 16, /* `index` members exist, and `count` more were started */
+    JOBQ__FLOW_EVENT_SEAL,       /* like CHUNK, for the last chunk */
+    JOBQ__FLOW_EVENT_ABANDON,
+    JOBQ__FLOW_EVENT_CANCEL,   /* `count` is 1 for a hard cancellation */
+    JOBQ__FLOW_EVENT_WITHDRAW, /* like CANCEL, on behalf of the parent */
+    JOBQ__FLOW_EVENT_ADD,      /* `data` is the encoded job */
+    /* For the queue of a member: */
+    JOBQ__FLOW_EVENT_PUSH, /* `data` is the encoded job */
+    JOBQ__FLOW_EVENT_POLL, /* does nothing, but its delivery runs the rounds of the queue */
+    JOBQ__FLOW_EVENT_SWEEP /* `data` is the subject of a timer (sweep.c) */
+};
+
+typedef struct {
+    uint8_t type;
+    jobq_slice to; /* the queue that must handle the event; other queues forward it */
+    jobq_slice flow;
+    int64_t index, count;
+    jobq_slice job_id, key; /* job events: the job's id, and its key if the header has one */
+    jobq_slice data;        /* CHUNK, SEAL: the summary's `queues` */
+} jobq__flow_event;
+
+void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);
+void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out);
+/* Appends one event to the journal of the queue `event->to`. Returns 0 or an error code. */
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
+
+#endif

@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Collects the members of a chain or graph, validates their dependencies and encodes their nodes
+ * (the stored form of a member; see format.h).
+ */
+#include "orchestration/flows/graph.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/config/validate.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+void jobq__graph_free(jobq__graph *graph)
+{
+    jobq__free(graph->members);
+    jobq__arena_free(&graph->arena);
+    jobq__buf_free(&graph->scratch);
+}
+
+/* ---- adding ---------------------------------------------------------------------------------- */
+
+int jobq__graph_check_key(const char *key)
+{
+    if (key && key[0] != '#' && jobq__check_label(key, strlen(key)) == 0)
+        return 0;
+    return jobq__error_invalid(
+        "key",
+        "the key of a member must be 1 to 255 bytes of UTF-8 without control "
+        "characters, and must not begin with #, got \"%.300s\"",
+        key ? key : "");
+}
+
+static void *allocate_array(jobq__graph *graph, size_t count, size_t size)
+{
+    return count >= SIZE_MAX / size ? NULL : jobq__arena_alloc(&graph->arena, (count + 1) * size);
+}
+
+static int copy_keys(jobq__graph *graph, jobq__graph_member *member, const char *key,
+                     const char *const *after)
+{
+    member->key = jobq__arena_copy(&graph->arena, key, strlen(key));
+    member->after = allocate_array(graph, member->after_count, sizeof(*member->after));
+    if (!member->key || !member->after)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < member->after_count; i++) {
+        const int rc = jobq__graph_check_key(after[i]);
+
+        if (rc < 0)
+            return rc;
+        member->after[i] = jobq__arena_copy(&graph->arena, after[i], strlen(after[i]));
+        if (!member->after[i])
+            return jobq__error_nomem();
+    }
+    return 0;
+}
+
+int jobq__graph_add(jobq__graph *graph, const jobq_push *push, const char *key,
+                    const char *const *after, size_t after_count)
+{
+    jobq__graph_member member = {.after_count = after_count};
+    const int rc = key ? copy_keys(graph, &member, key, after) : 0;
+
+    if (rc < 0)
+        return rc;
+    if (graph->count == graph->capacity) {
+        const size_t capacity = graph->capacity ? 2 * graph->capacity : 8;
+        jobq__graph_member *members = jobq__realloc(graph->members, capacity * sizeof(*members));
+
+        if (!members)
+            return jobq__error_nomem();
+        graph->members = members;
+        graph->capacity = capacity;
+    }
+    jobq__buf_reset(&graph->scratch);
+    jobq__encode_push(&graph->scratch, push);
+    member.push = jobq__arena_slice(&graph->arena, graph->scratch.p, graph->scratch.n);
+    if (graph->scratch.failed || !member.push.p)
+        return jobq__error_nomem();
+    graph->members[graph->count++] = member;
+    return 0;
+}
+
+/* ---- linking --------------------------------------------------------------------------------- */
+
+typedef struct {
+    const char *key;
+    size_t index;
+    size_t last_user; /* 1 + the index of the last member that depended on this one */
+} key_entry;
+
+static int compare_entries(const void *a, const void *b)
+{
+    return strcmp(((const key_entry *)a)->key, ((const key_entry *)b)->key);
+}
+
+static int resolve_member(jobq__graph *graph, size_t i, key_entry *entries)
+{
+    jobq__graph_member *member = &graph->members[i];
+
+    for (size_t k = 0; k < member->after_count; k++) {
+        key_entry *found = bsearch(&(key_entry){.key = member->after[k]}, entries, graph->count,
+                                   sizeof(*entries), compare_entries);
+
+        if (!found)
+            return jobq__error_invalid("after",
+                                       "member \"%s\" runs after \"%s\", but the flow has no "
+                                       "member with that key",
+                                       member->key, member->after[k]);
+        if (found->last_user != i + 1)
+            member->dependencies[member->dependency_count++] = found->index;
+        found->last_user = i + 1;
+    }
+    return 0;
+}
+
+static int resolve_keys(jobq__graph *graph)
+{
+    key_entry *entries = allocate_array(graph, graph->count, sizeof(*entries));
+    int rc = 0;
+
+    if (!entries)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < graph->count; i++)
+        entries[i] = (key_entry){.key = graph->members[i].key, .index = i};
+    qsort(entries, graph->count, sizeof(*entries), compare_entries);
+    for (size_t i = 1; i < graph->count; i++)
+        if (compare_entries(&entries[i - 1], &entries[i]) == 0)
+            return jobq__error_invalid("key", "two members of the flow have the key \"%s\"",
+                                       entries[i].key);
+    for (size_t i = 0; i < graph->count && rc == 0; i++)
+        rc = resolve_member(graph, i, entries);
+    return rc;
+}
+
+static int find_dependencies(jobq__graph *graph)
+{
+    for (size_t i = 0; i < graph->count; i++) {
+        jobq__graph_member *member = &graph->members[i];
+
+        member->dependencies = allocate_array(graph, member->after_count + 1, sizeof(size_t));
+        if (!member->dependencies)
+            return jobq__error_nomem();
+        if (!member->key && i > 0)
+            member->dependencies[member->dependency_count++] = i - 1;
+    }
+    return graph->count > 0 && graph->members[0].key ? resolve_keys(graph) : 0;
+}
+
+static int find_dependents(jobq__graph *graph)
+{
+    jobq__graph_member *members = graph->members;
+
+    for (size_t i = 0; i < graph->count; i++)
+        for (size_t k = 0; k < members[i].dependency_count; k++)
+            members[members[i].dependencies[k]].dependent_count++;
+    for (size_t i = 0; i < graph->count; i++) {
+        members[i].dependents = allocate_array(graph, members[i].dependent_count, sizeof(size_t));
+        members[i].dependent_count = 0;
+        if (!members[i].dependents)
+            return jobq__error_nomem();
+    }
+    for (size_t i = 0; i < graph->count; i++) {
+        for (size_t k = 0; k < members[i].dependency_count; k++) {
+            jobq__graph_member *dependency = &members[members[i].dependencies[k]];
+
+            dependency->dependents[dependency->dependent_count++] = i;
+        }
+    }
+    return 0;
+}
+
+/* A member that can never start has a dependency that can never start either. */
+static size_t stuck_dependency(const jobq__graph_member *member, const size_t *unmet)
+{
+    size_t k = 0;
+
+    while (k + 1 < member->dependency_count && unmet[member->dependencies[k]] == 0)
+        k++;
+    return member->dependencies[k];
+}
+
+static int fail_cycle(jobq__graph *graph, const size_t *unmet, size_t stuck)
+{
+    enum { MAX_TEXT = 600 };
+    jobq__buf *text = &graph->scratch;
+    size_t i;
+
+    /* After this many steps, the walk has certainly entered the cycle. */
+    for (size_t step = 0; step < graph->count; step++)
+        stuck = stuck_dependency(&graph->members[stuck], unmet);
+    jobq__buf_reset(text);
+    i = stuck;
+    do {
+        i = stuck_dependency(&graph->members[i], unmet);
+        jobq__buf_addf(text, " after \"%s\"", graph->members[i].key);
+    } while (i != stuck && text->n < MAX_TEXT && !text->failed);
+    return jobq__error_invalid("after", "the flow has a cycle: \"%s\"%s%s",
+                               graph->members[stuck].key, jobq__buf_text(text),
+                               i == stuck ? "" : " ...");
+}
+
+/* Simulates the flow. If a member never starts, the dependencies have a cycle. */
+static int check_cycles(jobq__graph *graph)
+{
+    size_t *unmet = allocate_array(graph, graph->count, sizeof(*unmet));
+    size_t *startable = allocate_array(graph, graph->count, sizeof(*startable));
+    size_t count = 0;
+
+    if (!unmet || !startable)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < graph->count; i++) {
+        unmet[i] = graph->members[i].dependency_count;
+        if (unmet[i] == 0)
+            startable[count++] = i;
+    }
+    while (count > 0) {
+        const jobq__graph_member *member = &graph->members[startable[--count]];
+
+        for (size_t k = 0; k < member->dependent_count; k++)
+            if (--unmet[member->dependents[k]] == 0)
+                startable[count++] = member->dependents[k];
+    }
+    for (size_t i = 0; i < graph->count; i++)
+        if (unmet[i] > 0)
+            return fail_cycle(graph, unmet, i);
+    return 0;
+}
+
+int jobq__graph_link(jobq__graph *graph)
+{
+    int rc = find_dependencies(graph);
+
+    rc = rc < 0 ? rc : find_dependents(graph);
+    return rc < 0 ? rc : check_cycles(graph);
+}
+
+/* ---- storing --------------------------------------------------------------------------------- */
+
+static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn, jobq_slice flow)
+{
+    const jobq_slice key = jobq__outline_key(txn, flow, (int64_t)first);
+    jobq__buf *page = jobq__txn_encoder(txn), *dependencies = &graph->scratch;
+
+    for (size_t i = first; i < graph->count && i < first + JOBQ__OUTLINE_PAGE; i++) {
+        const jobq__graph_member *member = &graph->members[i];
+        jobq__decoder in = jobq__decoder_of(member->push);
+        jobq_push push;
+
+        jobq__decode_push(&in, &push);
+        jobq__buf_reset(dependencies);
+        for (size_t k = 0; k < member->dependency_count && k < JOBQ__OUTLINE_DEPENDENCIES; k++)
+            jobq__encode_int(dependencies, (int64_t)member->dependencies[k]);
+        if (dependencies->failed)
+            jobq__txn_fail(txn, jobq__error_nomem());
+        jobq__outline_encode(
+            page, &(jobq__outline_entry){jobq__slice_text(member->key), push.name, push.queue,
+                                         jobq__slice(dependencies->p, dependencies->n),
+                                         .is_damaged = false});
+    }
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow)
+{
+    const jobq__graph_member *member = &graph->members[i];
+    jobq__node node = {0};
+
+    if (i % JOBQ__OUTLINE_PAGE == 0)
+        store_outline_page(graph, i, txn, flow);
+    jobq__buf_reset(&graph->scratch);
+    for (size_t k = 0; k < member->dependent_count; k++) {
+        const jobq__graph_member *next = &graph->members[member->dependents[k]];
+        const size_t bytes = next->push.n + next->dependent_count * JOBQ__DEPENDENT_SIZE;
+
+        jobq__dependent_encode(&graph->scratch,
+                               (jobq__dependent){(int64_t)member->dependents[k], (int64_t)bytes});
+    }
+    if (graph->scratch.failed)
+        jobq__txn_fail(txn, jobq__error_nomem());
+    node.dependents = jobq__slice(graph->scratch.p, graph->scratch.n);
+    if (member->dependency_count > 0)
+        node.push = member->push;
+    if (node.dependents.n + node.push.n > 0)
+        jobq__node_put(txn, flow, (int64_t)i, node);
+    if (member->dependency_count > 1)
+        jobq__member_unmet_put(txn, flow, (int64_t)i, (int64_t)member->dependency_count);
+    return node.dependents.n + node.push.n;
+}

@@ -1,0 +1,355 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reports the outcomes of child jobs to their parent, and stops children that it no longer wants.
+ */
+#include "orchestration/flows/parent.h"
+
+#include <jobqueue/inspect.h>
+#include <string.h>
+
+#include "core/job/retry.h"
+#include "orchestration/flows/failure.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MIN_WATCH_MS = 60000, MAX_WATCH_MS = 3600 * 1000, REPORT_RETRY_MS = 1000 };
+
+jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow)
+{
+    char name[JOBQ_FLOW_ID_SIZE];
+
+    jobq__format(name, sizeof(name), "%.*s", (int)flow.n, (const char *)flow.p);
+    return jobq__step_key_make(out, letter, name, /* number */ 0);
+}
+
+static void encode_text(jobq__buf *out, const char *text)
+{
+    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
+}
+
+static const char *decode_text(jobq__decoder *in)
+{
+    const jobq_slice text = jobq__decode_bytes(in);
+
+    in->failed |= text.p && (text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0');
+    return in->failed ? NULL : text.p;
+}
+
+void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome)
+{
+    jobq__buf_addc(out, (char)outcome->state);
+    jobq__buf_addc(out, (char)outcome->value.format);
+    jobq__encode_bytes(out, jobq__slice(outcome->value.body, outcome->value.n));
+    encode_text(out, outcome->child_id);
+    encode_text(out, outcome->error_class);
+    encode_text(out, outcome->error_message);
+}
+
+jobq_step jobq__child_outcome_decode(jobq__decoder *in)
+{
+    jobq_step outcome = {.state = (jobq_step_state)jobq__decode_byte(in)};
+    const int format = jobq__decode_byte(in);
+    const jobq_slice value = jobq__decode_bytes(in);
+
+    outcome.value = (jobq_step_value){value.p, value.n, format};
+    outcome.child_id = decode_text(in);
+    outcome.error_class = decode_text(in);
+    outcome.error_message = decode_text(in);
+    in->failed |=
+        outcome.state > JOBQ_STEP_FAILED || format > JOBQ_FORMAT_JSON ||
+        (outcome.state == JOBQ_STEP_FAILED && (!outcome.error_class || !outcome.error_message));
+    return outcome;
+}
+
+/* ---- whether the parent waits ---------------------------------------------------------------- */
+
+/* Returns 1, 0 or an error code. Deleting a key on the condition that it does not exist changes
+ * nothing, and avoids reading all of the parent's steps, but it needs the parent's lock. */
+static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
+{
+    jobq__step_key key;
+    const jobq_kv marker = {.key = jobq__call_key_make(&key, JOBQ__KEY_MARKER, summary->id)};
+    jobq_batch out = {0};
+    jobq_attachments probe = {.queue = home,
+                              .id = summary->parent,
+                              .writes = &marker,
+                              .write_count = 1,
+                              .only_new = true,
+                              .no_wait = true,
+                              .out = &out};
+    int rc = jobq__store_attachments(store, &probe);
+    bool exists = probe.result == JOBQ_EEXISTS;
+
+    if (rc == JOBQ_EBUSY) {
+        jobq__error_clear();
+        probe = (jobq_attachments){.queue = home, .id = summary->parent, .read = true, .out = &out};
+        rc = jobq__store_attachments(store, &probe);
+        for (size_t i = 0; rc == 0 && i < probe.item_count; i++)
+            exists |= jobq__slice_equal(probe.items[i].key, marker.key);
+    }
+    jobq__batch_free(&out);
+    return rc < 0 ? rc : exists;
+}
+
+int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
+{
+    jobq_batch found = {0};
+    const int rc = jobq__store_find(store, home, summary->parent, &found);
+    const bool is_alive =
+        rc >= 0 && found.first && found.first->state != JOBQ_DEAD && !found.first->cancel;
+
+    jobq__batch_free(&found);
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        return rc;
+    return is_alive ? has_marker(store, home, summary) : 0;
+}
+
+static jobq__flow_event withdrawal(jobq_slice home, jobq_slice flow, bool hard)
+{
+    return (jobq__flow_event){
+        .type = JOBQ__FLOW_EVENT_WITHDRAW, .to = home, .flow = flow, .count = hard};
+}
+
+int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, bool hard)
+{
+    const jobq__flow_event event = withdrawal(home, flow, hard);
+
+    return jobq__flow_send(store, &event);
+}
+
+bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
+                          bool hard)
+{
+    jobq_batch out = {0};
+    jobq_attachments all = {
+        .queue = jobq__slice_text(job->queue), .id = id, .read = true, .out = &out};
+    bool has_flows = false;
+
+    if (!job->was_delivered || jobq__store_attachments(store, &all) < 0)
+        all.item_count = 0;
+    for (size_t i = 0; i < all.item_count; i++) {
+        const char *flow;
+        int64_t number;
+
+        if (jobq__step_key_parse(all.items[i].key, &flow, &number) == JOBQ__KEY_MARKER)
+            has_flows |= jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), hard) == 0;
+    }
+    jobq__batch_free(&out);
+    jobq__error_clear();
+    return has_flows;
+}
+
+/* The interval is the age of the flow, within bounds, so that long waits cost little. */
+void jobq__parent_watch_later(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    const int64_t age_ms = txn->now_ms - summary->created_at_ms;
+    const int64_t ms = age_ms < MIN_WATCH_MS   ? MIN_WATCH_MS
+                       : age_ms > MAX_WATCH_MS ? MAX_WATCH_MS
+                                               : age_ms;
+    jobq__live_flow flow = {.id = summary->id};
+
+    jobq__task_defer(&(jobq__flow_pass){.txn = txn},
+                     &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
+}
+
+bool jobq__parent_watch(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+    jobq__flow_event poll = {.type = JOBQ__FLOW_EVENT_POLL};
+    jobq_slice queues = flow->summary.queues;
+
+    if (flow->summary.is_reported)
+        return true;
+    if (!jobq__pass_has_time(pass))
+        return false;
+    if (!flow->summary.is_withdrawn &&
+        jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
+        jobq__pass_withdraw(pass, flow);
+    jobq__error_clear();
+    /* A child may have ended in a queue that has no worker to read its journal. */
+    while (jobq__flow_next_queue(&queues, &poll.to))
+        jobq__pass_send(pass, &poll);
+    jobq__parent_watch_later(txn, &flow->summary);
+    return true;
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+/* Counts `n` bytes towards the bound of the report. Returns false if they do not fit. */
+static bool reserve_bytes(jobq__flow_summary *summary, size_t n)
+{
+    if (summary->result_bytes + (int64_t)n > JOBQ__CALL_MAX_RESULT_BYTES)
+        return false;
+    summary->result_bytes += (int64_t)n;
+    return true;
+}
+
+/* A lack of memory fails the round. Otherwise the parent would be told that the result is lost. */
+static bool read_result(jobq__txn *txn, jobq_slice stored, jobq__stored_result *out)
+{
+    const int rc = jobq__stored_result_decode(stored, &txn->batch.arena, out);
+
+    if (rc == JOBQ_ENOMEM)
+        jobq__txn_fail(txn, jobq__error_nomem());
+    return rc == 0;
+}
+
+jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored)
+{
+    jobq__stored_result result;
+    char error[128];
+
+    if (!read_result(txn, stored, &result) || reserve_bytes(summary, result.body.n))
+        return stored;
+    jobq__format(error, sizeof(error),
+                 "the results of one call must not exceed %d bytes in total; "
+                 "return less data, or make several calls",
+                 JOBQ__CALL_MAX_RESULT_BYTES);
+    result.body = jobq__slice(NULL, 0);
+    result.error = jobq__slice_text(error);
+    jobq__stored_result_write(jobq__txn_encoder(txn), &result);
+    return jobq__txn_encoded(txn);
+}
+
+static jobq_step failure(const char *reason, const char *message)
+{
+    return (jobq_step){.state = JOBQ_STEP_FAILED, .error_class = reason, .error_message = message};
+}
+
+void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
+                               const jobq__flow_event *event)
+{
+    const jobq_slice key = jobq__member_failure_key(txn, summary->id, event->index);
+    jobq_step outcome = failure("deleted", "the job was deleted");
+    jobq_batch found = {0};
+    int rc = 0;
+
+    if (event->type == JOBQ_JOB_EVENT_DEAD && !txn->error)
+        rc = jobq__store_find(txn->store, event->data, event->job_id, &found);
+    if (rc >= 0 && found.first && found.first->state == JOBQ_DEAD) {
+        const char *reason = jobq__reason_name(found.first->reason);
+        const jobq_slice text = jobq__failure_text(txn, found.first);
+
+        jobq__buf_addf(jobq__txn_encoder(txn), "%.*s%c", (int)text.n,
+                       text.p ? (const char *)text.p : "", '\0');
+        outcome =
+            failure(reason, reserve_bytes(summary, text.n) ? jobq__txn_encoded(txn).p : reason);
+    } else if (rc < 0 && rc != JOBQ_ENOTFOUND) {
+        outcome = failure("unknown", "the dead job could not be read");
+    }
+    if (!txn->error)
+        jobq__error_clear();
+    jobq__child_outcome_encode(jobq__txn_encoder(txn), &outcome);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    jobq__batch_free(&found);
+}
+
+static jobq_slice result_of(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    return jobq__member_result_get(txn,
+                                   jobq__member_result_key(txn, flow, jobq__slice(NULL, 0), index));
+}
+
+static bool is_text(jobq_slice stored, const char *text)
+{
+    return jobq__slice_equal(stored, jobq__slice_text(text));
+}
+
+static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in =
+        jobq__record_open(jobq__txn_get(txn, jobq__member_failure_key(txn, flow, index)));
+    const jobq_step outcome = jobq__child_outcome_decode(&in);
+
+    return jobq__record_close(&in) == JOBQ__RECORD_READABLE
+               ? outcome
+               : failure("unknown", "the record of the failure " JOBQ__IS_UNREADABLE);
+}
+
+static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary, int64_t index)
+{
+    const jobq_slice stored = result_of(txn, summary->id, index);
+    const bool has_failed = is_text(stored, JOBQ__RESULT_OF_FAILED);
+    jobq__stored_result result;
+
+    if (has_failed && !summary->is_withdrawn)
+        return read_failure(txn, summary->id, index);
+    if (has_failed || !stored.p || is_text(stored, JOBQ__RESULT_OF_SKIPPED))
+        return jobq__flow_is_stopped(summary) && !summary->is_withdrawn
+                   ? failure("cancelled", "the flow of the call was cancelled")
+                   : (jobq_step){.state = JOBQ_STEP_RUNNING};
+    if (!read_result(txn, stored, &result))
+        return failure(JOBQ__RESULT_LOST,
+                       "the job is done, but its result was not recorded or is damaged");
+    if (result.error.p)
+        return failure(JOBQ__RESULT_LOST, result.error.p);
+    return (jobq_step){.state = JOBQ_STEP_DONE,
+                       .value = {result.body.p, result.body.n, result.format}};
+}
+
+static void encode_report(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
+{
+    for (int64_t i = 0; i < summary->created; i++)
+        jobq__txn_prefetch(txn, jobq__member_result_key(txn, summary->id, jobq__slice(NULL, 0), i));
+    for (int64_t i = 0; i < summary->created; i++)
+        if (is_text(result_of(txn, summary->id, i), JOBQ__RESULT_OF_FAILED))
+            jobq__txn_prefetch(txn, jobq__member_failure_key(txn, summary->id, i));
+    for (int64_t i = 0; i < summary->created; i++) {
+        const jobq_step outcome = read_outcome(txn, summary, i);
+
+        jobq__child_outcome_encode(out, &outcome);
+    }
+    jobq__record_seal(out, 0);
+    if (out->failed)
+        jobq__txn_fail(txn, jobq__error_nomem());
+}
+
+/* This is not part of the round's commit. A repetition finds no marker, and writes nothing. */
+static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    jobq__step_key marker, report;
+    jobq_kv writes[] = {{.key = jobq__call_key_make(&marker, JOBQ__KEY_MARKER, summary->id)},
+                        {.key = jobq__call_key_make(&report, JOBQ__KEY_REPORT, summary->id)}};
+    jobq_attachments change = {.queue = txn->queue,
+                               .id = summary->parent,
+                               .writes = writes,
+                               .write_count = 2,
+                               .no_wait = true,
+                               .out = &txn->batch};
+    jobq__buf value = {0};
+    int rc = has_marker(txn->store, txn->queue, summary);
+
+    if (rc <= 0)
+        return rc;
+    encode_report(txn, summary, &value);
+    writes[1].value = jobq__slice(value.p, value.n);
+    rc = txn->error ? txn->error : jobq__store_attachments(txn->store, &change);
+    jobq__buf_free(&value);
+    return rc;
+}
+
+bool jobq__parent_report(jobq__flow_pass *pass, const jobq__task *task)
+{
+    jobq__flow_summary *summary = &task->flow->summary;
+    int rc;
+
+    if (summary->is_reported || summary->finished_at_ms == 0) /* a child may have been retried */
+        return true;
+    if (!jobq__pass_has_time(pass))
+        return false;
+    if ((rc = write_report(pass->txn, summary)) == 0) {
+        summary->is_reported = true;
+        pass->woken++;
+    } else if (rc == JOBQ_EBUSY && !pass->txn->error) {
+        jobq__error_clear();
+        jobq__task_defer(pass, task, pass->txn->now_ms + JOBQ__LOCK_RETRY_MS);
+    } else if (!pass->txn->error) {
+        jobq__format(pass->warning, pass->warning_size,
+                     "cannot report the end of its children to job \"%.*s\", will try again: %s",
+                     (int)summary->parent.n, (const char *)summary->parent.p,
+                     jobq_error_message(jobq_error_last()));
+        jobq__error_clear();
+        jobq__task_defer(pass, task, pass->txn->now_ms + REPORT_RETRY_MS);
+    }
+    return true;
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the state of the flows of fetched members, and decides what becomes of the members that
+ * must not start.
+ */
+#include "orchestration/flows/start_check.h"
+
+#include "orchestration/flows/parent.h"
+#include "util/error.h"
+
+enum { RECHECK_MS = 1000, UNREADABLE_RECHECK_MS = 30000 };
+
+typedef struct fetched_member {
+    struct fetched_member *next;
+    jobq_record *record;
+    jobq_slice flow, home;
+} fetched_member;
+
+/* Prepends the job to the list if it is a member. Returns 0 or JOBQ_ENOMEM. */
+static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_member **list)
+{
+    jobq__header header = {0};
+    const int rc = jobq__header_read(record->header, &fetched->arena, &header);
+    const int64_t index = rc < 0 ? -1 : jobq__member_index(header.flow.id, record->id);
+    fetched_member *member;
+
+    /* An unreadable header is reported when the job is decoded. */
+    if (rc != JOBQ_ENOMEM && (index < 0 || index >= JOBQ__FIRST_CALLBACK_INDEX))
+        return 0;
+    record->flow_check = JOBQ__FLOW_CHECK_FAILED;
+    member = rc < 0 ? NULL : jobq_batch_alloc(fetched, sizeof(*member));
+    if (!member)
+        return jobq__error_nomem();
+    *member = (fetched_member){*list, record, header.flow.id, header.flow.home};
+    *list = member;
+    return 0;
+}
+
+/* The members of a call run only for a parent that waits for them. */
+static uint8_t check_parent(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    int rc;
+
+    if (summary->is_reported)
+        return JOBQ__FLOW_CHECK_STOPPED;
+    rc = jobq__parent_is_waiting(txn->store, txn->queue, summary);
+    if (rc == 0)
+        rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, /* hard */ false);
+    jobq__txn_fail(txn, rc);
+    return rc < 0   ? JOBQ__FLOW_CHECK_FAILED
+           : rc > 0 ? JOBQ__FLOW_CHECK_PASSED
+                    : JOBQ__FLOW_CHECK_STOPPED;
+}
+
+static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
+{
+    jobq__flow_summary summary;
+
+    if (jobq__flow_summary_get(txn, flow, &summary)) {
+        if (jobq__flow_is_stopped(&summary))
+            return JOBQ__FLOW_CHECK_STOPPED;
+        return summary.parent.p ? check_parent(txn, &summary) : JOBQ__FLOW_CHECK_PASSED;
+    }
+    if (jobq__flow_exists(txn, flow)) /* it may have been cancelled */
+        return JOBQ__FLOW_CHECK_UNREADABLE;
+    return txn->error ? JOBQ__FLOW_CHECK_FAILED : JOBQ__FLOW_CHECK_PASSED;
+}
+
+/* Checks the members that have the same home queue as the first, and removes them from the list. */
+static int check_home(jobq__store *store, fetched_member **list)
+{
+    const jobq_slice home = (*list)->home;
+    const fetched_member *previous = NULL;
+    jobq__txn txn;
+    int rc = 0;
+
+    jobq__txn_init(&txn, store, home);
+    for (const fetched_member *member = *list; member; member = member->next)
+        if (jobq__slice_equal(member->home, home))
+            jobq__txn_prefetch(&txn, jobq__flow_summary_key(&txn, member->flow));
+    while (*list) {
+        const fetched_member *member = *list;
+
+        if (!jobq__slice_equal(member->home, home)) {
+            list = &(*list)->next;
+            continue;
+        }
+        member->record->flow_check = previous && jobq__slice_equal(previous->flow, member->flow)
+                                         ? previous->record->flow_check
+                                         : check_flow(&txn, member->flow);
+        previous = member;
+        if (member->record->flow_check == JOBQ__FLOW_CHECK_UNREADABLE)
+            rc = jobq__flow_unreadable(member->flow);
+        *list = member->next;
+    }
+    rc = txn.error ? txn.error : rc;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
+{
+    fetched_member *list = NULL;
+    int result = 0;
+
+    for (jobq_record *record = fetched->first; record; record = record->next)
+        if (record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED &&
+            collect_member(fetched, record, &list) < 0)
+            result = JOBQ_ENOMEM;
+    while (list) {
+        const int rc = check_home(store, &list);
+
+        result = rc < 0 ? rc : result;
+    }
+    return result;
+}
+
+bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
+                            const jobq_counters *counters, jobq__start_rejection *out)
+{
+    if (flow_check <= JOBQ__FLOW_CHECK_PASSED)
+        return true;
+    *out = (jobq__start_rejection){
+        .outcome = JOBQ_OUTCOME_UNSTARTED, .decided = true, .disposition = {.counters = *counters}};
+    if (flow_check != JOBQ__FLOW_CHECK_STOPPED) {
+        out->disposition.op = JOBQ_OP_RETRY;
+        out->disposition.delay_ms =
+            flow_check == JOBQ__FLOW_CHECK_FAILED ? RECHECK_MS : UNREADABLE_RECHECK_MS;
+    } else if (jobq__job_was_attempted(counters)) {
+        out->outcome = JOBQ_OUTCOME_STOPPED;
+        jobq__retry_reject(policy, counters, JOBQ__START_DEAD, JOBQ__REASON_CANCELLED,
+                           &out->disposition);
+    } else {
+        out->disposition.op = JOBQ_OP_DONE;
+        out->disposition.is_skipped = true;
+    }
+    return false;
+}

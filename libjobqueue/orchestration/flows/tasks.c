@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tasks: the work on flows whose size is unbounded, such as enqueueing the dependents of a member.
+ * A round of the coordinator does as much of it as its commit has room for, and stores the rest in
+ * timers. A node is the stored form of a job that has not been enqueued yet (format.h).
+ */
+#include "orchestration/flows/tasks.h"
+
+#include "orchestration/flows/failure.h"
+#include "orchestration/flows/parent.h"
+#include "orchestration/flows/sweep.h"
+
+enum {
+    MAX_READ_NODES = 500,
+    MAX_READ_BYTES = 2 << 20,
+    DELETE_PAGE = 500,
+    ABANDON_RECHECK_MS = 60000,
+    UNREADABLE_RETRY_MS = 10000
+};
+
+void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
+{
+    jobq__decoder in = jobq__decoder_of(subject);
+    jobq__task task = {.type = (jobq__task_type)jobq__decode_byte(&in)};
+
+    task.flow = jobq__pass_flow(pass, jobq__decode_bytes(&in));
+    task.index = jobq__decode_int_in(&in, 0, UINT32_MAX);
+    task.position = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
+    if (task.type == JOBQ__TASK_CALLBACK &&
+        (task.index < JOBQ__FIRST_CALLBACK_INDEX ||
+         task.index >= JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS))
+        return;
+    if (task.flow && !in.failed)
+        jobq__task_add(pass, task);
+}
+
+jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
+{
+    jobq__decoder in = jobq__decoder_of(timer->subject);
+    const uint8_t type = jobq__decode_byte(&in);
+    const jobq_slice id = jobq__decode_bytes(&in);
+
+    return timer->owner == JOBQ__OWNER_FLOWS && type == JOBQ__TASK_EXPIRE &&
+                   jobq_id_is_flow(id.p, id.n)
+               ? id
+               : jobq__slice(NULL, 0);
+}
+
+/* ---- enqueueing ------------------------------------------------------------------------------ */
+
+/* Returns false if the round has already read as many nodes as it may. */
+static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jobq__dependent node)
+{
+    if (pass->read_nodes >= MAX_READ_NODES || pass->read_bytes >= MAX_READ_BYTES)
+        return false;
+    pass->read_nodes++;
+    pass->read_bytes += (size_t)node.bytes;
+    jobq__txn_prefetch(pass->txn, jobq__member_node_key(pass->txn, flow->id, node.index));
+    if (flow->summary.kind == JOBQ_FLOW_GRAPH)
+        jobq__txn_prefetch(pass->txn, jobq__member_unmet_key(pass->txn, flow->id, node.index));
+    return true;
+}
+
+/* Returns false if there is no job to enqueue. */
+static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
+{
+    jobq__node node = jobq__node_get(pass->txn, flow->id, index);
+    jobq__decoder in = jobq__decoder_of(node.push);
+    jobq_push push;
+
+    if (node.is_damaged)
+        jobq__pass_set_aside(pass, flow, index);
+    jobq__decode_push(&in, &push);
+    if (in.failed)
+        return false;
+    if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH)
+        node.push = jobq__failure_attach(pass->txn, &flow->summary.failure, push);
+    jobq__pass_send(pass, &(jobq__flow_event){
+                              .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
+    jobq__node_put(pass->txn, flow->id, index, (jobq__node){.dependents = node.dependents});
+    return true;
+}
+
+/* Counts one finished dependency of a member. Returns true if that was the last. */
+static bool meet_dependency(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
+{
+    int64_t unmet;
+
+    if (flow->summary.kind != JOBQ_FLOW_GRAPH)
+        return true;
+    unmet = jobq__member_unmet_get(pass->txn, flow->id, index);
+    if (unmet == 0)
+        jobq__pass_set_aside(pass, flow, index);
+    else
+        jobq__member_unmet_put(pass->txn, flow->id, index, unmet - 1);
+    return unmet == 1;
+}
+
+static jobq_slice dependents_of(jobq__txn *txn, const jobq__task *task)
+{
+    if (jobq__flow_is_stopped(&task->flow->summary))
+        return jobq__slice(NULL, 0);
+    return jobq__node_get(txn, task->flow->id, task->index).dependents;
+}
+
+/* Prefetches the nodes that the task will enqueue, and sets its `end`. */
+static void prefetch_task(jobq__flow_pass *pass, jobq__task *task)
+{
+    const jobq__live_flow *flow = task->flow;
+
+    task->end = task->position;
+    if (task->type == JOBQ__TASK_CALLBACK) {
+        const int64_t which = task->index - JOBQ__FIRST_CALLBACK_INDEX;
+
+        task->end += prefetch_node(
+            pass, flow, (jobq__dependent){task->index, flow->summary.callback_bytes[which]});
+    } else if (task->type == JOBQ__TASK_NOTIFY) {
+        const jobq_slice dependents = dependents_of(pass->txn, task);
+
+        while ((size_t)task->end < dependents.n / JOBQ__DEPENDENT_SIZE &&
+               prefetch_node(pass, flow, jobq__dependent_at(dependents, task->end)))
+            task->end++;
+    }
+}
+
+/* The functions that run a task return false if it must continue in the next round. */
+
+static bool notify_dependents(jobq__flow_pass *pass, jobq__task *task)
+{
+    jobq__live_flow *flow = task->flow;
+    const jobq_slice dependents = dependents_of(pass->txn, task);
+
+    for (; (size_t)task->position < dependents.n / JOBQ__DEPENDENT_SIZE; task->position++) {
+        const int64_t index = jobq__dependent_at(dependents, task->position).index;
+
+        if (task->position >= task->end || !jobq__txn_has_room(pass->txn))
+            return false;
+        if (meet_dependency(pass, flow, index))
+            flow->summary.started += enqueue_node(pass, flow, index);
+    }
+    if (dependents.n == 0 && jobq__node_get(pass->txn, flow->id, task->index).is_damaged)
+        jobq__pass_set_aside(pass, flow, task->index);
+    else
+        jobq__node_put(pass->txn, flow->id, task->index, (jobq__node){0});
+    flow->summary.notifying--;
+    return true;
+}
+
+static bool enqueue_callback(jobq__flow_pass *pass, const jobq__task *task)
+{
+    if (task->end == task->position)
+        return false;
+    if (!enqueue_node(pass, task->flow, task->index))
+        task->flow->summary.open_callbacks--;
+    return true;
+}
+
+/* ---- abandoning and deleting ----------------------------------------------------------------- */
+
+static void check_creator(jobq__flow_pass *pass, const jobq__task *task)
+{
+    const int64_t deadline_ms = task->flow->summary.last_chunk_at_ms + JOBQ__ABANDON_AFTER_MS;
+
+    if (task->flow->summary.is_sealed)
+        return;
+    if (deadline_ms > pass->txn->now_ms)
+        jobq__task_defer(pass, task, deadline_ms);
+    else if (pass->has_backlog) /* a chunk may be unread */
+        jobq__task_defer(pass, task, pass->txn->now_ms + ABANDON_RECHECK_MS);
+    else
+        jobq__pass_abandon(pass, task->flow);
+}
+
+/* The summary is deleted first, so that no reader sees a flow whose results are missing. */
+static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+    jobq_kv_range range;
+
+    if (flow->exists && !jobq__flow_may_expire(&flow->summary)) {
+        flow->summary.expires_at_ms = 0;
+        return true;
+    }
+    if (flow->exists)
+        jobq__flow_alias_release(txn, &flow->summary);
+    flow->exists = false;
+    jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
+    jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id));
+    if (pass->read_bytes >= MAX_READ_BYTES || !jobq__pass_has_time(pass))
+        return false;
+    range = jobq__txn_prefix_range(txn, jobq__flow_data_prefix(txn, flow->id), DELETE_PAGE);
+    jobq__txn_prefetch_range(txn, &range);
+    jobq__txn_fetch(txn);
+    for (size_t i = 0; i < range.count; i++) {
+        pass->read_bytes += range.items[i].value.n;
+        jobq__txn_delete(txn, range.items[i].key);
+    }
+    return !range.more;
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+static bool run_task(jobq__flow_pass *pass, jobq__task *task)
+{
+    const jobq__live_flow *flow = task->flow;
+
+    if (flow->is_unreadable) {
+        jobq__task_defer(pass, task, pass->txn->now_ms + UNREADABLE_RETRY_MS);
+        return true;
+    }
+    if ((!flow->exists || flow->summary.is_discarded) && task->type != JOBQ__TASK_EXPIRE)
+        return true;
+    if (!jobq__txn_has_room(pass->txn))
+        return false;
+    switch (task->type) {
+    case JOBQ__TASK_NOTIFY:
+        return notify_dependents(pass, task);
+    case JOBQ__TASK_CALLBACK:
+        return enqueue_callback(pass, task);
+    case JOBQ__TASK_STOP:
+        jobq__sweeps_start(pass, &task->flow->summary);
+        return true;
+    case JOBQ__TASK_ABANDON:
+        check_creator(pass, task);
+        return true;
+    case JOBQ__TASK_REPORT:
+        return jobq__parent_report(pass, task);
+    case JOBQ__TASK_WATCH:
+        return jobq__parent_watch(pass, task->flow);
+    case JOBQ__TASK_EXPIRE:
+        return delete_flow(pass, task->flow);
+    default:
+        return true;
+    }
+}
+
+void jobq__tasks_run(jobq__flow_pass *pass)
+{
+    jobq__txn *txn = pass->txn;
+
+    while (pass->tasks) {
+        jobq__task *const first = pass->tasks;
+
+        pass->tasks = NULL;
+        pass->tasks_end = &pass->tasks;
+        /* One read fetches the lists of dependents, and another one the dependents. */
+        for (const jobq__task *task = first; task; task = task->next)
+            if (task->type == JOBQ__TASK_NOTIFY)
+                jobq__txn_prefetch(txn, jobq__member_node_key(txn, task->flow->id, task->index));
+        for (jobq__task *task = first; task; task = task->next)
+            if (task->flow->exists)
+                prefetch_task(pass, task);
+        for (jobq__task *task = first; task; task = task->next)
+            if (!run_task(pass, task))
+                jobq__task_defer(pass, task, txn->now_ms);
+    }
+}

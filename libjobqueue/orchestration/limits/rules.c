@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads and writes rules (the limits as the user set them), and combines those that match a group.
+ */
+#include "orchestration/limits/rules.h"
+
+#include <string.h>
+
+#include "core/config/settings.h"
+#include "orchestration/coordinator/txn/round.h"
+
+enum { MAX_WEIGHT = 1000 }; /* as for the option */
+
+int jobq__name_compare(jobq_slice a, jobq_slice b)
+{
+    const size_t common = a.n < b.n ? a.n : b.n;
+    const int order = common > 0 ? memcmp(a.p, b.p, common) : 0;
+
+    return order ? order : (a.n > b.n) - (a.n < b.n);
+}
+
+bool jobq__rule_is_empty(const jobq__rule *rule)
+{
+    return !rule->concurrency && !rule->rate && !rule->weight && !rule->ordered;
+}
+
+static void encode_rule(jobq__buf *out, const jobq__rule *rule)
+{
+    jobq__encode_int(out, rule->concurrency);
+    jobq__encode_int(out, rule->rate);
+    jobq__encode_int(out, rule->per_ms);
+    jobq__encode_int(out, rule->weight);
+    jobq__buf_addc(out, (char)rule->ordered);
+}
+
+static jobq__rule decode_rule(jobq__decoder *in)
+{
+    jobq__rule rule;
+
+    rule.concurrency = jobq__decode_int_in(in, 0, INT32_MAX);
+    rule.rate = jobq__decode_int_in(in, 0, INT32_MAX);
+    rule.per_ms = jobq__decode_int_in(in, rule.rate > 0, JOBQ__TEN_YEARS_MS);
+    rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
+    rule.ordered = (jobq__ordered)jobq__decode_byte(in);
+    in->failed |= rule.ordered > JOBQ__ORDERED_YES;
+    return rule;
+}
+
+bool jobq__rule_decode(jobq_slice value, jobq__rule *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    *out = decode_rule(&in);
+    if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
+        return true;
+    *out = (jobq__rule){0};
+    return false;
+}
+
+jobq_slice jobq__group_rule_key(jobq__txn *txn, jobq_slice group)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_GROUP_RULE, group);
+}
+
+void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *rule)
+{
+    const jobq_slice key = jobq__group_rule_key(txn, group);
+
+    if (jobq__rule_is_empty(rule)) {
+        jobq__txn_delete(txn, key);
+        return;
+    }
+    encode_rule(jobq__txn_encoder(txn), rule);
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+}
+
+jobq_slice jobq__shared_rules_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_SHARED_RULES, jobq__slice(NULL, 0));
+}
+
+bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
+{
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__shared_rules_key(txn)));
+
+    out->queue = decode_rule(&in);
+    out->prefix_count = 0;
+    while (in.n > 0 && !in.failed && out->prefix_count < JOBQ__MAX_PREFIX_RULES) {
+        jobq__prefix_rule *next = &out->prefixes[out->prefix_count++];
+
+        next->prefix = jobq__decode_bytes(&in);
+        next->rule = decode_rule(&in);
+    }
+    if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
+        return true;
+    out->queue = (jobq__rule){0};
+    out->prefix_count = 0;
+    return false;
+}
+
+void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
+{
+    const jobq_slice key = jobq__shared_rules_key(txn);
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    if (jobq__rule_is_empty(&rules->queue) && rules->prefix_count == 0) {
+        jobq__txn_delete(txn, key);
+        return;
+    }
+    encode_rule(value, &rules->queue);
+    for (size_t i = 0; i < rules->prefix_count; i++) {
+        jobq__encode_bytes(value, rules->prefixes[i].prefix);
+        encode_rule(value, &rules->prefixes[i].rule);
+    }
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+}
+
+static void override_options(jobq__rule *rule, const jobq__rule *specific)
+{
+    if (specific->concurrency)
+        rule->concurrency = specific->concurrency;
+    if (specific->rate) {
+        rule->rate = specific->rate;
+        rule->per_ms = specific->per_ms;
+    }
+    if (specific->weight)
+        rule->weight = specific->weight;
+    if (specific->ordered)
+        rule->ordered = specific->ordered;
+}
+
+bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
+                          jobq__rule *out)
+{
+    jobq__rule exact;
+
+    *out = (jobq__rule){.weight = 1};
+    if (jobq__slice_equal(group, jobq__slice_text(JOBQ__DEFAULT_GROUP)))
+        return true; /* to the user these jobs have no group, so not even "*" matches them */
+    /* Among the prefixes of one name, the sorted order is from the shortest to the longest. */
+    for (size_t i = 0; i < shared->prefix_count; i++) {
+        const jobq_slice prefix = shared->prefixes[i].prefix;
+
+        if (prefix.n <= group.n && jobq__name_compare(prefix, jobq__slice(group.p, prefix.n)) == 0)
+            override_options(out, &shared->prefixes[i].rule);
+    }
+    if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
+        return false;
+    override_options(out, &exact);
+    if (out->ordered == JOBQ__ORDERED_YES)
+        out->concurrency = 1;
+    return true;
+}

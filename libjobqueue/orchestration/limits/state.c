@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads and writes the coordinator's state for a queue and for each of its groups (see state.h).
+ */
+#include "orchestration/limits/state.h"
+
+#define MAX_TURN (INT64_MAX / 2)
+#define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
+
+/* ---- the queue ------------------------------------------------------------------------------- */
+
+static jobq_slice queue_key(jobq__txn *txn)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_QUEUE_STATE, jobq__slice(NULL, 0));
+}
+
+void jobq__queue_state_prefetch(jobq__txn *txn)
+{
+    jobq__txn_prefetch(txn, queue_key(txn));
+    jobq__txn_prefetch(txn, jobq__shared_rules_key(txn));
+}
+
+/* out->rules must be set. Returns false if the record is unreadable. */
+static bool decode_queue(jobq_slice value, int64_t now_ms, jobq__queue_state *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->clock = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
+    out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
+    out->scan_from = jobq__decode_bytes(&in);
+    out->may_lack_keys = jobq__decode_byte(&in);
+    out->usage = jobq__usage_decode(&in, &out->rules.queue, now_ms);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE && out->scan_from.n < JOBQ_KV_MAX_KEY;
+}
+
+void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
+{
+    out->unreadable = jobq__shared_rules_load(txn, &out->rules) ? NULL : "the queue's limit";
+    if (!decode_queue(jobq__txn_get(txn, queue_key(txn)), txn->now_ms, out))
+        out->unreadable = "the state of the queue's groups";
+}
+
+static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    jobq__encode_int(value, queue->clock);
+    jobq__encode_int(value, queue->active_groups);
+    jobq__encode_int(value, queue->runnable_groups);
+    jobq__encode_bytes(value, queue->scan_from);
+    jobq__buf_addc(value, (char)queue->may_lack_keys);
+    jobq__usage_encode(value, &queue->usage);
+    jobq__txn_update(txn, queue_key(txn), jobq__txn_sealed(txn));
+}
+
+void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
+{
+    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""), queue->runnable_groups > 0);
+    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage))
+        jobq__txn_delete(txn, queue_key(txn));
+    else
+        put_queue(txn, queue);
+}
+
+/* ---- runnable groups ------------------------------------------------------------------------- */
+
+jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_RUNNABLE);
+    jobq__encode_int(key, turn);
+    jobq__buf_add(key, group.p, group.n);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__runnable_key_group(jobq_slice key)
+{
+    jobq__decoder in = jobq__decoder_of(key);
+
+    jobq__decode_byte(&in); /* JOBQ__KEY_RUNNABLE */
+    jobq__decode_int(&in);  /* the turn */
+    return jobq__decode_rest(&in);
+}
+
+jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
+{
+    const jobq_slice prefix = jobq__txn_key(txn, JOBQ__KEY_RUNNABLE, jobq__slice(NULL, 0));
+
+    return jobq__txn_prefix_range(txn, prefix, limit);
+}
+
+bool jobq__group_is_runnable(const jobq__group_state *group)
+{
+    return !group->unreadable && group->arrived > group->taken &&
+           jobq__usage_has_slot(&group->usage) && jobq__usage_has_permit(&group->usage);
+}
+
+static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
+{
+    const int64_t turn = jobq__group_is_runnable(group) ? group->turn : 0;
+
+    if (turn == group->runnable_turn)
+        return;
+    if (group->runnable_turn) {
+        jobq__txn_delete(txn, jobq__runnable_key(txn, group->runnable_turn, group->name));
+        queue->runnable_groups--;
+    }
+    if (turn) {
+        jobq__txn_put(txn, jobq__runnable_key(txn, turn, group->name), jobq__slice_text(""));
+        queue->runnable_groups++;
+    }
+    group->runnable_turn = turn;
+}
+
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+jobq_slice jobq__key_group(jobq_slice key)
+{
+    return jobq__slice((const char *)key.p + 1, key.n - 1);
+}
+
+void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name)
+{
+    jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, name));
+    jobq__txn_prefetch(txn, jobq__group_rule_key(txn, name));
+}
+
+/* Returns false if the record is unreadable. */
+static bool decode_group(jobq_slice value, const jobq__rule *rule, int64_t now_ms,
+                         jobq__group_state *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->was_active = value.p != NULL;
+    out->arrived = jobq__decode_int_in(&in, 0, MAX_COUNT);
+    out->taken = jobq__decode_int_in(&in, 0, MAX_COUNT);
+    out->turn = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->runnable_turn = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->usage = jobq__usage_decode(&in, rule, now_ms);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
+}
+
+jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
+                                         jobq_slice name)
+{
+    const jobq_slice value = jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, name));
+    jobq__group_state group = {.name = name};
+    jobq__rule rule;
+
+    if (!jobq__rule_for_group(txn, &queue->rules, name, &rule))
+        group.unreadable = "the group's limit";
+    if (!decode_group(value, &rule, txn->now_ms, &group))
+        group.unreadable = "the group's state";
+    return group;
+}
+
+static void put_group(jobq__txn *txn, jobq_slice key, const jobq__group_state *group)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    jobq__encode_int(value, group->arrived);
+    jobq__encode_int(value, group->taken);
+    jobq__encode_int(value, group->turn);
+    jobq__encode_int(value, group->runnable_turn);
+    jobq__usage_encode(value, &group->usage);
+    jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+}
+
+void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
+{
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, group->name);
+    const bool has_waiting = group->arrived > group->taken;
+    const bool is_active = has_waiting || !jobq__usage_is_zero(&group->usage);
+
+    if (group->unreadable)
+        return;
+    update_runnable_key(txn, queue, group);
+    jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
+    queue->active_groups += is_active - group->was_active;
+    if (is_active)
+        put_group(txn, key, group);
+    else
+        jobq__txn_delete(txn, key);
+}
+
+/* ---- damaged records ------------------------------------------------------------------------- */
+
+static void rebuild_queue(jobq__txn *txn, jobq_slice key)
+{
+    jobq_kv_range page = jobq__txn_prefix_range(
+        txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
+    jobq__queue_state queue = {.may_lack_keys = true, .usage = {.is_rebuilt = true}};
+    jobq__group_state group;
+
+    jobq__txn_delete(txn, key);
+    while (jobq__txn_next_page(txn, &page))
+        for (size_t i = 0; i < page.count; i++) {
+            queue.active_groups++;
+            if (!decode_group(page.items[i].value, &(jobq__rule){0}, txn->now_ms, &group))
+                continue;
+            queue.runnable_groups += group.runnable_turn > 0;
+            if (group.runnable_turn > 0 && (!queue.clock || group.runnable_turn < queue.clock))
+                queue.clock = group.runnable_turn;
+            queue.usage.admitted += group.usage.admitted;
+            queue.usage.unstarted += group.usage.unstarted;
+        }
+    if (queue.active_groups > 0)
+        put_queue(txn, &queue);
+}
+
+/* The first admission that finds too few jobs corrects the count. */
+static void rebuild_group(jobq__txn *txn, jobq_slice key)
+{
+    put_group(
+        txn, key,
+        &(jobq__group_state){.arrived = MAX_COUNT / 2, .turn = 1, .usage = {.is_rebuilt = true}});
+}
+
+void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group)
+{
+    const jobq_slice key =
+        jobq__txn_key(txn, group.p ? JOBQ__KEY_GROUP : JOBQ__KEY_QUEUE_STATE, group);
+    const jobq_slice value = jobq__txn_get(txn, key);
+    jobq__queue_state queue_state = {0};
+    jobq__group_state group_state;
+
+    if (group.p && !decode_group(value, &(jobq__rule){0}, /* now_ms */ 0, &group_state))
+        rebuild_group(txn, key);
+    else if (!group.p && !decode_queue(value, /* now_ms */ 0, &queue_state))
+        rebuild_queue(txn, key);
+}

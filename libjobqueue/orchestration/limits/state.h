@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What the coordinator stores about a queue's groups between rounds.
+ *
+ * A group is active, and has a key, while it has blocked jobs or uses a slot or permit (usage.h).
+ * It is runnable if it has blocked jobs and its own limits allow another one to be admitted (made
+ * ready). Each runnable group has a second key that sorts by the group's next turn, so that a round
+ * finds the groups to serve without reading the others.
+ *
+ * Turns are points on a virtual clock. Each admission moves the clock to the group's turn, and
+ * postpones the group's next turn by an amount that is inversely proportional to its weight.
+ */
+#ifndef JOBQ_ORCHESTRATION_LIMITS_STATE_H
+#define JOBQ_ORCHESTRATION_LIMITS_STATE_H
+
+#include "orchestration/limits/usage.h"
+
+typedef struct {
+    jobq__shared_rules rules;
+    jobq__usage usage; /* of all groups together */
+    int64_t clock;     /* the turn of the latest admission */
+    int64_t active_groups, runnable_groups;
+    /* After a prefix rule has changed, the active groups are examined page by page. This is the
+     * name at which the next page starts. It is absent if no such scan is in progress. */
+    jobq_slice scan_from;
+    bool may_lack_keys; /* a runnable group's second key may be missing, because of damage */
+    /* The record that is unreadable, or NULL. Such a state must not be used or saved. */
+    const char *unreadable;
+} jobq__queue_state;
+
+typedef struct {
+    jobq_slice name;
+    jobq__usage usage;
+    /* The jobs that have become blocked, and those known to have left that state. The difference is
+     * an upper bound, because blocked jobs are cancelled and cleared without notice. */
+    int64_t arrived, taken;
+    int64_t turn;
+    /* What the store has: */
+    bool was_active;
+    int64_t runnable_turn;  /* the turn in the group's second key, or 0 if it has no such key */
+    const char *unreadable; /* as for the queue */
+} jobq__group_state;
+
+/* The prefetch functions add the keys that the load functions need to the transaction's next
+ * read. The save functions delete the keys of a group or queue that has become idle. */
+void jobq__queue_state_prefetch(jobq__txn *txn);
+void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out);
+void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue);
+
+void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name);
+jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
+                                         jobq_slice name);
+/* Also updates the queue's counts of groups. Call it at most once per loaded group. */
+void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
+bool jobq__group_is_runnable(const jobq__group_state *group);
+
+/* Replaces the state of a group, or of the queue if `group` is absent. The queue's counts become
+ * the sums of its groups. A group forgets its admitted jobs, and assumes that it has blocked ones.
+ * Both forget recent starts. */
+void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group);
+
+/* Returns the group's name in the key of its state or of its rule. */
+jobq_slice jobq__key_group(jobq_slice key);
+
+/* Returns the range of the `limit` runnable groups with the earliest turns. */
+jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit);
+jobq_slice jobq__runnable_key(jobq__txn *txn, int64_t turn, jobq_slice group);
+/* Returns the group's name in a key of that range. */
+jobq_slice jobq__runnable_key_group(jobq_slice key);
+
+#endif

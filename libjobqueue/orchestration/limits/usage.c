@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Counts the concurrency slots and rate permits that a group or a queue is using (see usage.h).
+ */
+#include "orchestration/limits/usage.h"
+
+#include "orchestration/coordinator/txn/timers.h"
+
+enum {
+    MARGIN_DIVISOR = 50, /* the margin is this share of the period; see store_starts */
+    MAX_MARGIN_MS = 100,
+    /* Starts within the same hundredth of a period are stored as one pair with the latest of their
+     * times. That bounds the list at about 100 pairs, whatever the rate. */
+    STEPS_PER_PERIOD = 100,
+    PAIR_SIZE = 16
+};
+
+static int64_t min(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms)
+{
+    jobq__usage usage = {.rule = *rule};
+
+    usage.admitted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
+    usage.retrying = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
+    usage.unstarted = jobq__decode_int_in(in, -INT32_MAX, INT32_MAX);
+    usage.timer_at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+    usage.is_rebuilt = jobq__decode_byte(in);
+    /* Start times are stored instead of return times, so that a new period applies at once. */
+    while (!in->failed && in->n > 0) {
+        const jobq_slice rest = jobq__slice(in->p, in->n);
+        const int64_t at_ms = jobq__decode_int_in(in, 0, JOBQ__RECORD_NUMBER_MAX);
+        const int64_t count = jobq__decode_int_in(in, 0, INT32_MAX);
+
+        if (rule->rate && !usage.starts.p && at_ms + rule->per_ms > now_ms)
+            usage.starts = rest;
+        if (usage.starts.p)
+            usage.started += count;
+    }
+    return usage;
+}
+
+void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage)
+{
+    jobq__encode_int(out, usage->admitted);
+    jobq__encode_int(out, usage->retrying);
+    jobq__encode_int(out, usage->unstarted);
+    jobq__encode_int(out, usage->timer_at_ms);
+    jobq__buf_addc(out, (char)usage->is_rebuilt);
+    if (usage->starts.n > 0)
+        jobq__buf_add(out, usage->starts.p, usage->starts.n);
+}
+
+/* ---- the times of starts --------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__buf *out;
+    int64_t step_ms;
+    int64_t at_ms, count; /* the last pair, which is not written yet */
+} start_writer;
+
+static void flush_pair(start_writer *writer)
+{
+    if (writer->count == 0)
+        return;
+    jobq__encode_int(writer->out, writer->at_ms);
+    jobq__encode_int(writer->out, writer->count);
+    writer->count = 0;
+}
+
+static void write_starts(start_writer *writer, int64_t at_ms, int64_t count)
+{
+    if (count == 0)
+        return;
+    if (at_ms / writer->step_ms > writer->at_ms / writer->step_ms)
+        flush_pair(writer);
+    if (at_ms > writer->at_ms)
+        writer->at_ms = at_ms;
+    writer->count += count;
+}
+
+/* Adds the new starts to usage->starts.
+ *
+ * A handler begins slightly after its start is stored. A start therefore gets a time in the near
+ * future, so that the limit also holds for the times at which the handlers really begin. A job that
+ * has ended needs no such margin. It is not known which jobs those are, so the latest starts are
+ * assumed to belong to the jobs that are still running. */
+static void store_starts(jobq__txn *txn, jobq__usage *usage)
+{
+    const int64_t margin_ms = 1 + usage->rule.per_ms / MARGIN_DIVISOR;
+    /* A start must not be dated before it happened. The time of the round's first read may precede
+     * a start that the same read returned, so this uses the time of the last read. */
+    const int64_t now_ms = txn->last_read_ms;
+    const int64_t soonest_ms = now_ms + 1; /* the clock is rounded down */
+    start_writer writer = {.out = jobq__txn_encoder(txn),
+                           .step_ms = 1 + usage->rule.per_ms / STEPS_PER_PERIOD};
+    jobq__decoder in = jobq__decoder_of(usage->starts);
+    int64_t ended = usage->started - (usage->admitted - usage->unstarted);
+
+    while (in.n >= PAIR_SIZE || usage->new_starts > 0) {
+        int64_t at_ms = now_ms + min(margin_ms, MAX_MARGIN_MS), count = usage->new_starts;
+        int64_t early;
+
+        if (in.n >= PAIR_SIZE) {
+            at_ms = jobq__decode_int(&in);
+            count = jobq__decode_int(&in);
+        } else {
+            usage->new_starts = 0;
+        }
+        early = ended > 0 ? min(ended, count) : 0;
+        ended -= early;
+        write_starts(&writer, min(at_ms, soonest_ms), early);
+        write_starts(&writer, at_ms, count - early);
+    }
+    flush_pair(&writer);
+    usage->starts = jobq__txn_encoded(txn);
+}
+
+/* ---- counting -------------------------------------------------------------------------------- */
+
+static void count_jobs(jobq__usage *usage, uint8_t flags, int64_t count)
+{
+    if (flags & JOBQ_ADMISSION_ADMITTED)
+        usage->admitted += count;
+    else if (flags)
+        usage->retrying += count;
+    if (flags & JOBQ_ADMISSION_RATE_LIMITED && !(flags & JOBQ_ADMISSION_STARTED))
+        usage->unstarted += count;
+}
+
+void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags, int64_t count)
+{
+    count_jobs(usage, old_flags, -count);
+    count_jobs(usage, new_flags, count);
+    if (usage->is_rebuilt) {
+        usage->admitted -= min(usage->admitted, 0);
+        usage->retrying -= min(usage->retrying, 0);
+        usage->unstarted -= min(usage->unstarted, 0);
+    }
+    if (usage->rule.rate && new_flags & ~old_flags & JOBQ_ADMISSION_STARTED) {
+        usage->started += count;
+        usage->new_starts += count;
+    }
+}
+
+bool jobq__usage_has_slot(const jobq__usage *usage)
+{
+    return !usage->rule.concurrency || usage->admitted + usage->retrying < usage->rule.concurrency;
+}
+
+bool jobq__usage_has_permit(const jobq__usage *usage)
+{
+    return !usage->rule.rate || usage->unstarted + usage->started < usage->rule.rate;
+}
+
+bool jobq__usage_is_zero(const jobq__usage *usage)
+{
+    return usage->admitted + usage->retrying + usage->started <= 0;
+}
+
+/* Returns when `count` of the started jobs' permits will have returned. */
+static int64_t time_of_returns(const jobq__usage *usage, int64_t count)
+{
+    jobq__decoder in = jobq__decoder_of(usage->starts);
+    int64_t at_ms = 0;
+
+    while (count > 0 && in.n >= PAIR_SIZE) {
+        at_ms = jobq__decode_int(&in);
+        count -= jobq__decode_int(&in);
+    }
+    return at_ms + usage->rule.per_ms;
+}
+
+int64_t jobq__usage_next_permit_at(const jobq__usage *usage)
+{
+    const int64_t needed = usage->unstarted + usage->started - usage->rule.rate + 1;
+
+    return needed > usage->started ? 0 : time_of_returns(usage, needed);
+}
+
+/* Returns when the usage must be examined even if no job has an event, or 0 for never. */
+static int64_t next_examination_at(const jobq__usage *usage, bool has_waiting)
+{
+    if (has_waiting)
+        return jobq__usage_has_permit(usage) ? 0 : jobq__usage_next_permit_at(usage);
+    if (usage->started > 0 && usage->admitted + usage->retrying <= 0)
+        return time_of_returns(usage, usage->started);
+    return 0;
+}
+
+static void update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)
+{
+    const int64_t at_ms = next_examination_at(usage, has_waiting);
+    jobq__timer timer = {usage->timer_at_ms, JOBQ__OWNER_LIMITS, subject};
+
+    /* A timer that fires too early is harmless, and keeping it saves two writes per job. */
+    if (timer.at_ms > txn->now_ms && (at_ms == 0 || timer.at_ms <= at_ms) && usage->started > 0)
+        return;
+    if (timer.at_ms > 0)
+        jobq__timer_cancel(txn, timer);
+    usage->timer_at_ms = timer.at_ms = at_ms;
+    if (at_ms > 0)
+        jobq__timer_set(txn, timer);
+}
+
+void jobq__usage_end_round(jobq__txn *txn, jobq__usage *usage, jobq_slice subject, bool has_waiting)
+{
+    store_starts(txn, usage);
+    update_timer(txn, usage, subject, has_waiting);
+}

@@ -1,0 +1,528 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Changes schedules on behalf of API calls and of workers that declare them. Each change takes the
+ * claim (lock) of the schedule's queue, so that it cannot interleave with a tick, which is a time
+ * at which the schedule pushes its job.
+ *
+ * The index (txn/index.h) has a "location" for each name, which decides where the schedule belongs.
+ * doc/internals/coordination.md explains why a move cannot repeat or lose a tick.
+ */
+#include "orchestration/schedules/change.h"
+
+#include "orchestration/coordinator/txn/index.h"
+#include "util/error.h"
+#include "util/rng.h"
+
+enum {
+    LOCATION_CHANGED = 100, /* a result that differs from every jobq_schedule_change */
+    MAX_ATTEMPTS = 100      /* an attempt fails only if another process has made progress */
+};
+
+typedef struct {
+    jobq_slice queue; /* absent if the schedule does not exist or is being removed */
+    /* These are set until a move or removal is complete: */
+    jobq_slice old_queue;
+    jobq_slice definition; /* the encoded schedule to store in `queue` */
+    int64_t nonce;         /* distinguishes this move from a later one between the same queues */
+} schedule_location;
+
+/* The state of one call. */
+typedef struct change {
+    jobq__store *store;
+    jobq_slice name;
+    jobq_batch *memory;
+    jobq_slice entry; /* the encoded location, as it was last read or written */
+    schedule_location location;
+    /* The arguments of the current step, and whether it found another location: */
+    void (*step)(jobq__txn *txn, struct change *c);
+    bool is_outdated;
+    const jobq__schedule *wanted;
+    bool paused;
+    jobq_slice new_entry;
+    jobq__schedule found; /* output of jobq__schedule_find */
+} change;
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static int fail_not_found(jobq_slice name)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, name.p, name.n, "there is no schedule \"%.*s\"",
+                                   (int)name.n, (const char *)name.p);
+}
+
+/* Reads the key for the schedule's name without the claim. An absent queue has no keys. */
+static int read_key(const change *c, jobq_slice queue, jobq__key_kind kind, jobq_slice *value_out)
+{
+    jobq__txn txn;
+    int rc;
+
+    *value_out = jobq__slice(NULL, 0);
+    if (!queue.p)
+        return 0;
+    jobq__txn_init(&txn, c->store, queue);
+    if (!jobq__batch_copy_slice(c->memory, value_out,
+                                jobq__txn_get(&txn, jobq__txn_key(&txn, kind, c->name))))
+        jobq__txn_fail(&txn, jobq__error_nomem());
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+/* Returns 1, 0 if the queue has no such schedule, or an error code. */
+static int read_schedule(const change *c, jobq_slice queue, jobq__schedule *schedule_out)
+{
+    jobq_slice value;
+    const int rc = read_key(c, queue, JOBQ__KEY_SCHEDULE, &value);
+
+    if (rc < 0 || !value.p)
+        return rc;
+    return jobq__schedule_decode(value, schedule_out) ? 1 : jobq__schedule_fail_unreadable(c->name);
+}
+
+/* ---- locations ------------------------------------------------------------------------------- */
+
+/* Returns false if the record is unreadable. An absent one gives a location without queues. */
+static bool decode_location(jobq_slice value, schedule_location *out)
+{
+    jobq__decoder in = jobq__record_open(value);
+
+    out->queue = jobq__decode_bytes(&in);
+    out->old_queue = jobq__decode_bytes(&in);
+    out->definition = jobq__decode_bytes(&in);
+    out->nonce = jobq__decode_int(&in);
+    return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE &&
+           (!out->queue.p || jobq__is_queue_name(out->queue)) &&
+           (!out->old_queue.p || jobq__is_queue_name(out->old_queue));
+}
+
+static void encode_location(jobq__buf *out, schedule_location location)
+{
+    jobq__encode_bytes(out, location.queue);
+    jobq__encode_bytes(out, location.old_queue);
+    jobq__encode_bytes(out, location.definition);
+    jobq__encode_int(out, location.nonce);
+    jobq__record_seal(out, /* start */ 0);
+}
+
+static int read_location(change *c)
+{
+    const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &c->entry);
+
+    if (rc < 0 || decode_location(c->entry, &c->location))
+        return rc;
+    return jobq__error_set(JOBQ_EPROTO,
+                           "cannot find schedule \"%.*s\": its index entry " JOBQ__IS_UNREADABLE
+                           "; upgrade, or remove the schedule",
+                           (int)c->name.n, (const char *)c->name.p);
+}
+
+/* Returns 0 if the location is still the one in `c`, LOCATION_CHANGED or an error code. */
+static int check_location(const change *c)
+{
+    jobq_slice entry;
+    const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &entry);
+
+    return rc < 0 || jobq__slice_equal(entry, c->entry) ? rc : LOCATION_CHANGED;
+}
+
+static void run_step_in_txn(jobq__txn *txn, void *user_data)
+{
+    change *c = user_data;
+    const int rc = check_location(c);
+
+    jobq__txn_fail(txn, rc);
+    c->is_outdated = rc == LOCATION_CHANGED;
+    if (rc == 0)
+        c->step(txn, c);
+}
+
+/* Runs `step` in a transaction on `queue`, unless the location has changed. It may still change
+ * before the commit, but whoever acts on that takes the same claim, which makes this commit fail.
+ * Returns like check_location. */
+static int run_step(change *c, jobq_slice queue, void (*step)(jobq__txn *txn, change *c))
+{
+    int rc;
+
+    c->step = step;
+    rc = jobq__txn_run(c->store, queue, run_step_in_txn, c);
+    return rc == 0 && c->is_outdated ? LOCATION_CHANGED : rc;
+}
+
+static void put_location(jobq__txn *txn, change *c)
+{
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, c->name), c->new_entry);
+}
+
+/* Copies what was encoded to the call's memory, and frees the buffer. */
+static int keep_encoded(change *c, jobq__buf *encoded, jobq_slice *copy_out)
+{
+    *copy_out =
+        encoded->failed ? jobq__slice(NULL, 0) : jobq_batch_copy(c->memory, encoded->p, encoded->n);
+    jobq__buf_free(encoded);
+    return copy_out->p ? 0 : jobq__error_nomem();
+}
+
+/* Replaces the location that was read. One without queues is deleted. Returns like run_step. */
+static int replace_location(change *c, schedule_location location)
+{
+    jobq__buf encoded = {0};
+    int rc = 0;
+
+    c->new_entry = jobq__slice(NULL, 0);
+    if (location.queue.p || location.old_queue.p) {
+        encode_location(&encoded, location);
+        rc = keep_encoded(c, &encoded, &c->new_entry);
+    }
+    rc = rc ? rc : run_step(c, JOBQ__INDEX_QUEUE, put_location);
+    if (rc == 0) {
+        c->entry = c->new_entry;
+        c->location = location;
+    }
+    return rc;
+}
+
+/* ---- steps in the schedule's queue ----------------------------------------------------------- */
+
+/* Makes the schedule continue with the first tick after now. */
+static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
+{
+    jobq__timing timing;
+    const int rc = jobq__timing_load(&schedule->timing, &timing);
+
+    jobq__txn_fail(txn, rc);
+    if (rc < 0)
+        return;
+    schedule->next_ms = jobq__timing_next(&timing, txn->now_ms);
+    jobq__timing_free(&timing);
+}
+
+/* Stores `schedule`, and moves its timer from old_next_ms to its next tick. */
+static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old_next_ms)
+{
+    schedule->held = JOBQ__HELD_NO;
+    jobq__schedule_limit_next(txn, schedule);
+    jobq__schedule_put(txn, schedule);
+    if (old_next_ms > 0)
+        jobq__timer_cancel(txn, jobq__schedule_timer(schedule->name, old_next_ms));
+    if (!schedule->is_paused)
+        jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
+}
+
+static void set_paused(jobq__txn *txn, change *c)
+{
+    jobq__schedule schedule;
+    int64_t old_next_ms;
+
+    if (!jobq__schedule_get(txn, c->name, &schedule)) {
+        if (!txn->error)
+            jobq__txn_fail(txn, fail_not_found(c->name));
+        return;
+    }
+    if (schedule.is_paused == c->paused)
+        return;
+    old_next_ms = schedule.next_ms;
+    schedule.is_paused = c->paused;
+    if (!c->paused && schedule.next_ms <= txn->now_ms)
+        restart_timing(txn, &schedule);
+    put_with_timer(txn, &schedule, old_next_ms);
+}
+
+static bool has_same_timing(const jobq__schedule *a, const jobq__schedule *b)
+{
+    return a->timing.every_ms == b->timing.every_ms &&
+           jobq__slice_equal(a->timing.cron, b->timing.cron) &&
+           jobq__slice_equal(a->timing.timezone, b->timing.timezone);
+}
+
+static bool has_same_definition(const jobq__schedule *a, const jobq__schedule *b)
+{
+    return has_same_timing(a, b) && a->missed == b->missed && a->overlap == b->overlap &&
+           a->is_declared == b->is_declared && jobq__slice_equal(a->job.name, b->job.name) &&
+           jobq__slice_equal(a->job.header, b->job.header) &&
+           jobq__slice_equal(a->job.body, b->job.body) &&
+           jobq__slice_equal(a->job.unique, b->job.unique) &&
+           jobq__slice_equal(a->job.group, b->job.group) && a->job.version == b->job.version &&
+           a->job.priority == b->job.priority && a->job.delay_ms == b->job.delay_ms;
+}
+
+/* The state comes from the schedule in this queue, or else from the one in the old queue. */
+static void put_definition(jobq__txn *txn, const change *c, jobq__schedule schedule)
+{
+    jobq__schedule old = {0};
+    int existed = jobq__schedule_get(txn, c->name, &old);
+
+    if (!existed && !txn->error)
+        existed = read_schedule(c, c->location.old_queue, &old);
+    jobq__txn_fail(txn, existed);
+    if (txn->error)
+        return;
+    schedule.is_paused = old.is_paused;
+    schedule.next_ms = old.next_ms;
+    schedule.last_ms = old.last_ms;
+    schedule.skipped = old.skipped;
+    if (!existed || !has_same_timing(&schedule, &old))
+        restart_timing(txn, &schedule);
+    put_with_timer(txn, &schedule, old.next_ms);
+}
+
+static void put_wanted(jobq__txn *txn, change *c)
+{
+    put_definition(txn, c, *c->wanted);
+}
+
+static void put_moved(jobq__txn *txn, change *c)
+{
+    jobq__schedule schedule;
+
+    if (jobq__schedule_decode(c->location.definition, &schedule))
+        put_definition(txn, c, schedule);
+    else
+        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(c->name));
+}
+
+static void stop_ticks(jobq__txn *txn, change *c)
+{
+    jobq__schedule schedule;
+
+    if (!jobq__schedule_get(txn, c->name, &schedule))
+        return;
+    schedule.held = JOBQ__HELD_MOVING;
+    jobq__schedule_put(txn, &schedule);
+}
+
+static void delete_schedule(jobq__txn *txn, change *c)
+{
+    jobq_kv_range all = jobq__schedule_range(txn, /* limit */ 2);
+    jobq__schedule schedule;
+
+    if (jobq__txn_next_page(txn, &all) && all.count == 1 && !all.more &&
+        jobq__schedule_record(txn, c->name).p) /* this is the queue's last schedule */
+        jobq__txn_delete(txn, jobq__schedule_clock_key(txn));
+    if (jobq__schedule_decode(jobq__schedule_record(txn, c->name), &schedule))
+        jobq__timer_cancel(txn, jobq__schedule_timer(c->name, schedule.next_ms));
+    jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, c->name));
+}
+
+/* ---- moving ---------------------------------------------------------------------------------- */
+
+/* Completes the move or removal that the location describes. Any process may do so, because each
+ * step can be repeated. Returns LOCATION_CHANGED if another process was faster. */
+static int finish_move(change *c)
+{
+    const schedule_location move = c->location;
+    int rc = 0;
+
+    if (move.queue.p) {
+        rc = run_step(c, move.old_queue, stop_ticks);
+        rc = rc ? rc : run_step(c, move.queue, put_moved);
+    }
+    rc = rc ? rc : run_step(c, move.old_queue, delete_schedule);
+    return rc ? rc : replace_location(c, (schedule_location){.queue = move.queue});
+}
+
+/* Moves the schedule to the queue of c->wanted, or removes it if that is NULL. Returns 1, 0 if the
+ * old queue did not have the schedule, LOCATION_CHANGED or an error code. */
+static int leave_queue(change *c)
+{
+    schedule_location move = {.old_queue = c->location.queue, .nonce = (int64_t)jobq__rng_u64()};
+    jobq__buf encoded = {0};
+    jobq_slice record;
+    int rc = read_key(c, move.old_queue, JOBQ__KEY_SCHEDULE, &record);
+    const int existed = record.p != NULL;
+
+    if (rc == 0 && c->wanted) {
+        /* An unreadable schedule can be removed, but not moved. */
+        if (existed && !jobq__schedule_decode(record, &c->found))
+            return jobq__schedule_fail_unreadable(c->name);
+        move.queue = c->wanted->job.queue;
+        jobq__schedule_encode(&encoded, c->wanted);
+        rc = keep_encoded(c, &encoded, &move.definition);
+    }
+    if (rc < 0 || (rc = replace_location(c, move)) != 0)
+        return rc;
+    rc = finish_move(c);
+    return rc < 0 ? rc : existed;
+}
+
+/* ---- operations ------------------------------------------------------------------------------ */
+
+/* Calls `attempt` with the current location, and again while it returns LOCATION_CHANGED. An
+ * attempt to write first completes a move that is in progress or was interrupted. */
+static int run_attempts(change *c, int (*attempt)(change *c), bool writes)
+{
+    for (int i = 0; i < MAX_ATTEMPTS; i++) {
+        int rc = read_location(c);
+
+        if (rc == 0 && writes && c->location.old_queue.p)
+            rc = finish_move(c);
+        rc = rc ? rc : attempt(c);
+        if (rc != LOCATION_CHANGED)
+            return rc;
+    }
+    return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
+                                  "cannot access schedule \"%.*s\": other processes keep moving it "
+                                  "between queues",
+                                  (int)c->name.n, (const char *)c->name.p);
+}
+
+static int run_change(change c, int (*attempt)(change *c))
+{
+    jobq_batch memory = {0};
+    int rc;
+
+    c.memory = &memory;
+    rc = run_attempts(&c, attempt, /* writes */ true);
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+static int try_find(change *c)
+{
+    /* The old queue is read first, because it loses the schedule after the new one has got it. */
+    int rc = read_schedule(c, c->location.old_queue, &c->found);
+
+    rc = rc ? rc : read_schedule(c, c->location.queue, &c->found);
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
+    rc = check_location(c);
+    return rc ? rc : fail_not_found(c->name);
+}
+
+int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
+                        jobq__schedule *schedule_out)
+{
+    change c = {.store = store, .name = name, .memory = memory};
+    const int rc = run_attempts(&c, try_find, /* writes */ false);
+
+    if (rc == 0)
+        *schedule_out = c.found;
+    return rc;
+}
+
+static int try_remove(change *c)
+{
+    const int rc = c->location.queue.p ? leave_queue(c) : 0;
+
+    return rc == 0 ? fail_not_found(c->name) : rc == 1 ? 0 : rc;
+}
+
+/* Replaces an unreadable location by searching the queues. `txn` has the index's claim. */
+static void find_location(jobq__txn *txn, void *name)
+{
+    const change c = {
+        .store = txn->store, .name = *(const jobq_slice *)name, .memory = &txn->batch};
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, c.name);
+    jobq_batch queues = {0};
+    jobq_slice schedule = {0};
+    schedule_location location;
+
+    if (decode_location(jobq__txn_get(txn, key), &location))
+        return;
+    jobq__txn_delete(txn, key);
+    jobq__txn_fail(txn, jobq__index_queues(txn->store, JOBQ__KEY_SCHEDULE, &queues));
+    for (const jobq_record *q = queues.first; q && !schedule.p && !txn->error; q = q->next) {
+        jobq__txn_fail(txn, read_key(&c, q->queue, JOBQ__KEY_SCHEDULE, &schedule));
+        if (schedule.p) {
+            encode_location(jobq__txn_encoder(txn), (schedule_location){.queue = q->queue});
+            jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+        }
+    }
+    jobq__batch_free(&queues);
+}
+
+int jobq__schedule_remove(jobq__store *store, jobq_slice name)
+{
+    const change c = {.store = store, .name = name};
+    int rc = run_change(c, try_remove);
+
+    if (rc != JOBQ_EPROTO)
+        return rc;
+    rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, find_location, &name);
+    return rc < 0 ? rc : run_change(c, try_remove);
+}
+
+static int try_set_paused(change *c)
+{
+    return c->location.queue.p ? run_step(c, c->location.queue, set_paused)
+                               : fail_not_found(c->name);
+}
+
+int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
+{
+    return run_change((change){.store = store, .name = name, .paused = paused}, try_set_paused);
+}
+
+/* Creates or updates the schedule in c->location.queue, without moving it to another queue. */
+static int store_in_place(change *c)
+{
+    const int existed = read_schedule(c, c->location.queue, &c->found);
+    const bool is_unchanged = existed > 0 && has_same_definition(c->wanted, &c->found);
+    int rc = existed < 0 ? existed : 0;
+
+    /* A tick that has been waiting for this worker is retried now, because the worker may exit
+     * before the next regular retry. A schedule is still moving only if a failover has lost the
+     * location of the move. */
+    if (rc == 0 && (!is_unchanged || c->found.held == JOBQ__HELD_NOT_DECLARED ||
+                    c->found.held == JOBQ__HELD_MOVING))
+        rc = run_step(c, c->location.queue, put_wanted);
+    if (rc != 0)
+        return rc;
+    return is_unchanged ? JOBQ_SCHEDULE_UNCHANGED
+           : existed    ? JOBQ_SCHEDULE_UPDATED
+                        : JOBQ_SCHEDULE_CREATED;
+}
+
+static int try_store(change *c)
+{
+    const jobq_slice queue = c->wanted->job.queue;
+    int rc;
+
+    if (jobq__slice_equal(c->location.queue, queue))
+        return store_in_place(c);
+    if ((rc = jobq__index_add_queue(c->store, JOBQ__KEY_SCHEDULE, queue)) < 0)
+        return rc;
+    if (!c->location.queue.p) {
+        rc = replace_location(c, (schedule_location){.queue = queue});
+        return rc ? rc : store_in_place(c);
+    }
+    rc = leave_queue(c);
+    return rc == 0 ? JOBQ_SCHEDULE_CREATED : rc == 1 ? JOBQ_SCHEDULE_UPDATED : rc;
+}
+
+int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
+{
+    return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
+}
+
+/* Returns 1 if a live worker declares the definition in c->found, 0 or an error code. */
+static int has_declaring_worker(change *c)
+{
+    jobq__buf line = {0};
+    jobq_batch workers = {0};
+    jobq_slice declaration;
+    int rc;
+
+    jobq__schedule_add_declaration(&line, &c->found);
+    rc = keep_encoded(c, &line, &declaration);
+    rc = rc ? rc : jobq__store_workers(c->store, &workers);
+    rc = rc ? rc : jobq__declaration_is_listed(declaration, workers.first_worker);
+    jobq__batch_free(&workers);
+    return rc;
+}
+
+/* The workers are read after the schedule, because a worker registers before it stores one. */
+static int try_restore(change *c)
+{
+    int rc = read_schedule(c, c->location.queue, &c->found);
+
+    if (rc > 0 && (!has_same_definition(c->wanted, &c->found) ||
+                   !jobq__slice_equal(c->wanted->job.queue, c->found.job.queue)))
+        rc = has_declaring_worker(c);
+    return rc == 0 ? try_store(c) : rc < 0 ? rc : JOBQ_SCHEDULE_UNCHANGED;
+}
+
+int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted)
+{
+    return run_change((change){.store = store, .name = wanted->name, .wanted = wanted},
+                      try_restore);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds, stores, pauses and removes schedules. A name is unique in the whole store, and a schedule
+ * is kept in the queue of its job.
+ */
+#ifndef JOBQ_ORCHESTRATION_SCHEDULES_CHANGE_H
+#define JOBQ_ORCHESTRATION_SCHEDULES_CHANGE_H
+
+#include <jobqueue/schedule.h>
+
+#include "orchestration/schedules/schedule.h"
+
+/* Creates or updates a schedule from the definition in `wanted`, whose state is ignored. Returns a
+ * jobq_schedule_change or an error code. */
+int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted);
+/* Likewise, but leaves a different definition alone while a live worker declares it. Workers of two
+ * releases can therefore call this repeatedly without undoing each other's changes. */
+int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted);
+
+/* These functions return 0, JOBQ_ENOTFOUND or another error code. */
+
+/* Reads a schedule into `memory`. */
+int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
+                        jobq__schedule *schedule_out);
+int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused);
+int jobq__schedule_remove(jobq__store *store, jobq_slice name);
+
+#endif

@@ -1,0 +1,365 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pushes a job for each tick (due time) of a schedule. The same commit stores the next tick, so no
+ * tick is pushed twice, however many workers run rounds.
+ *
+ * A tick that cannot be pushed now is "held": the schedule keeps it as its next tick, and a new
+ * timer tries again. The option `missed` then decides about the ticks that have piled up.
+ */
+#include "orchestration/schedules/fire.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/pauses.h"
+#include "orchestration/schedules/schedule.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum {
+    MAX_MISSED_JOBS = 100,   /* for missed=all */
+    MISSED_AFTER_MS = 60000, /* for missed=skip */
+    MIN_RETRY_MS = 1000,
+    MAX_RETRY_MS = 30000,
+    CHECKS_PER_ROUND = 100 /* schedules, after the clock has stepped back */
+};
+
+struct jobq__tick_result {
+    const struct jobq__tick_result *next;
+    jobq_slice name;
+    int64_t missed, skipped;       /* in this round, and the schedule's total */
+    size_t first_push, push_count; /* in the commit's pushes */
+    int64_t previous_ms, first_ms; /* last_ms before the round, and the tick of the first push */
+    int64_t last_ms;
+};
+
+/* What the round has read about the queue and the workers. Each part is read when first needed. */
+typedef struct {
+    jobq__txn *txn;
+    bool knows_queue, knows_workers;
+    bool is_queue_paused;
+    int64_t free_capacity;
+    const jobq_worker_record *workers;
+    const jobq__tick_result *results;
+    char *warning;
+    size_t warning_size;
+} tick_state;
+
+static void read_queue(tick_state *state)
+{
+    jobq__txn *txn = state->txn;
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &txn->batch};
+    jobq_capacity_params capacity = {.queue = txn->queue, .read = true};
+    jobq_counts counts = {0};
+    int rc;
+
+    if (state->knows_queue || txn->error)
+        return;
+    rc = jobq__store_control(txn->store, &control);
+    rc = rc ? rc : jobq__store_capacity(txn->store, &capacity);
+    if (rc == 0 && capacity.capacity > 0)
+        rc = jobq__store_counts(txn->store, txn->queue, &counts);
+    jobq__txn_fail(txn, rc);
+    if (rc < 0)
+        return;
+    state->knows_queue = true;
+    state->is_queue_paused = jobq__pause_is_active(
+        jobq__pause_until(control.pauses, txn->queue, /* ignore_global */ false), control.now_ms);
+    state->free_capacity = (capacity.capacity > 0 ? capacity.capacity : INT64_MAX) - counts.ready -
+                           counts.delayed - counts.blocked - counts.reserved - counts.dead;
+}
+
+static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedule)
+{
+    jobq__txn *txn = state->txn;
+    jobq_slice declaration;
+
+    jobq__schedule_add_declaration(jobq__txn_encoder(txn), schedule);
+    declaration = jobq__txn_encoded(txn);
+    if (!state->knows_workers && !txn->error) {
+        jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch));
+        state->workers = txn->batch.first_worker;
+        state->knows_workers = true;
+    }
+    return !txn->error && jobq__declaration_is_listed(declaration, state->workers);
+}
+
+static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule *schedule)
+{
+    if (schedule->is_declared && !has_declaring_worker(state, schedule))
+        return JOBQ__HELD_NOT_DECLARED;
+    read_queue(state);
+    if (state->is_queue_paused)
+        return JOBQ__HELD_QUEUE_PAUSED;
+    return state->free_capacity <= 0 ? JOBQ__HELD_QUEUE_FULL : JOBQ__HELD_NO;
+}
+
+/* The cause may be permanent, so the retries slow down. A paused queue is the exception, because
+ * its schedules should continue as soon as it is resumed. */
+static void hold(jobq__txn *txn, const jobq__schedule *schedule)
+{
+    int64_t retry_ms = txn->now_ms - schedule->next_ms;
+
+    if (retry_ms < MIN_RETRY_MS || schedule->held == JOBQ__HELD_QUEUE_PAUSED)
+        retry_ms = MIN_RETRY_MS;
+    if (retry_ms > MAX_RETRY_MS)
+        retry_ms = MAX_RETRY_MS;
+    jobq__timer_set(txn, jobq__schedule_timer(schedule->name, txn->now_ms + retry_ms));
+}
+
+/* Pushes the due ticks that the option `missed` selects, as far as there is room for them. */
+static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jobq__timing *timing)
+{
+    jobq__txn *txn = state->txn;
+    jobq__tick_result *result = jobq__txn_alloc(txn, sizeof(*result));
+    int64_t tick_ms =
+        jobq__timing_skip_to_last(timing, schedule->next_ms, txn->now_ms,
+                                  schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1);
+
+    if (schedule->missed == JOBQ__MISSED_SKIP && txn->now_ms - tick_ms > MISSED_AFTER_MS)
+        tick_ms = jobq__timing_next(timing, tick_ms);
+    if (!result)
+        return;
+    *result = (jobq__tick_result){.next = state->results,
+                                  .name = schedule->name,
+                                  .missed = jobq__timing_count(timing, schedule->next_ms, tick_ms),
+                                  .first_push = txn->commit.push_count,
+                                  .previous_ms = schedule->last_ms,
+                                  .first_ms = tick_ms};
+    while (tick_ms <= txn->now_ms && state->free_capacity > 0 && jobq__txn_has_room(txn)) {
+        jobq_push job = jobq__schedule_job(txn, schedule, tick_ms);
+
+        /* A producer may fill the queue before the commit. The tick would then be lost. */
+        job.ignore_capacity = true;
+        jobq__txn_push(txn, &job);
+        state->free_capacity--;
+        schedule->last_ms = tick_ms;
+        tick_ms = jobq__timing_next(timing, tick_ms);
+    }
+    schedule->skipped += result->missed;
+    result->skipped = schedule->skipped;
+    result->push_count = txn->commit.push_count - result->first_push;
+    result->last_ms = schedule->last_ms;
+    state->results = result;
+    schedule->next_ms = tick_ms;
+    jobq__timer_set(txn, jobq__schedule_timer(schedule->name, tick_ms));
+}
+
+/* A worker of a later version may be able to read the schedule, so it keeps a timer. */
+static void postpone_unreadable(tick_state *state, jobq_slice name)
+{
+    jobq__timer_set(state->txn, jobq__schedule_timer(name, state->txn->now_ms + MIN_RETRY_MS));
+    if (state->txn->error)
+        return;
+    jobq__schedule_fail_unreadable(name);
+    snprintf(state->warning, state->warning_size, "%s", jobq_error_message(jobq_error_last()));
+    jobq__error_clear();
+}
+
+static void run_schedule(tick_state *state, jobq__schedule *schedule)
+{
+    jobq__timing timing;
+    int rc;
+
+    schedule->held = (uint8_t)reason_to_hold(state, schedule);
+    if (schedule->held != JOBQ__HELD_NO || state->txn->error)
+        return;
+    rc = jobq__timing_load(&schedule->timing, &timing);
+    if (rc == 0) {
+        push_due_ticks(state, schedule, &timing);
+        jobq__timing_free(&timing);
+    } else if (rc == JOBQ_EINVAL) {
+        /* This host lacks the time zone. A worker on another host may have it. */
+        schedule->held = JOBQ__HELD_UNKNOWN_TIMEZONE;
+        snprintf(state->warning, state->warning_size, "cannot run schedule \"%.*s\": %s",
+                 (int)schedule->name.n, (const char *)schedule->name.p,
+                 jobq_error_message(jobq_error_last()));
+        jobq__error_clear();
+    } else {
+        jobq__txn_fail(state->txn, rc);
+    }
+}
+
+static void handle_timer(tick_state *state, jobq__timer timer)
+{
+    jobq__txn *txn = state->txn;
+    const jobq_slice record = jobq__schedule_record(txn, timer.subject);
+    jobq__schedule schedule;
+
+    if (!jobq__schedule_decode(record, &schedule)) {
+        if (record.p)
+            postpone_unreadable(state, timer.subject);
+        return;
+    }
+    /* The timer of a held tick becomes obsolete if the schedule is changed in the meantime. */
+    if (schedule.is_paused || schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
+        return;
+    if (!jobq__txn_has_room(txn)) {
+        jobq__timer_set(txn, timer);
+        return;
+    }
+    run_schedule(state, &schedule);
+    if (schedule.held != JOBQ__HELD_NO)
+        hold(txn, &schedule);
+    jobq__schedule_put(txn, &schedule);
+}
+
+/* ---- after the clock has stepped back -------------------------------------------------------- */
+
+/* The timer is set in any case, because that of a held tick is on the wrong clock too. */
+static void correct_schedule(jobq__txn *txn, jobq_slice key)
+{
+    jobq__schedule schedule;
+    int64_t old_next_ms;
+
+    if (!jobq__schedule_decode(jobq__txn_get(txn, key), &schedule) || schedule.is_paused ||
+        schedule.held == JOBQ__HELD_MOVING)
+        return;
+    old_next_ms = schedule.next_ms;
+    jobq__schedule_limit_next(txn, &schedule);
+    if (schedule.next_ms != old_next_ms) {
+        jobq__timer_cancel(txn, jobq__schedule_timer(schedule.name, old_next_ms));
+        jobq__schedule_put(txn, &schedule);
+    }
+    jobq__timer_set(txn, jobq__schedule_timer(schedule.name, schedule.next_ms));
+}
+
+static void check_clock(jobq__txn *txn)
+{
+    const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
+    const bool has_stepped_back = clock.latest_ms > txn->now_ms + JOBQ__CLOCK_STEP_MS;
+    jobq_kv_range page;
+    jobq_slice cursor;
+    size_t done = 0;
+
+    if (!has_stepped_back && !clock.cursor.p)
+        return;
+    page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
+    page.from = has_stepped_back ? page.from : clock.cursor;
+    if (!jobq__txn_next_page(txn, &page))
+        page.count = 0;
+    for (size_t i = 0; i < page.count; i++)
+        jobq__txn_prefetch(txn, page.items[i].key);
+    for (cursor = page.from; done < page.count && jobq__txn_has_room(txn); done++) {
+        cursor = page.items[done].key; /* checking it again is harmless */
+        correct_schedule(txn, cursor);
+    }
+    if (done < page.count || page.more)
+        jobq__txn_wake_by(txn, txn->now_ms);
+    else
+        cursor = jobq__slice(NULL, 0);
+    jobq__schedule_clock_put(txn, (jobq__schedule_clock){txn->now_ms, cursor});
+}
+
+/* ---- skipped runs ---------------------------------------------------------------------------- */
+
+/* Only the commit's result shows that a unique key was in use. The process that made the commit
+ * then appends this message to the journal, which needs no claim, and the next round counts it. */
+static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
+{
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(out, JOBQ__OWNER_SCHEDULES);
+    jobq__encode_bytes(out, result->name);
+    jobq__encode_int(out, conflicts);
+    jobq__encode_int(out, result->last_ms);
+    /* The jobs have the same key, so only the first can have been stored. */
+    jobq__encode_int(out, conflicts < (int64_t)result->push_count ? result->first_ms
+                                                                  : result->previous_ms);
+    jobq__txn_append(txn, jobq__txn_sealed(txn));
+}
+
+static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
+{
+    jobq__decoder in = jobq__decoder_of(entry->data);
+    jobq__schedule schedule;
+    jobq_slice name;
+    int64_t conflicts, assumed_ms, pushed_ms;
+
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_SCHEDULES)
+        return;
+    name = jobq__decode_bytes(&in);
+    conflicts = jobq__decode_int(&in);
+    assumed_ms = jobq__decode_int(&in);
+    pushed_ms = jobq__decode_int(&in);
+    if (in.failed || name.n > JOBQ__SCHEDULE_NAME_MAX || conflicts < 1 ||
+        conflicts > MAX_MISSED_JOBS || pushed_ms < 0 || pushed_ms > JOBQ__NEVER_MS) {
+        jobq__txn_fail_input(txn);
+    } else if (!jobq__txn_has_room(txn)) {
+        jobq__buf_add(jobq__txn_encoder(txn), entry->data.p, entry->data.n);
+        jobq__txn_append(txn, jobq__txn_sealed(txn));
+    } else if (jobq__schedule_decode(jobq__schedule_record(txn, name), &schedule)) {
+        schedule.skipped += conflicts;
+        if (schedule.last_ms == assumed_ms)
+            schedule.last_ms = pushed_ms;
+        jobq__schedule_put(txn, &schedule);
+    }
+}
+
+static void report_skips(const jobq__tick_result *result, int64_t conflicts,
+                         jobq__skip_listener listener, void *user_data)
+{
+    const int64_t count = result->missed + conflicts;
+    char text[512];
+
+    snprintf(text, sizeof(text),
+             "Schedule \"%.*s\" skipped %" PRId64 " run%s (%" PRId64 " in total): %s%s%s",
+             (int)result->name.n, (const char *)result->name.p, count, jobq__plural(count),
+             result->skipped + conflicts,
+             conflicts > 0 ? "an earlier job with its unique key has not finished" : "",
+             conflicts > 0 && result->missed > 0 ? ", and " : "",
+             result->missed > 0 ? "no worker could push the job in time" : "");
+    listener(user_data, result->name, text);
+}
+
+bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *results,
+                            jobq__skip_listener listener, void *user_data)
+{
+    jobq__txn messages;
+    bool has_appended;
+
+    if (!results)
+        return false;
+    jobq__txn_init(&messages, txn->store, txn->queue);
+    for (const jobq__tick_result *result = results; result; result = result->next) {
+        int64_t conflicts = 0;
+
+        for (size_t i = 0; i < result->push_count; i++)
+            conflicts += txn->commit.pushes[result->first_push + i].result > 0;
+        if (conflicts > 0)
+            append_conflicts(&messages, result, conflicts);
+        if (listener && conflicts + result->missed > 0)
+            report_skips(result, conflicts, listener, user_data);
+    }
+    messages.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
+    has_appended = messages.commit.message_count > 0 && jobq__txn_commit(&messages) == 0;
+    if (messages.error)
+        jobq__error_clear(); /* only the count is lost */
+    jobq__txn_free(&messages);
+    return has_appended;
+}
+
+/* ---- the round ------------------------------------------------------------------------------- */
+
+void jobq__schedules_prefetch(jobq__txn *txn)
+{
+    jobq__txn_prefetch(txn, jobq__schedule_clock_key(txn));
+}
+
+const jobq__tick_result *jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
+{
+    jobq__txn *txn = round->txn;
+    tick_state state = {.txn = txn, .warning = warning, .warning_size = size};
+
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
+            jobq__txn_prefetch(txn,
+                               jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
+    for (size_t i = 0; i < round->entry_count; i++)
+        count_conflicts(txn, &round->entries[i]);
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
+            handle_timer(&state, round->timers[i]);
+    check_clock(txn);
+    return state.results;
+}

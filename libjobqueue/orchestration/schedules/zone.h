@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads time zones from the system's database, in the TZif format of RFC 8536. libc can use another
+ * zone only by changing the variable TZ, which would affect every thread of the application.
+ */
+#ifndef JOBQ_ORCHESTRATION_SCHEDULES_ZONE_H
+#define JOBQ_ORCHESTRATION_SCHEDULES_ZONE_H
+
+#include "orchestration/schedules/zone_rule.h"
+
+/* A zero-initialized zone is UTC. */
+typedef struct {
+    void *file;                                /* owned; NULL unless jobq__zone_load read a file */
+    const unsigned char *times;                /* of the transitions, ascending */
+    const unsigned char *type_indexes, *types; /* an index per transition, and what it refers to */
+    size_t transition_count, time_size;
+    bool has_rule;
+    jobq__zone_rule rule; /* applies after the last transition */
+} jobq__zone;
+
+/* Loads a zone from $TZDIR or /usr/share/zoneinfo. "UTC" and an absent name need no file. Returns
+ * 0, JOBQ_EINVAL or JOBQ_ENOMEM. */
+int jobq__zone_load(jobq_slice name, jobq__zone *zone_out);
+/* Parses a file's contents, which the zone borrows. Returns false if they are invalid. */
+bool jobq__zone_parse(jobq_slice file, jobq__zone *zone_out);
+void jobq__zone_free(jobq__zone *zone);
+/* Returns the period of constant offset that contains the Unix time `at`. */
+jobq__zone_period jobq__zone_period_at(const jobq__zone *zone, int64_t at);
+
+#endif

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Parses and evaluates the POSIX TZ string at the end of a time zone file. Its form is
+ * NAME OFFSET [NAME [OFFSET] ,DATE[/TIME] ,DATE[/TIME]], and its offsets count westwards.
+ */
+#include "orchestration/schedules/zone_rule.h"
+
+#include "util/calendar.h"
+
+enum { HOUR_SECONDS = 3600, MAX_OFFSET_HOURS = 24, MAX_TIME_HOURS = 167 };
+
+typedef struct {
+    const char *p, *end;
+    bool failed;
+} scanner;
+
+static char peek(const scanner *in)
+{
+    return (char)(in->p < in->end ? *in->p : '\0');
+}
+
+static bool accept_char(scanner *in, char c)
+{
+    const bool found = peek(in) == c;
+
+    in->p += found;
+    return found;
+}
+
+static void expect_char(scanner *in, char c)
+{
+    if (!accept_char(in, c))
+        in->failed = true;
+}
+
+static int read_number(scanner *in, int min, int max)
+{
+    int value = 0, digits = 0;
+
+    for (; digits < 3 && peek(in) >= '0' && peek(in) <= '9'; digits++)
+        value = value * 10 + (*in->p++ - '0');
+    in->failed |= digits == 0 || value < min || value > max;
+    return value;
+}
+
+/* Reads [+-]HOURS[:MINUTES[:SECONDS]] as seconds. */
+static int64_t read_time(scanner *in, int max_hours)
+{
+    const bool is_negative = !accept_char(in, '+') && accept_char(in, '-');
+    int64_t seconds = (int64_t)read_number(in, 0, max_hours) * HOUR_SECONDS;
+
+    for (int64_t unit = 60; unit > 0 && accept_char(in, ':'); unit /= 60)
+        seconds += read_number(in, 0, 59) * unit;
+    return is_negative ? -seconds : seconds;
+}
+
+/* Skips an abbreviation such as "CET" or "<+03>". */
+static void skip_name(scanner *in)
+{
+    const char *start = in->p;
+
+    if (accept_char(in, '<')) {
+        while (in->p < in->end && *in->p != '>')
+            in->p++;
+        expect_char(in, '>');
+        return;
+    }
+    while ((peek(in) >= 'A' && peek(in) <= 'Z') || (peek(in) >= 'a' && peek(in) <= 'z'))
+        in->p++;
+    in->failed |= in->p == start;
+}
+
+static jobq__zone_change read_change(scanner *in)
+{
+    jobq__zone_change change = {.kind = 'n'};
+
+    expect_char(in, ',');
+    if (accept_char(in, 'M')) {
+        change.kind = 'M';
+        change.month = read_number(in, 1, 12);
+        expect_char(in, '.');
+        change.week = read_number(in, 1, 5);
+        expect_char(in, '.');
+        change.day = read_number(in, 0, 6);
+    } else if (accept_char(in, 'J')) {
+        change.kind = 'J';
+        change.day = read_number(in, 1, 365);
+    } else {
+        change.day = read_number(in, 0, 365);
+    }
+    change.seconds =
+        accept_char(in, '/') ? read_time(in, MAX_TIME_HOURS) : (int64_t)2 * HOUR_SECONDS;
+    return change;
+}
+
+bool jobq__zone_rule_parse(jobq_slice text, jobq__zone_rule *rule_out)
+{
+    scanner in = {text.p, (const char *)text.p + text.n, false};
+    jobq__zone_rule rule = {0};
+
+    skip_name(&in);
+    rule.standard_offset = -read_time(&in, MAX_OFFSET_HOURS);
+    rule.has_dst = in.p < in.end;
+    if (rule.has_dst) {
+        skip_name(&in);
+        rule.dst_offset = peek(&in) == ',' ? rule.standard_offset + HOUR_SECONDS
+                                           : -read_time(&in, MAX_OFFSET_HOURS);
+        rule.dst_start = read_change(&in);
+        rule.dst_end = read_change(&in);
+    }
+    if (in.failed || in.p != in.end)
+        return false;
+    *rule_out = rule;
+    return true;
+}
+
+/* Returns the day of the change in `year`, in days since 1970. */
+static int64_t day_of_change(const jobq__zone_change *change, int64_t year)
+{
+    enum { JULIAN_MARCH_1 = 60 };
+    int64_t first;
+    int day;
+
+    if (change->kind == 'n')
+        return jobq__date_to_days(year, 1, 1) + change->day;
+    if (change->kind == 'J') /* counts from 1, and never counts February 29 */
+        return change->day < JULIAN_MARCH_1
+                   ? jobq__date_to_days(year, 1, 1) + change->day - 1
+                   : jobq__date_to_days(year, 3, 1) + change->day - JULIAN_MARCH_1;
+    first = jobq__date_to_days(year, change->month, 1);
+    day = (change->day - jobq__weekday(first) + 7) % 7 + 7 * (change->week - 1);
+    return first + (day < jobq__month_length(year, change->month) ? day : day - 7);
+}
+
+/* Shortens the period around `at` to account for one change from `old_offset` to `new_offset`. */
+static void narrow_period(jobq__zone_period *period, int64_t at, int64_t local_change,
+                          int64_t old_offset, int64_t new_offset)
+{
+    const int64_t change = local_change - old_offset;
+
+    if (change > at && change < period->end)
+        period->end = change;
+    /* A zone with daylight saving time all year is written as one whose daylight saving time ends
+     * at the instant when next year's begins. `>=` lets next year's change take effect. */
+    if (change <= at && change >= period->start) {
+        period->start = change;
+        period->offset = new_offset;
+    }
+}
+
+static int64_t local_time_of(const jobq__zone_change *change, int64_t year)
+{
+    return day_of_change(change, year) * JOBQ__DAY_SECONDS + change->seconds;
+}
+
+jobq__zone_period jobq__zone_rule_period(const jobq__zone_rule *rule, int64_t at)
+{
+    jobq__zone_period period = {INT64_MIN, INT64_MAX, rule->standard_offset};
+    int64_t this_year;
+    int month, day;
+
+    jobq__days_to_date(at / JOBQ__DAY_SECONDS, &this_year, &month, &day);
+    /* A change can lie up to a week outside its own year, so one year on each side is too few. */
+    for (int64_t year = this_year - 2; rule->has_dst && year <= this_year + 2; year++) {
+        narrow_period(&period, at, local_time_of(&rule->dst_start, year), rule->standard_offset,
+                      rule->dst_offset);
+        narrow_period(&period, at, local_time_of(&rule->dst_end, year), rule->dst_offset,
+                      rule->standard_offset);
+    }
+    return period;
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists a job's steps and unused signals, from outside its handler.
+ */
+#include <jobqueue/steps.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/queue.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/steps/deliver_signal.h"
+#include "orchestration/steps/record.h"
+#include "util/error.h"
+
+typedef struct {
+    jobq_step_info info;
+    int64_t position;
+} listed_step;
+
+static int compare_steps(const void *left, const void *right)
+{
+    const listed_step *a = left, *b = right;
+
+    if (a->info.started_at_ms != b->info.started_at_ms)
+        return a->info.started_at_ms < b->info.started_at_ms ? -1 : 1;
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+/* Returns false if the attachment is neither a step nor an unused signal. An unreadable record is
+ * listed as a failure, so that the others can still be inspected. */
+static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
+{
+    jobq_step_info *info = &out->info;
+    const char letter = jobq__step_key_parse(item.key, &info->name, &info->occurrence);
+    const bool is_signal = letter == JOBQ__KEY_SIGNAL;
+    jobq__step_record record;
+
+    if (is_signal ? jobq__signal_is_used(item.value) : letter != JOBQ__KEY_STEP)
+        return false;
+    if (!jobq__step_record_decode(item.value, &record))
+        record =
+            (jobq__step_record){.kind = is_signal ? JOBQ_STEP_KIND_SIGNAL : JOBQ_STEP_KIND_FUNCTION,
+                                .state = JOBQ_STEP_FAILED,
+                                .error_class = "unreadable",
+                                .error_message = "the record " JOBQ__IS_UNREADABLE};
+    if (record.kind == JOBQ_STEP_KIND_SLEEP && now_ms >= record.due_at_ms) {
+        record.state = JOBQ_STEP_DONE;
+        record.ended_at_ms = record.due_at_ms;
+    }
+    info->kind = record.kind;
+    info->step = jobq__step_of_record(&record);
+    info->started_at_ms = record.started_at_ms;
+    info->ended_at_ms = record.ended_at_ms;
+    info->due_at_ms = record.due_at_ms;
+    info->flow_id = record.flow_id;
+    out->position = is_signal ? JOBQ__STEPS_MAX + (info->occurrence & INT32_MAX) : record.position;
+    return true;
+}
+
+int jobq_queue_steps(jobq_queue *queue, const char *id,
+                     void (*visit)(const jobq_step_info *info, void *user_data), void *user_data)
+{
+    jobq_batch batch = {0};
+    jobq_attachments stored = {0};
+    listed_step *steps = NULL;
+    size_t count = 0;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !id || !visit)
+        return jobq__error_set(JOBQ_EINVAL, "queue, id and visit must not be NULL");
+    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    rc = jobq__count_if_failed(
+        queue, rc < 0 ? rc : jobq__signal_read_job(queue->store, id, &batch, &stored));
+    if (rc == 0 && stored.item_count > 0 &&
+        !(steps = jobq__arena_alloc(&batch.arena, stored.item_count * sizeof(*steps))))
+        rc = jobq__error_nomem();
+    for (size_t i = 0; steps && i < stored.item_count; i++)
+        count += describe(stored.items[i], stored.now_ms, &steps[count]);
+    if (count > 0)
+        qsort(steps, count, sizeof(*steps), compare_steps);
+    for (size_t i = 0; i < count; i++)
+        visit(&steps[i].info, user_data);
+    jobq__batch_free(&batch);
+    return rc;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Sends a signal to a job, at once or through a view.
+ */
+#include "orchestration/steps/deliver_signal.h"
+
+#include <string.h>
+
+#include "core/client/view.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/deferred.h"
+#include "orchestration/steps/record.h"
+#include "util/error.h"
+
+static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq_step_value value)
+{
+    jobq__buf message = {0};
+    int rc = jobq__check_id(id, strlen(id)) < 0
+                 ? JOBQ_ENOTFOUND
+                 : jobq__deferred_encode_signal(&message, id, name, value);
+
+    if (rc == 0)
+        rc = jobq__view_add_message(view, jobq__slice_text(id), jobq__slice(message.p, message.n));
+    jobq__buf_free(&message);
+    if (rc != JOBQ_ENOTFOUND)
+        return rc;
+    return jobq__error_set_subject(rc, id, strlen(id), "job \"%.200s\" does not exist or is done",
+                                   id);
+}
+
+int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_step_value value)
+{
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !id)
+        return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
+    if ((rc = jobq__step_check_name("signal", name)) < 0 ||
+        (rc = jobq__step_check_value("signal", name, value, queue->conf->s.max_payload)) < 0)
+        return rc;
+    if (queue->parent)
+        return defer_signal(queue, id, name, value);
+    rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0));
+    rc = rc < 0 ? rc : jobq__signal_deliver(queue->store, id, name, value, /* token */ 0);
+    return jobq__count_if_failed(queue, rc);
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Delivers signals to jobs.
+ */
+#include "orchestration/steps/deliver_signal.h"
+
+#include <string.h>
+
+#include "core/queue.h"
+#include "orchestration/steps/record.h"
+#include "util/error.h"
+
+static int fail_not_found(const char *id, const char *cause)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, id, strlen(id), "job \"%.200s\" %s", id, cause);
+}
+
+int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
+                          jobq_attachments *out)
+{
+    int rc;
+
+    *out = (jobq_attachments){.id = jobq__slice_text(id), .read = true, .out = batch};
+    if (jobq__check_id(id, out->id.n) < 0) /* no job can have an invalid id */
+        return fail_not_found(id, "does not exist");
+    rc = jobq__store_find(store, jobq__slice(NULL, 0), out->id, batch);
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        return rc;
+    if (!batch->first || jobq__queue_is_internal(batch->first->queue))
+        return fail_not_found(id, "does not exist");
+    out->queue = batch->first->queue;
+    if ((rc = jobq__store_attachments(store, out)) < 0)
+        return rc;
+    return out->result < 0 ? fail_not_found(id, "does not exist") : 0;
+}
+
+/* Finds the number for the next signal of this name, and checks the bounds of unused signals. */
+static int number_signal(const jobq_attachments *stored, const char *name, size_t size,
+                         int64_t *number_out)
+{
+    size_t unused = 0, bytes = size;
+
+    *number_out = 0;
+    for (size_t i = 0; i < stored->item_count; i++) {
+        const char *item_name;
+        int64_t number;
+
+        if (jobq__step_key_parse(stored->items[i].key, &item_name, &number) != JOBQ__KEY_SIGNAL)
+            continue;
+        *number_out += strcmp(item_name, name) == 0;
+        if (!jobq__signal_is_used(stored->items[i].value)) {
+            unused++;
+            bytes += stored->items[i].value.n;
+        }
+    }
+    if (unused < JOBQ__UNUSED_SIGNALS_MAX && bytes <= JOBQ__STEPS_MAX_BYTES)
+        return 0;
+    return jobq__error_set_subject(JOBQ_ELIMIT, name, strlen(name),
+                                   "cannot send signal \"%s\": job %.*s would have %zu unused "
+                                   "signals with %zu bytes, and the limits are %d and %d",
+                                   name, (int)stored->id.n, (const char *)stored->id.p, unused + 1,
+                                   bytes, JOBQ__UNUSED_SIGNALS_MAX, JOBQ__STEPS_MAX_BYTES);
+}
+
+static bool has_attachment(const jobq_attachments *stored, jobq_slice key)
+{
+    for (size_t i = 0; i < stored->item_count; i++)
+        if (jobq__slice_equal(stored->items[i].key, key))
+            return true;
+    return false;
+}
+
+/* Returns JOBQ_EEXISTS, without an error message, if a concurrent sender has taken the number. */
+static int try_delivery(jobq__store *store, const jobq_attachments *job, const char *name,
+                        jobq_step_value value, int64_t token)
+{
+    const jobq__step_record record = {.kind = JOBQ_STEP_KIND_SIGNAL,
+                                      .state = JOBQ_STEP_DONE,
+                                      .started_at_ms = job->now_ms,
+                                      .value = value};
+    jobq__step_key key, token_key;
+    jobq_kv writes[2] = {
+        [1] = {jobq__step_key_make(&token_key, JOBQ__KEY_TOKEN, name, token), jobq__slice("", 0)}};
+    jobq_attachments call = {.queue = job->queue,
+                             .id = job->id,
+                             .writes = writes,
+                             .write_count = token ? 2 : 1,
+                             .only_new = true,
+                             .no_wait = token != 0,
+                             .out = job->out};
+    jobq__buf encoded = {0};
+    int64_t number = 0;
+    int rc;
+
+    if (token && has_attachment(job, writes[1].key))
+        return 0;
+    jobq__step_record_encode(&encoded, &record);
+    rc = encoded.failed ? jobq__error_nomem() : number_signal(job, name, encoded.n, &number);
+    writes[0] = (jobq_kv){jobq__step_key_make(&key, JOBQ__KEY_SIGNAL, name, number),
+                          jobq__slice(encoded.p, encoded.n)};
+    rc = rc < 0 ? rc : jobq__store_attachments(store, &call);
+    jobq__buf_free(&encoded);
+    if (rc == 0 && call.result == JOBQ_ENOTFOUND)
+        return fail_not_found(job->id.p, "is done or was deleted");
+    return rc < 0 ? rc : call.result;
+}
+
+int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
+                         jobq_step_value value, int64_t token)
+{
+    int rc;
+
+    do {
+        jobq_batch batch = {0};
+        jobq_attachments job;
+
+        rc = jobq__signal_read_job(store, id, &batch, &job);
+        rc = rc < 0 ? rc : try_delivery(store, &job, name, value, token);
+        jobq__batch_free(&batch);
+    } while (rc == JOBQ_EEXISTS);
+    return rc;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Delivers signals to jobs.
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_DELIVER_SIGNAL_H
+#define JOBQ_ORCHESTRATION_STEPS_DELIVER_SIGNAL_H
+
+#include <jobqueue/steps.h>
+
+#include "driver/driver.h"
+
+/* Finds the job's queue, and reads its steps and signals into the batch. Returns 0, JOBQ_ENOTFOUND
+ * or a store error. */
+int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
+                          jobq_attachments *out);
+/* Stores a valid signal for the job, and returns like jobq_queue_signal. A round passes a
+ * `token` other than 0. Further calls with that token store nothing, and a locked job fails the
+ * call with JOBQ_EBUSY. */
+int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
+                         jobq_step_value value, int64_t token);
+
+#endif

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes the keys and records of steps and signals, and validates their names and
+ * values.
+ */
+#include "orchestration/steps/record.h"
+
+#include <jobqueue/payload.h>
+#include <jobqueue/sys/array.h>
+#include <string.h>
+
+#include "util/error.h"
+#include "util/str.h"
+
+enum { NUMBER_SIZE = 8 };
+
+jobq_slice jobq__step_key_make(jobq__step_key *out, char letter, const char *name, int64_t number)
+{
+    const size_t size = strlen(name) + 1;
+
+    out->bytes[0] = letter;
+    memcpy(out->bytes + 1, name, size);
+    out->n = 1 + size;
+    for (int i = NUMBER_SIZE - 1; i >= 0; i--)
+        out->bytes[out->n++] = (char)((uint64_t)number >> (8 * i));
+    return jobq__slice(out->bytes, out->n);
+}
+
+char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number_out)
+{
+    const char *p = key.p;
+    jobq__decoder in;
+
+    if (key.n < 3 + NUMBER_SIZE || p[key.n - NUMBER_SIZE - 1] != '\0')
+        return 0;
+    in = jobq__decoder_of(jobq__slice(p + key.n - NUMBER_SIZE, NUMBER_SIZE));
+    *name_out = p + 1;
+    *number_out = jobq__decode_int(&in);
+    return p[0];
+}
+
+bool jobq__signal_is_used(jobq_slice stored)
+{
+    return stored.p && jobq__slice_equal(stored, jobq__slice_text(JOBQ__SIGNAL_USED));
+}
+
+/* A text is stored with its NUL, so that it can be used without a copy. */
+static void encode_text(jobq__buf *out, const char *text)
+{
+    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
+}
+
+static const char *decode_text(jobq__decoder *in)
+{
+    const jobq_slice bytes = jobq__decode_bytes(in);
+    const char *text = bytes.p;
+
+    in->failed |= text && (bytes.n == 0 || text[bytes.n - 1] != '\0');
+    return text;
+}
+
+void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
+{
+    const size_t start = out->n;
+
+    jobq__buf_addc(out, (char)record->kind);
+    jobq__buf_addc(out, (char)record->state);
+    jobq__buf_addc(out, (char)record->value.format);
+    jobq__encode_int(out, record->position);
+    jobq__encode_int(out, record->started_at_ms);
+    jobq__encode_int(out, record->ended_at_ms);
+    jobq__encode_int(out, record->due_at_ms);
+    jobq__encode_bytes(out, jobq__slice(record->value.body, record->value.n));
+    encode_text(out, record->error_class);
+    encode_text(out, record->error_message);
+    encode_text(out, record->flow_id);
+    jobq__encode_bytes(out, record->children);
+    jobq__record_seal(out, start);
+}
+
+bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
+{
+    jobq__decoder in = jobq__record_open(stored);
+    const uint8_t kind = jobq__decode_byte(&in);
+    const uint8_t state = jobq__decode_byte(&in);
+    jobq_slice value;
+
+    *out = (jobq__step_record){.value.format = jobq__decode_byte(&in)};
+    if (kind > JOBQ_STEP_KIND_SIGNAL || state > JOBQ_STEP_SUSPENDED)
+        return false;
+    out->kind = (jobq_step_kind)kind;
+    out->state = (jobq_step_state)state;
+    out->position = jobq__decode_int(&in);
+    out->started_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    out->ended_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    out->due_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    value = jobq__decode_bytes(&in);
+    out->value.body = value.p;
+    out->value.n = value.n;
+    out->error_class = decode_text(&in);
+    out->error_message = decode_text(&in);
+    out->flow_id = decode_text(&in);
+    out->children = jobq__decode_bytes(&in);
+    return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
+}
+
+jobq_step jobq__step_of_record(const jobq__step_record *record)
+{
+    return (jobq_step){.state = record->state,
+                       .value = record->value,
+                       .error_class = record->error_class,
+                       .error_message = record->error_message};
+}
+
+/* ---- validation and names -------------------------------------------------------------------- */
+
+int jobq__step_check_name(const char *what, const char *name)
+{
+    const size_t n = name ? strlen(name) : 0;
+    bool is_valid = n > 0 && n <= JOBQ__STEP_NAME_MAX && jobq__utf8_valid(name, n);
+
+    for (size_t i = 0; is_valid && i < n; i++)
+        is_valid = (unsigned char)name[i] >= ' ' && name[i] != '\x7f';
+    if (is_valid)
+        return 0;
+    return jobq__error_invalid(
+        "name",
+        "a %s name must be 1 to %d bytes of UTF-8 without control characters, got \"%.200s\"", what,
+        JOBQ__STEP_NAME_MAX, name ? name : "");
+}
+
+int jobq__step_check_value(const char *what, const char *name, jobq_step_value value,
+                           int64_t max_payload)
+{
+    if (!value.body)
+        return 0;
+    if (value.format != JOBQ_FORMAT_MSGPACK && value.format != JOBQ_FORMAT_JSON)
+        return jobq__error_invalid("format", "format must be msgpack (0) or json (1), got %d",
+                                   value.format);
+    if (value.n > (size_t)max_payload)
+        return jobq__error_set_subject(
+            JOBQ_ELIMIT, name, strlen(name),
+            "the value of %s \"%s\" has %zu bytes, max_payload allows %lld", what, name, value.n,
+            (long long)max_payload);
+    return jobq_payload_check(value.format, value.body, value.n);
+}
+
+const char *jobq_step_state_name(jobq_step_state state)
+{
+    static const char *const names[] = {"running", "done", "failed", "timed_out", "suspended"};
+
+    return (size_t)state < JOBQ_ARRAY_LENGTH(names) ? names[state] : "unknown";
+}
+
+const char *jobq_step_kind_name(jobq_step_kind kind)
+{
+    static const char *const names[] = {"function", "sleep", "wait", "call", "signal"};
+
+    return (size_t)kind < JOBQ_ARRAY_LENGTH(names) ? names[kind] : "unknown";
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The keys and records in which steps and signals are stored. They are attachments of the job
+ * (doc/internals/steps.md).
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_RECORD_H
+#define JOBQ_ORCHESTRATION_STEPS_RECORD_H
+
+#include <jobqueue/steps.h>
+
+#include "orchestration/coordinator/txn/codec.h"
+
+enum {
+    JOBQ__STEP_NAME_MAX = 128,
+    JOBQ__STEPS_MAX = 10000,         /* per job */
+    JOBQ__STEPS_MAX_BYTES = 8 << 20, /* per job; unused signals may take as much again */
+    JOBQ__UNUSED_SIGNALS_MAX = 1000
+};
+
+/* A key is one of these letters, a name, a NUL and a number. */
+enum {
+    JOBQ__KEY_STEP = 's',   /* the number is the occurrence */
+    JOBQ__KEY_SIGNAL = 'g', /* the signals of each name are numbered from 0, without gaps */
+    JOBQ__KEY_TOKEN = 't',  /* the number identifies a deferred signal that has been delivered */
+    /* These have the id of a call's flow as their name (flows/parent.h): */
+    JOBQ__KEY_MARKER = 'm',
+    JOBQ__KEY_REPORT = 'r'
+};
+typedef struct {
+    char bytes[1 + JOBQ__STEP_NAME_MAX + 1 + 8];
+    size_t n;
+} jobq__step_key;
+
+/* Returns a slice of `out`. The name must be valid. */
+jobq_slice jobq__step_key_make(jobq__step_key *out, char letter, const char *name, int64_t number);
+/* Returns the key's letter, or 0 if it is malformed. The name points into the key. */
+char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number_out);
+
+/* The record of a step, or of an unused signal. Times are on the store's clock, or 0. */
+typedef struct {
+    jobq_step_kind kind;
+    jobq_step_state state; /* RUNNING has a checkpoint; SUSPENDED waits. A sleep stays SUSPENDED */
+    int64_t position;      /* orders steps that began in the same millisecond */
+    int64_t started_at_ms, ended_at_ms, due_at_ms;
+    jobq_step_value value;
+    const char *error_class, *error_message, *flow_id; /* each may be NULL */
+    jobq_slice children;                               /* of a call; may be absent */
+} jobq__step_record;
+
+/* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
+#define JOBQ__SIGNAL_USED "used"
+bool jobq__signal_is_used(jobq_slice stored);
+
+/* Appends the sealed record. */
+void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record);
+/* Returns false if the record is unreadable. It points into `stored`. */
+bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
+/* Returns the public form of the record, without a handle. */
+jobq_step jobq__step_of_record(const jobq__step_record *record);
+
+/* These return 0 or an error code. `what` is "step" or "signal". */
+int jobq__step_check_name(const char *what, const char *name);
+int jobq__step_check_value(const char *what, const char *name, jobq_step_value value,
+                           int64_t max_payload);
+
+#endif

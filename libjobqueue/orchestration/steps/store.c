@@ -1,0 +1,460 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The steps of one run of a job: loads its attachments, finds the record of each step that the
+ * handler begins, and writes records under the job's lease.
+ */
+#include "orchestration/steps/store.h"
+
+#include <poll.h>
+#include <string.h>
+
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/hash.h"
+
+enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500 };
+
+/* An attachment, or the counters of a name. The key of those is the name with its NUL, which no
+ * attachment has. */
+typedef struct {
+    jobq_slice key, value;
+    size_t stored_size; /* differs from value.n after a checkpoint, which is not cached */
+    int64_t occurrences, used_signals;
+} entry;
+
+struct jobq__steps {
+    entry **table; /* a hash table with linear probing, at most half full */
+    size_t table_capacity, entry_count;
+    jobq__begun_step **begun; /* indexed by handle */
+    size_t begun_capacity, begun_count;
+    jobq__begun_step *failed;          /* the failures that are not stored yet */
+    size_t stored_steps, stored_bytes; /* without signals */
+    int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
+    int64_t last_call_ms;              /* how long that call took */
+    jobq__step_key awaited;            /* by the last write; empty if none */
+};
+
+/* ---- the cache ------------------------------------------------------------------------------- */
+
+static entry **find_slot(entry **table, size_t capacity, jobq_slice key)
+{
+    size_t i = jobq__hash32(key.p, key.n) % capacity;
+
+    while (table[i] && !jobq__slice_equal(table[i]->key, key))
+        i = (i + 1) % capacity;
+    return &table[i];
+}
+
+static entry *find_entry(const struct jobq__steps *steps, jobq_slice key)
+{
+    return steps->table ? *find_slot(steps->table, steps->table_capacity, key) : NULL;
+}
+
+static bool grow_table(jobq__arena *arena, struct jobq__steps *steps)
+{
+    const size_t capacity = steps->table_capacity * 2 + FIRST_CAPACITY + 1;
+    entry **table = jobq__arena_alloc(arena, capacity * sizeof(entry *));
+
+    if (!table)
+        return false;
+    for (size_t i = 0; i < steps->table_capacity; i++)
+        if (steps->table[i])
+            *find_slot(table, capacity, steps->table[i]->key) = steps->table[i];
+    steps->table = table;
+    steps->table_capacity = capacity;
+    return true;
+}
+
+/* Returns NULL if out of memory. */
+static entry *find_or_add_entry(jobq__arena *arena, struct jobq__steps *steps, jobq_slice key)
+{
+    entry *item = find_entry(steps, key);
+
+    if (item)
+        return item;
+    if (steps->entry_count * 2 >= steps->table_capacity && !grow_table(arena, steps))
+        return NULL;
+    item = jobq__arena_alloc(arena, sizeof(*item));
+    if (!item || !(item->key = jobq__arena_slice(arena, key.p, key.n)).p)
+        return NULL;
+    steps->entry_count++;
+    return *find_slot(steps->table, steps->table_capacity, key) = item;
+}
+
+static void set_stored_size(struct jobq__steps *steps, entry *item, size_t size)
+{
+    const char letter = *(const char *)item->key.p;
+
+    if (letter == JOBQ__KEY_STEP && item->stored_size == 0)
+        steps->stored_steps++;
+    if (letter != JOBQ__KEY_SIGNAL)
+        steps->stored_bytes = steps->stored_bytes - item->stored_size + size;
+    item->stored_size = size;
+}
+
+/* Caches a copy of an attachment. Returns NULL if out of memory. */
+static entry *remember(jobq__arena *arena, struct jobq__steps *steps, jobq_kv attachment)
+{
+    entry *item = find_or_add_entry(arena, steps, attachment.key);
+    jobq_slice value = attachment.value;
+
+    if (!item || (value.p && !(value = jobq__arena_slice(arena, value.p, value.n)).p))
+        return NULL;
+    item->value = value;
+    set_stored_size(steps, item, value.n);
+    return item;
+}
+
+static jobq_slice key_of_name(const char *name)
+{
+    return jobq__slice(name, strlen(name) + 1);
+}
+
+jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key)
+{
+    const entry *item = find_entry(job->steps, key);
+
+    return item ? item->value : jobq__slice(NULL, 0);
+}
+
+jobq_slice jobq__steps_next_signal(const jobq_job *job, const char *name, jobq__step_key *out)
+{
+    entry *counters = find_entry(job->steps, key_of_name(name));
+
+    for (;; counters->used_signals++) {
+        const jobq_slice key =
+            jobq__step_key_make(out, JOBQ__KEY_SIGNAL, name, counters->used_signals);
+
+        if (!jobq__signal_is_used(jobq__steps_get(job, key)))
+            return key;
+    }
+}
+
+jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
+{
+    return job && job->steps && handle < job->steps->begun_count ? job->steps->begun[handle] : NULL;
+}
+
+/* Rounds down, so that the estimate is never ahead of the store. */
+int64_t jobq__steps_now(const jobq_job *job)
+{
+    return job->steps->now_ms + (jobq__clock_mono_us() - job->steps->now_mono_us) / 1000;
+}
+
+int64_t jobq__steps_clock_lag(const jobq_job *job)
+{
+    return job->steps->last_call_ms;
+}
+
+int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name)
+{
+    return jobq__error_set_subject(JOBQ_EPAYLOAD, name, strlen(name),
+                                   "the record of %s \"%s\" of job %s " JOBQ__IS_UNREADABLE
+                                   "; `jobqueue retry --fresh` runs the job from the beginning",
+                                   what, name, job->id);
+}
+
+/* ---- store calls ----------------------------------------------------------------------------- */
+
+static int call_once(jobq_job *job, jobq_attachments *call, int64_t *lease_ms_out)
+{
+    jobq__job_store_access access = {0};
+    int rc = jobq_job_is_lost(job) ? jobq__job_lease_lost_error(job)
+                                   : jobq__job_acquire_store(job, &access);
+
+    if (rc < 0)
+        return rc;
+    *lease_ms_out = access.lease_ms;
+    call->queue = job->queue;
+    call->id = jobq__slice_text(job->id);
+    call->worker = access.worker;
+    call->token = job->token;
+    call->out = &job->scratch;
+    rc = jobq__store_attachments(access.store, call);
+    if (rc == 0 && call->result < 0)
+        rc = jobq__job_lease_lost_error(job);
+    return jobq__job_release_store(job, &access, /* for_done */ false, rc);
+}
+
+/* Every call is idempotent. It is repeated for one lease period, because giving up means that a
+ * function which has finished runs again. */
+static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments *call)
+{
+    const int64_t started_ms = jobq__clock_mono_ms();
+    int64_t lease_ms = 0, sent_us = jobq__clock_mono_us();
+    int pause_ms = FIRST_RETRY_MS, rc;
+
+    while ((rc = call_once(job, call, &lease_ms)) < 0) {
+        if ((rc != JOBQ_EUNKNOWN && !jobq_error_is_retryable(jobq_error_last())) ||
+            jobq__clock_mono_ms() - started_ms >= lease_ms)
+            return rc;
+        poll(NULL, 0, pause_ms);
+        pause_ms = pause_ms * 2 < MAX_RETRY_MS ? pause_ms * 2 : MAX_RETRY_MS;
+        sent_us = jobq__clock_mono_us();
+    }
+    jobq__error_clear();
+    steps->now_ms = call->now_ms;
+    steps->now_mono_us = jobq__clock_mono_us();
+    steps->last_call_ms = (steps->now_mono_us - sent_us) / 1000;
+    return 0;
+}
+
+static int load(jobq_job *job)
+{
+    struct jobq__steps *steps = jobq__arena_alloc(&job->arena, sizeof(*steps));
+    jobq_attachments call = {.read = true};
+    const int rc = steps ? call_store(job, steps, &call) : jobq__error_nomem();
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < call.item_count; i++)
+        if (!remember(&job->arena, steps, call.items[i]))
+            return jobq__error_nomem();
+    job->steps = steps;
+    return 0;
+}
+
+static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t size,
+                      jobq_slice other_key)
+{
+    const entry *old = find_entry(job->steps, step->key);
+    const entry *other = other_key.p && *(const char *)other_key.p != JOBQ__KEY_SIGNAL
+                             ? find_entry(job->steps, other_key)
+                             : NULL;
+    const size_t total = job->steps->stored_bytes + size - (old ? old->stored_size : 0) -
+                         (other ? other->stored_size : 0);
+
+    if (total <= JOBQ__STEPS_MAX_BYTES)
+        return 0;
+    return jobq__error_set_subject(JOBQ_ELIMIT, step->name, strlen(step->name),
+                                   "cannot store step \"%s\": the steps of job %s would have %zu "
+                                   "bytes, and the limit is %d; store large data elsewhere",
+                                   step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
+}
+
+/* A checkpoint is only counted. This run never reads it, and there may be millions. */
+static bool remember_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
+                            jobq_slice encoded)
+{
+    entry *item = state == JOBQ_STEP_RUNNING
+                      ? find_or_add_entry(&job->arena, job->steps, step->key)
+                      : remember(&job->arena, job->steps, (jobq_kv){step->key, encoded});
+
+    if (!item)
+        return false;
+    step->is_stored = true;
+    if (state == JOBQ_STEP_RUNNING)
+        set_stored_size(job->steps, item, encoded.n);
+    else
+        jobq__step_record_decode(item->value, &step->record);
+    return true;
+}
+
+static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
+                      jobq_slice encoded)
+{
+    struct jobq__steps *steps = job->steps;
+    jobq_kv writes[2];
+    jobq_attachments call = {.writes = writes, .awaited = write->awaited};
+    const entry *awaited;
+    int rc;
+
+    if (write->record)
+        writes[call.write_count++] = (jobq_kv){step->key, encoded};
+    if (write->other.key.p)
+        writes[call.write_count++] = write->other;
+    /* A concurrent step that ends after the suspension must not end the wait. */
+    if (job->suspended && steps->awaited.n > 0)
+        call.awaited = jobq__slice(steps->awaited.bytes, steps->awaited.n);
+    if ((rc = call_store(job, steps, &call)) < 0)
+        return rc;
+    if (!job->suspended && (steps->awaited.n = write->awaited.n) > 0)
+        memcpy(steps->awaited.bytes, write->awaited.p, write->awaited.n);
+    if ((write->record && !remember_record(job, step, write->record->state, encoded)) ||
+        (write->other.key.p && !remember(&job->arena, steps, write->other)))
+        return jobq__error_nomem();
+    write->awaited_value = jobq__slice(NULL, 0);
+    if (!call.awaited_value.p)
+        return 0;
+    if (!(awaited = remember(&job->arena, steps, (jobq_kv){call.awaited, call.awaited_value})))
+        return jobq__error_nomem();
+    write->awaited_value = awaited->value;
+    return 0;
+}
+
+int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write)
+{
+    jobq__buf encoded = {0};
+    int rc = 0;
+
+    if (write->record) {
+        jobq__step_record_encode(&encoded, write->record);
+        rc = encoded.failed ? jobq__error_nomem()
+                            : check_size(job, step, encoded.n, write->other.key);
+    }
+    if (rc == 0)
+        rc = send_write(job, step, write, jobq__slice(encoded.p, encoded.n));
+    jobq__buf_free(&encoded);
+    return rc;
+}
+
+/* ---- failures and suspensions ---------------------------------------------------------------- */
+
+static const char *copy_sanitized(jobq_job *job, const char *text, size_t max)
+{
+    const jobq_slice raw = jobq__slice_text(text ? text : "");
+    const size_t size = raw.n < max / 4 ? raw.n * 4 : max; /* an escaped byte takes four */
+    char *copy = jobq__arena_alloc(&job->arena, size + 1);
+
+    if (copy)
+        jobq__job_error_sanitize(copy, size, raw);
+    return copy;
+}
+
+int jobq__steps_fail(jobq_job *job, jobq__begun_step *step, const char *error_class,
+                     const char *error_message)
+{
+    jobq__step_record *record = &step->record;
+
+    record->error_class = copy_sanitized(job, error_class, JOBQ__JOB_ERROR_CLASS_MAX);
+    record->error_message = copy_sanitized(job, error_message, JOBQ__JOB_ERROR_MESSAGE_MAX);
+    if (!record->error_class || !record->error_message)
+        return jobq__error_nomem();
+    record->state = JOBQ_STEP_FAILED;
+    record->ended_at_ms = jobq__steps_now(job);
+    step->next_failed = job->steps->failed;
+    job->steps->failed = step;
+    return 0;
+}
+
+static int store_failures(jobq_job *job)
+{
+    struct jobq__steps *steps = job->steps;
+
+    for (; steps->failed; steps->failed = steps->failed->next_failed) {
+        jobq__step_write write = {.record = &steps->failed->record};
+        const int rc = jobq__steps_write(job, steps->failed, &write);
+
+        if (rc < 0)
+            return rc;
+    }
+    return 0;
+}
+
+void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out)
+{
+    step_out->state = JOBQ_STEP_SUSPENDED;
+    jobq__job_suspend(job, due_at_ms ? due_at_ms - jobq__steps_now(job) : JOBQ__TEN_YEARS_MS);
+}
+
+bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
+{
+    if (!job->suspended && !jobq_job_is_stopping(job) &&
+        (!jobq_job_is_cancelled(job) || jobq_job_is_lost(job)))
+        return false;
+    jobq__steps_suspend(job, jobq__steps_now(job), step_out);
+    return true;
+}
+
+/* ---- beginning a step ------------------------------------------------------------------------ */
+
+static int check_job(const jobq_job *job)
+{
+    if (!job)
+        return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
+    if (!job->ops)
+        return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
+    if (jobq__queue_is_internal(job->queue))
+        return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
+    return jobq__job_check_open(job, JOBQ_ELEASE);
+}
+
+/* Returns NULL if out of memory. */
+static jobq__begun_step *add_begun(jobq_job *job, const char *name)
+{
+    struct jobq__steps *steps = job->steps;
+    entry *counters = find_or_add_entry(&job->arena, steps, key_of_name(name));
+    jobq__begun_step *step = jobq__arena_alloc(&job->arena, sizeof(*step));
+    jobq__step_key key;
+
+    if (!counters || !step)
+        return NULL;
+    if (steps->begun_count == steps->begun_capacity) {
+        const size_t capacity = steps->begun_capacity * 2 + FIRST_CAPACITY;
+        jobq__begun_step **begun =
+            jobq__arena_alloc(&job->arena, capacity * sizeof(jobq__begun_step *));
+
+        if (!begun)
+            return NULL;
+        for (size_t i = 0; i < steps->begun_count; i++)
+            begun[i] = steps->begun[i];
+        steps->begun = begun;
+        steps->begun_capacity = capacity;
+    }
+    jobq__step_key_make(&key, JOBQ__KEY_STEP, name, counters->occurrences);
+    if (!(step->key = jobq__arena_slice(&job->arena, key.bytes, key.n)).p)
+        return NULL;
+    step->name = counters->key.p;
+    step->occurrence = counters->occurrences++;
+    step->handle = steps->begun_count++;
+    return steps->begun[step->handle] = step;
+}
+
+static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
+{
+    const jobq_slice stored = jobq__steps_get(job, step->key);
+
+    step->is_stored = stored.p != NULL;
+    if (!step->is_stored) {
+        step->record = (jobq__step_record){
+            .kind = kind, .position = (int64_t)step->handle, .started_at_ms = jobq__steps_now(job)};
+        if (job->steps->stored_steps < JOBQ__STEPS_MAX)
+            return 0;
+        return jobq__error_set_subject(
+            JOBQ_ELIMIT, step->name, strlen(step->name),
+            "cannot begin step \"%s\": job %s has %d steps, which is the "
+            "limit; use a checkpoint or continue in another job",
+            step->name, job->id, JOBQ__STEPS_MAX);
+    }
+    if (!jobq__step_record_decode(stored, &step->record))
+        return jobq__steps_unreadable(job, "step", step->name);
+    if (step->record.kind == kind)
+        return 0;
+    return jobq__error_invalid(step->name,
+                               "step \"%s\" of job %s is stored as a %s, but the handler now uses "
+                               "it as a %s; rename the step, or use `jobqueue retry --fresh`",
+                               step->name, job->id, jobq_step_kind_name(step->record.kind),
+                               jobq_step_kind_name(kind));
+}
+
+int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
+                      jobq__begun_step **begun_out, jobq_step *step_out)
+{
+    jobq__begun_step *step;
+    int rc;
+
+    jobq__error_clear();
+    *begun_out = NULL;
+    if (!step_out)
+        return jobq__error_set(JOBQ_EINVAL, "step_out must not be NULL");
+    if ((rc = check_job(job)) < 0 || (rc = jobq__step_check_name("step", name)) < 0)
+        return rc;
+    *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
+    if (job->suspended)
+        return 0;
+    if ((rc = jobq__job_check_uninterrupted(job)) < 0 ||
+        (rc = job->steps ? store_failures(job) : load(job)) < 0)
+        return rc;
+    if (!(step = add_begun(job, name)))
+        return jobq__error_nomem();
+    if ((rc = read_record(job, step, kind)) < 0)
+        return rc;
+    if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
+        return 0;
+    if (jobq_job_is_lost(job))
+        return jobq__job_lease_lost_error(job);
+    *step_out = jobq__step_of_record(&step->record);
+    step_out->handle = step->handle;
+    *begun_out = step;
+    return 0;
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The steps of one run of a job: a cache of its attachments, the steps that the run has begun, and
+ * fenced writes. Everything is allocated in the job's arena when the run begins its first step.
+ * Functions that return an int return 0 or an error code.
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_STORE_H
+#define JOBQ_ORCHESTRATION_STEPS_STORE_H
+
+#include "core/job/job.h"
+#include "orchestration/steps/record.h"
+
+/* A step that this run has begun. */
+typedef struct jobq__begun_step {
+    const char *name;
+    int64_t occurrence;
+    size_t handle;
+    jobq_slice key;
+    bool is_stored; /* `record` was read from the store or saved */
+    /* If it is not stored: RUNNING, with its kind, position and start time. */
+    jobq__step_record record;
+    struct jobq__begun_step *next_failed;
+} jobq__begun_step;
+
+/* Begins the next occurrence of a step, after storing the failures that the run has continued from.
+ * If the job is suspended, now or already, *begun_out is NULL and *step_out is SUSPENDED. That
+ * happens to a step that is not stored if the worker is stopping or the job is cancelled. Otherwise
+ * *step_out shows the record. Clears the last error and checks the job, name and kind. */
+int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
+                      jobq__begun_step **begun_out, jobq_step *step_out);
+/* Returns the step with this handle, or NULL. */
+jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle);
+/* Returns the value of an attachment as this run last saw it, or an absent slice. */
+jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key);
+/* Returns the key of the oldest signal that no wait has taken, for a name that the run has begun.
+ * The signal may not exist yet. */
+jobq_slice jobq__steps_next_signal(const jobq_job *job, const char *name, jobq__step_key *out);
+int64_t jobq__steps_now(const jobq_job *job); /* the store's clock */
+/* Returns by how many milliseconds jobq__steps_now can be behind, if a reply was read late. */
+int64_t jobq__steps_clock_lag(const jobq_job *job);
+
+/* One fenced write. Every part is optional. */
+typedef struct {
+    /* Becomes the step's record. Unless it is a checkpoint, step->record is then a copy of it. */
+    const jobq__step_record *record;
+    jobq_kv other;            /* another attachment to write; an absent value deletes it */
+    jobq_slice awaited;       /* the key whose writing will end the job's suspension */
+    jobq_slice awaited_value; /* output: present if that key exists already */
+} jobq__step_write;
+
+/* Checks the job's bounds and writes. Repeats the write after a temporary store error. */
+int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
+/* Makes the step FAILED with copies of the strings. Its record is stored only if the run begins
+ * another step. */
+int jobq__steps_fail(jobq_job *job, jobq__begun_step *step, const char *error_class,
+                     const char *error_message);
+/* Suspends the job until `due_at_ms` (0 = no limit), or until the key that the last write awaited
+ * is written. Without such a key, the job is due at once. */
+void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);
+/* Suspends the job and returns true if its worker is stopping or it is cancelled. */
+bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out);
+/* Sets and returns the error for a record that cannot be decoded. */
+int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name);
+
+#endif

@@ -1,0 +1,783 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Durable steps in jobs from jobq_queue_reserve, on the memory store (rules S1-S10). Child jobs
+ * have their own suite, and tests/integration/test_steps.c covers workers.
+ *
+ * "Reported:" marks a failure that users of another system have reported. Progress that is stored
+ * inside an application's transaction (rails#55174) is tested in the bindings, which can see one.
+ */
+#include "unit/core/store.h"
+
+#include <jobqueue/jobqueue.h>
+#include <jobqueue/steps.h>
+#include <jobqueue/sys/worker.h>
+#include <poll.h>
+
+#include "driver/store.h"
+#include "harness/scripted.h"
+#include "orchestration/steps/record.h"
+#include "unit/core/limit_options.h"
+#include "util/clock.h"
+#include "util/error.h"
+
+enum { MINUTE_MS = 60000, HOUR_MS = 3600000 };
+
+static jobq_queue *queue;
+static jobq_job *job; /* the current run */
+static jobq_step step;
+static char id[JOBQ_ID_SIZE];
+
+static int set_up(void **state)
+{
+    const int rc = open_memory(state);
+
+    queue = *state;
+    job = NULL;
+    if (rc == 0)
+        scripted_install(queue);
+    return rc;
+}
+
+static int tear_down(void **state)
+{
+    jobq_job_free(job);
+    return close_store(state);
+}
+
+/* ---- helpers --------------------------------------------------------------------------------- */
+
+/* Begins the next run, if a job is ready. */
+static bool run(void)
+{
+    jobq_job_free(job);
+    job = reserve(queue);
+    return job != NULL;
+}
+
+static void start(const char *option, const char *value)
+{
+    push(queue, "a", option, value, id);
+    assert_true(run());
+}
+
+static void advance(int64_t ms)
+{
+    assert_ok(jobq_queue_advance_time(queue, ms));
+}
+
+/* Settles a suspended run, as a handler does by returning. */
+static void end_suspended(void)
+{
+    assert_int_equal(step.state, JOBQ_STEP_SUSPENDED);
+    assert_ok(jobq_job_done(job));
+}
+
+static void run_again(void)
+{
+    assert_ok(jobq_job_release(job, 0));
+    assert_true(run());
+}
+
+static jobq_step_value json(const char *text)
+{
+    return (jobq_step_value){text, strlen(text), JOBQ_FORMAT_JSON};
+}
+
+static void assert_value(const char *expected)
+{
+    assert_int_equal(step.value.format, JOBQ_FORMAT_JSON);
+    assert_int_equal(step.value.n, strlen(expected));
+    assert_memory_equal(step.value.body, expected, step.value.n);
+}
+
+static jobq_step_state begin(const char *name)
+{
+    assert_ok(jobq_job_step_begin(job, name, &step));
+    return step.state;
+}
+
+static void assert_runs(const char *name, const char *result)
+{
+    assert_int_equal(begin(name), JOBQ_STEP_RUNNING);
+    assert_ok(jobq_job_step_done(job, &step, json(result)));
+    assert_value(result);
+}
+
+static void assert_stored(const char *name, const char *result)
+{
+    assert_int_equal(begin(name), JOBQ_STEP_DONE);
+    assert_value(result);
+}
+
+static jobq_step_state sleep_for(int64_t ms)
+{
+    assert_ok(jobq_job_sleep(job, "nap", ms, &step));
+    return step.state;
+}
+
+static jobq_step_state wait_for(int64_t timeout_ms)
+{
+    assert_ok(jobq_job_wait_for(job, "go", timeout_ms, &step));
+    return step.state;
+}
+
+static void send_signal(const char *value)
+{
+    assert_ok(jobq_queue_signal(queue, id, "go", json(value)));
+}
+
+static int64_t number_of(jobq_info_number_field which)
+{
+    jobq_info *info;
+    int64_t number;
+
+    assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
+    number = jobq_info_number(info, which);
+    jobq_info_free(info);
+    return number;
+}
+
+static void assert_dead(const char *reason)
+{
+    jobq_info *info;
+
+    assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
+    assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DEAD);
+    assert_string_equal(jobq_info_text(info, JOBQ_INFO_REASON, NULL), reason);
+    jobq_info_free(info);
+}
+
+static void retry_dead(unsigned flags)
+{
+    const char *const ids[] = {id};
+    int result;
+
+    assert_int_equal(jobq_queue_retry_dead_ids(queue, ids, 1, flags, &result), 1);
+    assert_true(run());
+}
+
+static void add_to_listing(const jobq_step_info *info, void *listing)
+{
+    jobq__buf_addf(listing, "%s#%d %s %s; ", info->name, (int)info->occurrence,
+                   jobq_step_kind_name(info->kind), jobq_step_state_name(info->step.state));
+}
+
+static void assert_listing(const char *expected)
+{
+    jobq__buf listing = {0};
+
+    assert_ok(jobq_queue_steps(queue, id, add_to_listing, &listing));
+    assert_string_equal(jobq__buf_text(&listing), expected);
+    jobq__buf_free(&listing);
+}
+
+/* ---- functions ------------------------------------------------------------------------------- */
+
+/* Rule S2. Reported: a stored value has another type after resuming (rails#58045). */
+static void test_replay_returns_the_same_value(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("a", "1.0");
+    assert_runs("a", "null");
+    begin("nothing");
+    assert_ok(jobq_job_step_done(job, &step, (jobq_step_value){0}));
+    assert_code(jobq_job_step_done(job, &step, json("1")), JOBQ_EINVAL);
+    run_again();
+    assert_stored("a", "1.0");
+    assert_stored("a", "null");
+    assert_int_equal(begin("nothing"), JOBQ_STEP_DONE);
+    assert_null(step.value.body);
+    assert_runs("a", "3");
+}
+
+static void test_run_reads_once_and_writes_once_per_step(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    run_again();
+    assert_int_equal(scripted_count(SCRIPTED_ATTACHMENTS), 0);
+    for (int i = 0; i < 100; i++)
+        assert_runs("a", "1");
+    assert_int_equal(scripted_count(SCRIPTED_ATTACHMENTS), 101);
+    run_again();
+    for (int i = 0; i < 100; i++)
+        assert_stored("a", "1");
+    assert_int_equal(scripted_count(SCRIPTED_ATTACHMENTS), 102);
+}
+
+/* Rule S1. Reported: work that older code began is not recovered (dbos-transact-golang#174). */
+static void test_changed_code_continues(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("first", "1");
+    assert_runs("removed", "2");
+    assert_runs("old name", "3");
+    assert_runs("last", "4");
+    run_again();
+    assert_stored("last", "4");
+    assert_runs("added", "5");
+    assert_runs("new name", "6");
+    assert_stored("first", "1");
+}
+
+static void test_name_of_another_kind_is_rejected(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("nap", "1");
+    run_again();
+    assert_code(jobq_job_sleep(job, "nap", 1, &step), JOBQ_EINVAL);
+    assert_error_contains("is stored as a function, but the handler now uses it as a sleep");
+    run_again();
+    assert_stored("nap", "1");
+}
+
+static void test_invalid_arguments_are_rejected(void **state)
+{
+    static const char *const names[] = {NULL, "", "a\nb", "\xff"};
+    char longest[JOBQ__STEP_NAME_MAX + 2] = "";
+
+    (void)state;
+    start(NULL, NULL);
+    for (size_t i = 0; i < 4; i++) {
+        assert_code(jobq_job_step_begin(job, names[i], &step), JOBQ_EINVAL);
+        assert_code(jobq_queue_signal(queue, id, names[i], json("1")), JOBQ_EINVAL);
+    }
+    memset(longest, 'x', JOBQ__STEP_NAME_MAX + 1);
+    assert_code(jobq_job_step_begin(job, longest, &step), JOBQ_EINVAL);
+    assert_runs(longest + 1, "1");
+    assert_code(jobq_job_sleep(job, "a", -1, &step), JOBQ_EINVAL);
+    assert_code(jobq_job_wait_for(job, "a", INT64_MAX, &step), JOBQ_EINVAL);
+    assert_code(jobq_queue_signal(queue, id, "a", json("{")), JOBQ_EPAYLOAD);
+}
+
+/* Rules S2, S3. */
+static void test_retry_continues_from_the_checkpoint(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    begin("loop");
+    assert_null(step.value.body);
+    assert_ok(jobq_job_step_checkpoint(job, &step, json("1")));
+    assert_ok(jobq_job_step_checkpoint(job, &step, json("2")));
+    assert_ok(jobq_job_step_failed(job, &step, "Error", "no", (jobq_step_value){0}));
+    run_again();
+    assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
+    assert_value("2");
+}
+
+static void test_failure_is_stored_if_the_run_continues(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    begin("charge");
+    assert_ok(jobq_job_step_failed(job, &step, "Declined", "no funds", (jobq_step_value){0}));
+    begin("notify");
+    run_again();
+    assert_int_equal(begin("charge"), JOBQ_STEP_FAILED);
+    assert_string_equal(step.error_class, "Declined");
+    assert_string_equal(step.error_message, "no funds");
+}
+
+static void test_stale_worker_cannot_store_a_step(void **state)
+{
+    jobq_job *stale;
+    jobq_step stale_step;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("a");
+    stale = job;
+    stale_step = step;
+    job = NULL;
+    for (int i = 0; i < 100 && !run(); i++) /* until the lease expires and the job is rescued */
+        jobq__clock_shift(1000, 1000);
+    assert_runs("a", "2");
+    assert_code(jobq_job_step_done(stale, &stale_step, json("1")), JOBQ_ELEASE);
+    assert_code(jobq_job_step_begin(stale, "b", &stale_step), JOBQ_ELEASE);
+    jobq_job_free(stale);
+    run_again();
+    assert_stored("a", "2");
+}
+
+/* Rule S2. Reported: a restart of the database strands work (dbos-transact-py#804). */
+static void test_write_is_repeated_after_a_store_error(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    scripted_fail(SCRIPTED_ATTACHMENTS, 2, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    scripted_fail_again(SCRIPTED_ATTACHMENTS, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
+    assert_runs("a", "1");
+    send_signal("1");
+    send_signal("2");
+    scripted_fail(SCRIPTED_ATTACHMENTS, 2, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    wait_for(-1);
+    assert_value("1");
+    wait_for(-1);
+    assert_value("2");
+}
+
+static int reject_writes(void *store, jobq_attachments *call)
+{
+    (void)store;
+    (void)call;
+    return jobq__error_set(JOBQ_EIO, "the disk is full");
+}
+
+static void test_full_store_keeps_earlier_steps(void **state)
+{
+    const jobq_driver *const driver = queue->store->driver;
+    jobq_driver full = *driver;
+
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("a", "1");
+    full.attachments = reject_writes;
+    queue->store->driver = &full;
+    begin("b");
+    assert_code(jobq_job_step_done(job, &step, json("2")), JOBQ_EIO);
+    assert_code(jobq_job_sleep(job, "nap", 1000, &step), JOBQ_EIO);
+    assert_false(jobq_job_is_suspended(job));
+    queue->store->driver = driver;
+    run_again();
+    assert_stored("a", "1");
+    assert_runs("b", "2");
+}
+
+/* ---- suspension ------------------------------------------------------------------------------ */
+
+/* Rules S4, S6. */
+static int (*prompt_attachments)(void *store, jobq_attachments *call);
+
+static int late_attachments(void *store, jobq_attachments *call)
+{
+    const int rc = prompt_attachments(store, call);
+
+    poll(NULL, 0, 30);
+    return rc;
+}
+
+static void read_due_time(const jobq_step_info *info, void *due_at_ms)
+{
+    *(int64_t *)due_at_ms = info->due_at_ms;
+}
+
+/* The time in a reply is out of date if the process was frozen before it read the reply. */
+static void test_late_reply_does_not_shorten_a_sleep(void **state)
+{
+    jobq_driver *scripted = (jobq_driver *)(uintptr_t)jobq__store_driver(queue->store);
+    int64_t now_ms, due_at_ms = 0;
+
+    (void)state;
+    start("tries", "1");
+    prompt_attachments = scripted->attachments;
+    scripted->attachments = late_attachments;
+    assert_runs("first", "1");
+    assert_ok(jobq__store_now(queue->store, &now_ms));
+    sleep_for(HOUR_MS);
+    assert_ok(jobq_queue_steps(queue, id, read_due_time, &due_at_ms));
+    assert_true(due_at_ms >= now_ms + HOUR_MS - 3); /* each reading is rounded down */
+}
+
+static void test_sleep_uses_no_try_and_keeps_its_due_time(void **state)
+{
+    (void)state;
+    start("tries", "1");
+    assert_int_equal(sleep_for(0), JOBQ_STEP_DONE);
+    sleep_for(HOUR_MS);
+    end_suspended();
+    send_signal("1");
+    advance(HOUR_MS - MINUTE_MS);
+    assert_false(run());
+    advance(MINUTE_MS);
+    assert_true(run());
+    assert_int_equal(sleep_for(HOUR_MS), JOBQ_STEP_DONE);
+    assert_int_equal(sleep_for(2 * (int64_t)HOUR_MS), JOBQ_STEP_DONE);
+    assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 1);
+    assert_int_equal(jobq_job_get(job, JOBQ_JOB_RELEASES), 0);
+    for (int i = 0; i < JOBQ__COUNTERS; i++)
+        if (i != JOBQ__COUNT_PUSHED && i != JOBQ__COUNT_RECEIVED && i != JOBQ__COUNT_LAST_AGE)
+            assert_int_equal(queue->counters[i], 0);
+}
+
+static void test_no_outcome_overrides_a_suspension(void **state)
+{
+    (void)state;
+    start("tries", "1");
+    for (int outcome = 0; outcome < JOBQ_OUTCOMES; outcome++) {
+        for (int i = 0; i <= outcome; i++)
+            sleep_for(MINUTE_MS);
+        assert_int_equal(begin("next"), JOBQ_STEP_SUSPENDED);
+        assert_ok(jobq_job_settle(job, (jobq_outcome)outcome, 0));
+        assert_false(run());
+        advance(MINUTE_MS);
+        assert_true(run());
+    }
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_SUSPENDED, 0)); /* no step has suspended it */
+    assert_dead("attempts_exhausted");
+}
+
+static void test_concurrent_step_ends_after_the_suspension(void **state)
+{
+    jobq_step running;
+
+    (void)state;
+    start(NULL, NULL);
+    begin("slow");
+    running = step;
+    wait_for(-1);
+    assert_ok(jobq_job_step_done(job, &running, json("1")));
+    end_suspended();
+    assert_false(run());
+    send_signal("2");
+    assert_true(run());
+    assert_stored("slow", "1");
+}
+
+/* Rule S6. */
+static void test_deadlines_do_not_end_a_suspended_job(void **state)
+{
+    (void)state;
+    start("expires", "60");
+    sleep_for(HOUR_MS);
+    end_suspended();
+    advance(HOUR_MS);
+    assert_true(run());
+    assert_ok(jobq_job_done(job));
+
+    start("retry_until", "60");
+    assert_ok(jobq_job_retry(job, 0));
+    assert_true(run());
+    sleep_for(HOUR_MS);
+    end_suspended();
+    advance(HOUR_MS);
+    assert_true(run());
+    assert_ok(jobq_job_release(job, 0));
+    assert_dead("deadline_passed");
+}
+
+/* Rules S5, S9. */
+static void test_cancelled_job_keeps_its_steps_for_a_retry(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("a", "1");
+    wait_for(-1);
+    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    end_suspended();
+    assert_false(run());
+    assert_dead("cancelled");
+    retry_dead(0);
+    assert_stored("a", "1");
+    wait_for(-1);
+    end_suspended();
+    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    send_signal("2");
+    assert_dead("cancelled");
+    retry_dead(0);
+    assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
+}
+
+static void test_cancelled_job_stops_at_its_next_step(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    wait_until(jobq_job_is_cancelled(job), 5);
+    begin("a");
+    end_suspended();
+    assert_dead("cancelled");
+}
+
+static void test_paused_queue_does_not_continue_a_job(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_ok(jobq_queue_pause(queue, "q", 1, 0));
+    assert_runs("a", "1");
+    wait_for(-1);
+    end_suspended();
+    send_signal("1");
+    assert_false(run());
+    assert_ok(jobq_queue_resume(queue, "q", 1));
+    wait_until(run(), 5);
+}
+
+static void suspend_first_of_two(const char *limit)
+{
+    assert_ok(try_limit(queue, "q", "g", limit));
+    start("group", "g");
+    push(queue, "second", "group", "g", NULL);
+    wait_for(-1);
+    end_suspended();
+}
+
+/* Rule S4. */
+static void test_suspended_job_frees_its_slot(void **state)
+{
+    (void)state;
+    suspend_first_of_two("concurrency=1");
+    assert_true(run());
+    send_signal("1");
+    assert_null(reserve(queue));
+    assert_ok(jobq_job_done(job));
+    assert_true(run());
+    assert_string_equal(jobq_job_id(job), id);
+}
+
+static void test_suspended_job_holds_up_its_ordered_group(void **state)
+{
+    (void)state;
+    suspend_first_of_two("ordered=true");
+    assert_false(run());
+    send_signal("1");
+    assert_true(run());
+    assert_string_equal(jobq_job_id(job), id);
+    assert_ok(jobq_job_done(job));
+    assert_true(run());
+}
+
+/* Rule S10. */
+static void test_chain_waits_for_a_suspended_member(void **state)
+{
+    jobq_flow *flow;
+
+    (void)state;
+    assert_ok(jobq_flow_new(queue, JOBQ_FLOW_CHAIN, NULL, &flow));
+    for (int i = 0; i < 2; i++) {
+        jobq_message *m = message(i ? "second" : "first", NULL, NULL);
+
+        assert_ok(jobq_flow_add(flow, m, NULL, NULL, 0));
+        jobq_message_free(m);
+    }
+    assert_ok(jobq_flow_commit(flow));
+    assert_true(run());
+    sleep_for(HOUR_MS);
+    end_suspended();
+    assert_false(run());
+    advance(HOUR_MS);
+    assert_true(run());
+    assert_int_equal(sleep_for(HOUR_MS), JOBQ_STEP_DONE);
+    assert_ok(jobq_job_done(job));
+    assert_true(run());
+    strcpy(id, jobq_job_id(job));
+    assert_string_equal(jobq_job_name(job, NULL), "second");
+    wait_for(-1);
+    end_suspended();
+    assert_ok(jobq_queue_cancel(queue, jobq_flow_id(flow), strlen(jobq_flow_id(flow)), false));
+    assert_false(run());
+    assert_dead("cancelled"); /* it has started, so it is not deleted */
+    jobq_flow_free(flow);
+}
+
+/* ---- signals --------------------------------------------------------------------------------- */
+
+/* Rule S7. Reported: a signal sent just before the wait is missed (inngest#1433). */
+static void test_signal_is_taken_whenever_it_arrives(void **state)
+{
+    (void)state;
+    push(queue, "a", NULL, NULL, id);
+    send_signal("1"); /* before the run */
+    assert_true(run());
+    wait_for(-1);
+    assert_value("1");
+    send_signal("2"); /* after the run has read its steps */
+    wait_for(-1);
+    assert_value("2");
+    wait_for(-1);
+    send_signal("3"); /* before the suspension is stored */
+    end_suspended();
+    assert_true(run());
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
+    assert_value("3");
+    wait_for(-1);
+    end_suspended();
+    assert_ok(jobq_queue_signal(queue, id, "other", json("0")));
+    assert_false(run());
+    send_signal("4"); /* during the wait */
+    assert_true(run());
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
+    assert_value("4");
+}
+
+/* Rule S7. Reported: a timeout is not stored, so a replay waits or invents a signal (absurd#96). */
+static void test_timeout_is_stored(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    wait_for(MINUTE_MS);
+    end_suspended();
+    advance(MINUTE_MS);
+    assert_true(run());
+    assert_int_equal(wait_for(MINUTE_MS), JOBQ_STEP_TIMED_OUT);
+    assert_ok(jobq_job_retry(job, HOUR_MS));
+    send_signal("null");
+    assert_false(run());
+    advance(HOUR_MS);
+    assert_true(run());
+    assert_int_equal(wait_for(MINUTE_MS), JOBQ_STEP_TIMED_OUT);
+    assert_int_equal(wait_for(0), JOBQ_STEP_DONE);
+    assert_value("null");
+    assert_int_equal(wait_for(0), JOBQ_STEP_TIMED_OUT);
+}
+
+/* Metrics and the long-wait check measure from the time at which a job became available. */
+static void test_wait_time_counts_from_the_signal(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    wait_for(-1);
+    end_suspended();
+    advance(HOUR_MS);
+    send_signal("1");
+    assert_in_range(number_of(JOBQ_INFO_AVAILABLE_AT_MS) - number_of(JOBQ_INFO_ENQUEUED_AT_MS),
+                    HOUR_MS, HOUR_MS + MINUTE_MS);
+}
+
+static void test_signal_needs_an_unfinished_job(void **state)
+{
+    (void)state;
+    assert_code(jobq_queue_signal(queue, "missing", "go", json("1")), JOBQ_ENOTFOUND);
+    assert_error_contains("job \"missing\" does not exist");
+    start("track", "true");
+    assert_runs("a", "1");
+    assert_ok(jobq_job_done(job));
+    assert_code(jobq_queue_signal(queue, id, "go", json("1")), JOBQ_ENOTFOUND);
+    assert_error_contains("is done");
+    assert_listing("a#0 function done; ");
+}
+
+/* ---- bounds, damage and listing -------------------------------------------------------------- */
+
+/* Rule S8. */
+static void test_number_of_steps_and_signals_is_bounded(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    for (int i = 0; i < JOBQ__UNUSED_SIGNALS_MAX; i++)
+        send_signal("1");
+    assert_code(jobq_queue_signal(queue, id, "other", json("1")), JOBQ_ELIMIT);
+    wait_for(-1);
+    send_signal("1");
+    for (int i = 1; i < JOBQ__STEPS_MAX; i++)
+        assert_runs("a", "1");
+    assert_code(jobq_job_step_begin(job, "b", &step), JOBQ_ELIMIT);
+    assert_error_contains("has 10000 steps");
+    run_again();
+    assert_stored("a", "1");
+}
+
+static void test_size_of_steps_is_bounded(void **state)
+{
+    enum { SIZE = 1 << 20 };
+    static char text[SIZE + 2];
+
+    (void)state;
+    memset(text, ' ', SIZE);
+    text[SIZE] = '1';
+    start(NULL, NULL);
+    begin("loop");
+    assert_code(jobq_job_step_done(job, &step, json(text)), JOBQ_ELIMIT);
+    assert_error_contains("step \"loop\" has 1048577 bytes, max_payload allows 1048576");
+    for (int i = 0; i < 10; i++) /* each checkpoint replaces the previous one */
+        assert_ok(jobq_job_step_checkpoint(job, &step, json(text + 1)));
+    for (int i = 0; i < 6; i++)
+        assert_runs("a", text + 1);
+    begin("a");
+    assert_code(jobq_job_step_done(job, &step, json(text + 1)), JOBQ_ELIMIT);
+    assert_ok(jobq_job_step_done(job, &step, json("1")));
+}
+
+static void damage(char letter, const char *name)
+{
+    jobq__step_key key;
+    const jobq_kv write = {jobq__step_key_make(&key, letter, name, 0), jobq__slice_text("damaged")};
+    jobq_attachments call = {.queue = jobq__slice_text("q"),
+                             .id = jobq__slice_text(id),
+                             .writes = &write,
+                             .write_count = 1,
+                             .out = &queue->batch};
+
+    assert_ok(jobq__store_attachments(queue->store, &call));
+}
+
+/* Rule S9. */
+static void test_fresh_retry_recovers_from_a_damaged_record(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("a", "1");
+    damage(JOBQ__KEY_STEP, "b");
+    damage(JOBQ__KEY_SIGNAL, "go");
+    run_again();
+    assert_stored("a", "1");
+    assert_code(jobq_job_step_begin(job, "b", &step), JOBQ_EPAYLOAD);
+    assert_error_contains("step \"b\"");
+    assert_error_contains("retry --fresh");
+    assert_code(jobq_job_wait_for(job, "go", -1, &step), JOBQ_EPAYLOAD);
+    assert_listing("b#0 function failed; go#0 signal failed; a#0 function done; ");
+    assert_ok(jobq_job_fail(job));
+    retry_dead(JOBQ_RETRY_FRESH);
+    assert_listing("");
+    assert_runs("b", "2");
+}
+
+static void test_steps_are_listed_in_order(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_runs("z", "1");
+    assert_runs("a", "1");
+    assert_runs("z", "1");
+    sleep_for(MINUTE_MS);
+    end_suspended();
+    assert_listing("z#0 function done; a#0 function done; z#1 function done; "
+                   "nap#0 sleep suspended; ");
+    advance(MINUTE_MS);
+    send_signal("1");
+    assert_listing("z#0 function done; a#0 function done; z#1 function done; nap#0 sleep done; "
+                   "go#0 signal done; ");
+}
+
+#define STEP_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STEP_TEST(test_replay_returns_the_same_value),
+        STEP_TEST(test_run_reads_once_and_writes_once_per_step),
+        STEP_TEST(test_changed_code_continues),
+        STEP_TEST(test_name_of_another_kind_is_rejected),
+        STEP_TEST(test_invalid_arguments_are_rejected),
+        STEP_TEST(test_retry_continues_from_the_checkpoint),
+        STEP_TEST(test_failure_is_stored_if_the_run_continues),
+        STEP_TEST(test_stale_worker_cannot_store_a_step),
+        STEP_TEST(test_write_is_repeated_after_a_store_error),
+        STEP_TEST(test_full_store_keeps_earlier_steps),
+        STEP_TEST(test_late_reply_does_not_shorten_a_sleep),
+        STEP_TEST(test_sleep_uses_no_try_and_keeps_its_due_time),
+        STEP_TEST(test_no_outcome_overrides_a_suspension),
+        STEP_TEST(test_concurrent_step_ends_after_the_suspension),
+        STEP_TEST(test_deadlines_do_not_end_a_suspended_job),
+        STEP_TEST(test_cancelled_job_keeps_its_steps_for_a_retry),
+        STEP_TEST(test_cancelled_job_stops_at_its_next_step),
+        STEP_TEST(test_paused_queue_does_not_continue_a_job),
+        STEP_TEST(test_suspended_job_frees_its_slot),
+        STEP_TEST(test_suspended_job_holds_up_its_ordered_group),
+        STEP_TEST(test_chain_waits_for_a_suspended_member),
+        STEP_TEST(test_signal_is_taken_whenever_it_arrives),
+        STEP_TEST(test_timeout_is_stored),
+        STEP_TEST(test_wait_time_counts_from_the_signal),
+        STEP_TEST(test_signal_needs_an_unfinished_job),
+        STEP_TEST(test_number_of_steps_and_signals_is_bounded),
+        STEP_TEST(test_size_of_steps_is_bounded),
+        STEP_TEST(test_fresh_retry_recovers_from_a_damaged_record),
+        STEP_TEST(test_steps_are_listed_in_order),
+    };
+
+    return cmocka_run_group_tests_name("orchestration/steps", tests, NULL, NULL);
+}
