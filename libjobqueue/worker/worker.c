@@ -15,7 +15,6 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
-#include "util/str.h"
 #include "worker/child/child.h"
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"
@@ -25,6 +24,8 @@
 #include "worker/inline/inline.h"
 #include "worker/log/sink.h"
 #include "worker/master/master.h"
+#include "worker/pools/channel.h"
+#include "worker/pools/pools.h"
 
 /* ---- creation -------------------------------------------------------------------------------- */
 
@@ -144,7 +145,7 @@ int jobq_worker_configure(jobq_worker *worker, const jobq_conf *conf)
     return jobq_conf_merge(worker->conf, conf);
 }
 
-static int check_handler(const jobq_worker *worker, const char *name, size_t n, int version,
+static int check_handler(const jobq_worker *worker, const char *name, size_t n, int64_t version,
                          const jobq_conf *conf)
 {
     int rc;
@@ -152,21 +153,20 @@ static int check_handler(const jobq_worker *worker, const char *name, size_t n, 
     if ((rc = check_not_started(worker, "handlers")) < 0 || (rc = jobq__check_name(name, n)) < 0 ||
         (rc = check_scope(conf, JOBQ_SCOPE_HANDLER, "handler")) < 0)
         return rc;
-    if (version < 1)
-        return jobq__error_set(JOBQ_EINVAL,
-                               "invalid version %d for handler \"%.*s\": must be at least 1",
-                               version, (int)n, name);
-    if (jobq__worker_find_handler(worker, jobq__slice(name, n), version) >= 0)
+    if (version < 1 || version > INT32_MAX)
+        return jobq__error_invalid("version", "version must be between 1 and 2147483647, got %lld",
+                                   (long long)version);
+    if (jobq__worker_find_handler(worker, jobq__slice(name, n), (int)version) >= 0)
         return jobq__error_set(JOBQ_EINVAL,
                                "a handler for \"%.*s\" version %d is already registered", (int)n,
-                               name, version);
+                               name, (int)version);
     return 0;
 }
 
-int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int version,
+int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t version,
                        const jobq_conf *conf)
 {
-    jobq__handler handler = {.name_n = n, .version = version}, *grown;
+    jobq__handler handler = {.name_n = n, .version = (int)version}, *grown;
     int rc;
 
     jobq__error_clear();
@@ -199,20 +199,16 @@ void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks)
 
 int jobq_worker_listen(jobq_worker *worker, const char *event)
 {
-    const char *name;
+    const int rc = jobq_event_check(event, /* of_queue */ false);
+    size_t i = 0;
 
-    jobq__error_clear();
-    for (size_t i = 0; (name = jobq_event_list(i)); i++) {
-        if (strcmp(name, event) == 0) {
-            worker->listened_events |= (uint32_t)1 << i;
-            jobq__loop_listen(worker, event);
-            return 0;
-        }
-    }
-    name = jobq_event_nearest(event);
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, event, strlen(event), "unknown event \"%.64s\"%s%s%s", event,
-        name ? ", did you mean \"" : "", name ? name : "", name ? "\"?" : "");
+    if (rc < 0)
+        return rc;
+    while (strcmp(jobq_event_list(i), event) != 0)
+        i++;
+    worker->listened_events |= (uint32_t)1 << i;
+    jobq__loop_listen(worker, event);
+    return 0;
 }
 
 int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
@@ -272,6 +268,10 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
         return jobq__error_nomem();
     if (overrides && jobq_conf_merge(worker->run_conf, overrides) < 0)
         return jobq__error_code();
+    if (jobq_worker_is_spawned())
+        worker->run_conf->s.preload = false;
+    else if (worker->run_conf->is_work_command && !jobq__conf_is_set(worker->run_conf, preload))
+        worker->run_conf->s.preload = JOBQ__PRELOAD_AUTO;
     if (!jobq__conf_is_set(worker->run_conf, max_crashes))
         worker->run_conf->s.max_crashes = connection->s.max_crashes;
     if (!jobq__conf_is_set(worker->run_conf, keep_dead_ms))
@@ -279,7 +279,7 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
     return 0;
 }
 
-/* A store that other processes cannot see (the memory driver) requires inline mode. */
+/* A store that other processes cannot see (`memory:`) requires inline mode. */
 static int choose_mode(jobq_worker *worker)
 {
     jobq__settings *settings = &worker->run_conf->s;
@@ -342,22 +342,35 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker); /* the master owns the file */
 }
 
-/* While its job runs, an inline worker cannot act on a restart request or for a successor. */
+/* While its job runs, an inline worker can neither act on a restart request nor report to a
+ * supervisor. */
 static int check_inline(const jobq_conf *conf)
 {
     char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
+    const char *pool = jobq__channel_open();
 
-    if (jobq__successor_pool(NULL))
+    if (pool && strcmp(pool, JOBQ__UNNAMED_POOL) != 0)
         return jobq__error_invalid(
             "processes", "%s must be at least 1 in a pool, on a store other than memory",
             jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
-    if (!conf->s.rolling_restart && !jobq__is_successor())
+    if (!conf->s.rolling_restart)
         return 0;
     return jobq__error_set_subject(
         JOBQ_EINVAL, "rolling_restart", strlen("rolling_restart"),
         "%s needs a pool: %s must be at least 1, on a store other than memory",
         jobq__conf_format_merged_name(conf, "rolling_restart", rolling, sizeof(rolling)),
         jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
+}
+
+static int start_role(jobq_worker *worker, int *code_out)
+{
+    const int rc = jobq__channel_open() ? jobq__channel_join(worker) : 0;
+
+    if (rc < 0)
+        return rc;
+    if (worker->run_conf->s.processes == 0)
+        return jobq__inline_begin(worker, /* single_job */ false);
+    return jobq_worker_is_spawned() ? jobq__child_join(worker) : jobq__master_run(worker, code_out);
 }
 
 int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
@@ -371,13 +384,13 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
         return rc;
     pool = worker->run_conf->s.processes > 0;
     if ((!pool && (rc = check_inline(worker->run_conf)) < 0) ||
-        (rc = jobq__signals_install(pool)) < 0)
+        (rc = jobq__pools_start_unnamed(worker, code_out)) < 0)
         return rc;
-    if (pool && jobq_worker_is_spawned())
-        rc = jobq__child_join(worker);
-    else
-        rc = pool ? jobq__master_run(worker, code_out)
-                  : jobq__inline_begin(worker, /* single_job */ false);
+    if (rc == JOBQ_POOLS_ENDED)
+        return JOBQ_ROLE_MASTER;
+    if ((rc = jobq__signals_install(pool)) < 0)
+        return rc;
+    rc = start_role(worker, code_out);
     if (rc == JOBQ_ROLE_MASTER)
         worker->role = JOBQ_ROLE_MASTER;
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)
@@ -481,8 +494,8 @@ static void request_stop(jobq_worker *worker, uint32_t reason)
     jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, reason, 0);
     if (worker->inline_state && !jobq__worker_is_forked(worker))
         jobq__inline_stop(worker);
-    jobq__shared_wake(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id);
-    jobq__shared_wake(shared->master_wakeup, &shared->master_wakeup_id);
+    jobq__fd_wake(shared->dispatcher_wakeup[1]);
+    jobq__fd_wake(shared->master_wakeup[1]);
 }
 
 void jobq_worker_stop(jobq_worker *worker)

@@ -11,9 +11,13 @@ from jobqueue import Queue
 
 # A violation, and the change to a stored function of the PostgreSQL driver that causes it.
 DEFECTS = {
-    "a stored step ran again": ("attachments", "IF read_all THEN", "IF false THEN"),
+    "a stored step ran again": (
+        "attachments",
+        "IF read_all THEN",
+        "IF read_all AND worker_id IS NULL THEN",
+    ),
     "a stale worker stored": ("lock_reservation", "RETURN FOUND", "RETURN true"),
-    "a wake-up was lost": ("end_delay", "due_at > now_ms", "false"),
+    "a wake-up was lost": ("end_delay", "d.seq = job_seq", "false"),
     "records were left behind": ("delete_attachments", "a.seq = job_seq", "false"),
 }
 
@@ -28,7 +32,7 @@ def test_ledger_detects_a_broken_driver(
 ) -> None:
     function, old, new = DEFECTS[violation]
     Queue(store.dsn).stats("orders")  # creates the schema
-    definition = store.query(f"SELECT pg_get_functiondef('{function}'::regproc)")
+    definition = store.query(f"SELECT pg_get_functiondef('jobqueue_{function}'::regproc)")
     assert old in definition
     store.query(definition.replace(old, new))
     monkeypatch.setenv("STEPS_STUCK_SECONDS", "10")

@@ -57,8 +57,7 @@ class Store:
                 run("redis-cli", "-u", n, "--scan", "--pattern", "*attach*") for n in self.nodes
             ]
             return len("".join(scans).split())
-        table = "attachment" if self.kind == "postgres" else "jobqueue_attachment"
-        return int(self.query(f"SELECT count(*) FROM {table}"))
+        return int(self.query("SELECT count(*) FROM jobqueue_attachment"))
 
 
 @pytest.fixture

@@ -10,6 +10,8 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
+#include "audit/audit.h"
+#include "core/queue.h"
 #include "util/clock.h"
 
 /* ---- processes ------------------------------------------------------------------------------- */
@@ -202,16 +204,13 @@ int count_unique_key_violations(pool *p, bool undelivered_only)
     return pairs;
 }
 
-static void print_finding(void *user_data, const jobq_finding *finding)
+bool is_consistent(pool *p)
 {
-    (void)user_data;
-    if (finding->severity == JOBQ_FINDING_PROBLEM)
-        print_message("audit: %s\n", finding->text);
-}
+    const char *report = audit_store(p->queue->store, NULL);
 
-int64_t count_audit_problems(pool *p)
-{
-    return assert_ok(jobq_queue_audit(p->queue, print_finding, NULL, NULL));
+    if (*report)
+        print_message("audit: %s\n", report);
+    return !*report;
 }
 
 int count_ledger_job_ids(const pool *p, const char *prefix)

@@ -42,6 +42,6 @@ int64_t abort_on_error(int64_t rc);
 int count_unique_key_violations(pool *p, bool undelivered_only);
 /* Counts the distinct job ids (third column) in ledger lines with this prefix. */
 int count_ledger_job_ids(const pool *p, const char *prefix);
-int64_t count_audit_problems(pool *p); /* counts the jobs that jobq_queue_audit() reports */
+bool is_consistent(pool *p); /* runs the audit, and prints what it reports */
 
 #endif

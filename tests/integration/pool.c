@@ -245,22 +245,6 @@ static int do_fork(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Rule D7: reuses the descriptor numbers of the library's pipes for a regular file. */
-static int do_close_fds(jobq_job *job, int arg)
-{
-    char path[300];
-
-    (void)job;
-    (void)arg;
-    snprintf(path, sizeof(path), "%s.reused", ledger_path);
-    for (int fd = 3; fd < 256; fd++)
-        close(fd);
-    for (int i = 0; i < 64; i++)
-        if (open(path, O_WRONLY | O_CREAT | O_APPEND, 0600) < 0)
-            abort();
-    return JOBQ_OUTCOME_DONE;
-}
-
 static int do_subprocess(jobq_job *job, int arg)
 {
     char seconds[16];
@@ -483,18 +467,16 @@ static int do_cancel_release(jobq_job *job, int arg)
     return poll_cancellation(job, arg, JOBQ_OUTCOME_RELEASED);
 }
 
-/* Reports progress, sometimes executes a statement in the store, and sets the job's id as its
+/* Reports progress, sometimes executes a script in Redis, and sets the job's id as its
  * result. Errors from the first two steps are ignored, because the store may be unavailable. */
 static int do_set_result(jobq_job *job, int arg)
 {
-    static const char sql[] = "SELECT 1", lua[] = "return 1";
-    const char *text = strncmp(pool_dsn, "redis", 5) == 0 ? lua : sql;
-    const jobq_statement statement = {{text, strlen(text)}, NULL, 0};
+    const jobq_statement statement = {{"return 1", 8}, NULL, 0};
     char result[160];
     const int n = snprintf(result, sizeof(result), "\"%s\"", jobq_job_id(job));
 
     jobq_job_progress(job, 50, "half", 4);
-    if (arg % 4 == 0)
+    if (arg % 4 == 0 && strncmp(pool_dsn, "redis", 5) == 0)
         jobq_job_execute_fenced(job, &statement, NULL);
     if (jobq_job_is_kept(job) && jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)n) < 0)
         return JOBQ_OUTCOME_FAILED_BY_HANDLER;
@@ -533,7 +515,6 @@ static const struct {
     {"crash", do_crash},
     {"fail", do_fail},
     {"fork", do_fork},
-    {"close_fds", do_close_fds},
     {"subprocess", do_subprocess},
     {"stop_worker", do_stop_worker},
     {"slow_fail", do_slow_fail},
@@ -596,9 +577,6 @@ static int run_failure_hook(jobq_job *job, const jobq_info *dead)
         return do_sleep(job, 60000);
     case POOL_HOOK_UNRESPONSIVE:
         return do_unresponsive(job, 60000);
-    case POOL_HOOK_CLOSES_FDS:
-        do_close_fds(job, 0);
-        break;
     case POOL_HOOK_SLEEPS:
         return do_sleep(job, 400);
     case POOL_HOOK_RECOVERS:
@@ -860,12 +838,6 @@ int pool_set_up(void **state)
     pool_open(&p);
     *state = &p;
     return 0;
-}
-
-int pool_set_up_short_lease(void **state)
-{
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
-    return pool_set_up(state);
 }
 
 int pool_tear_down(void **state)

@@ -61,8 +61,6 @@ void pool_open_at(pool *p, const char *dsn, const char *worker_dsn);
 void pool_close(pool *p);
 /* For cmocka: *state is a pool on a fresh store. */
 int pool_set_up(void **state);
-/* Like pool_set_up(), but also permits leases below the normal minimum. */
-int pool_set_up_short_lease(void **state);
 int pool_tear_down(void **state);
 
 /* Pushes a job with options such as "timeout=0.5 tries=1". The returned id is valid until the next
@@ -84,7 +82,6 @@ int pool_tear_down(void **state);
  *   cleanup_error        reports that a cleanup callback failed after the handler
  *   mixed_outcomes       fails, crashes, releases, then succeeds; records "attempt K ID PID"
  *   fork MS              forks three processes that return from the handler, reaps them, sleeps
- *   close_fds            closes descriptors from 3 up and reuses their numbers
  *   subprocess MS        runs /bin/sleep, records "spawned" and waits for it
  *   leak_memory MB       allocates memory and never frees it
  *   check_body N         verifies its body of N bytes
@@ -112,7 +109,6 @@ enum {
     POOL_HOOK_CRASHES,
     POOL_HOOK_HANGS,
     POOL_HOOK_UNRESPONSIVE,
-    POOL_HOOK_CLOSES_FDS,
     POOL_HOOK_SLEEPS,
     POOL_HOOK_RECOVERS /* fails on the first attempt and succeeds on the second */
 };

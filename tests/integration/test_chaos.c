@@ -12,8 +12,8 @@
  * number of workers and JOBQUEUE_TEST_SEED the random seed.
  *
  * Each worker has a ledger, a text file in which its handlers record the start and end of every
- * job. A fenced statement is SQL or Lua that the store executes only while the attempt still owns
- * the job. A tracked job keeps its result after it ends.
+ * job. A fenced statement is a script that Redis executes only while the attempt still owns the
+ * job. A tracked job keeps its result after it ends.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"
@@ -45,7 +45,7 @@ typedef struct {
     unsigned seed;
     pid_t affected[MAX_AFFECTED]; /* children affected by an injected fault */
     int affected_count;
-    bool lua; /* guards are written in Lua instead of SQL */
+    bool is_redis;
     int unique_ids, tracked, full, guard_rejected, conflicts, replaced, successors;
 } fixture;
 
@@ -72,8 +72,7 @@ static void open_fixture(fixture *f, const char *dsn)
 
     memset(f, 0, sizeof(*f));
     f->server = saved_server;
-    f->lua = strncmp(dsn, "redis", 5) == 0;
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
+    f->is_redis = strncmp(dsn, "redis", 5) == 0;
     f->seed = (unsigned)env_int("JOBQUEUE_TEST_SEED", (int)time(NULL));
     f->worker_count = env_int("JOBQUEUE_CHAOS_WORKERS", 4);
     f->worker_count = f->worker_count > MAX_WORKERS ? MAX_WORKERS
@@ -202,11 +201,7 @@ static void push_plain_jobs(fixture *f, int n)
 
 static void set_guard(fixture *f, jobq_message *m)
 {
-    const bool accepts = random_below(f, 2) != 0;
-    const char *text = f->lua    ? accepts ? "return 1" : "return 0"
-                       : accepts ? "SELECT 1"
-                                 : "SELECT 0";
-    const jobq_statement guard = {{text, strlen(text)}, NULL, 0};
+    const jobq_statement guard = {{random_below(f, 2) ? "return 1" : "return 0", 8}, NULL, 0};
 
     assert_ok(jobq_message_set_guard(m, &guard));
 }
@@ -261,7 +256,7 @@ static void push_unique_or_tracked(fixture *f)
     if (f->pushed >= MAX_JOBS || f->tracked >= MAX_TRACKED)
         return;
     m = make_unique_or_tracked(f, id);
-    if (random_below(f, 3) == 0)
+    if (f->is_redis && random_below(f, 3) == 0)
         set_guard(f, m);
     rc = jobq_queue_push(f->workers[0].pool.queue, m);
     resume_suspended(f, rc == JOBQ_EBUSY);
@@ -366,7 +361,7 @@ static void check_no_orphaned_redis_keys(fixture *f)
         "local id = name == 'ids' and field or field:sub(2) "
         "n = n + 1 - redis.call('HEXISTS', q .. 'jobs', id) end end return n\" 0";
 
-    if (f->lua)
+    if (f->is_redis)
         assert_string_equal(store_admin(f->server, STORE_REDIS, script), "0\n");
 }
 
@@ -379,7 +374,7 @@ static void drain_and_check(fixture *f)
     check_keys_and_capacity_free(f);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, DRAIN_SECONDS);
     check_results(f);
-    assert_int_equal(count_audit_problems(p), 0);
+    assert_true(is_consistent(p));
     check_no_orphaned_redis_keys(f);
     for (int i = 0; i < f->worker_count; i++)
         pool_signal(&f->workers[i].pool, SIGTERM);

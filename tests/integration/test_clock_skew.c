@@ -21,7 +21,6 @@ static int set_up(void **state)
 {
     static fixture f;
 
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     f.kind = *(store_kind *)*state;
     f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
     pool_open_at(&f.ahead, server_dsn(f.server), NULL);

@@ -244,7 +244,7 @@ static void check_invariants(pool *p, bool undelivered_only)
     while (!clients_should_stop(p)) {
         if (count_unique_key_violations(p, undelivered_only) > 0)
             pool_ledger_write(p, "duplicate key");
-        if (count_audit_problems(p) > 0)
+        if (!is_consistent(p))
             pool_ledger_write(p, "audit problem");
         pool_ledger_write(p, "audited");
         usleep(20000);
@@ -292,7 +292,7 @@ static void test_unique_under_kills(void **state)
     assert_int_equal(pool_ledger_count(p, "duplicate key"), 0);
     assert_int_equal(pool_ledger_count(p, "audit problem"), 0);
     assert_true(count_ledger_job_ids(p, "run") > KEYS);
-    assert_int_equal(count_audit_problems(p), 0);
+    assert_true(is_consistent(p));
 }
 
 /* ---- debounce (rule B6) ---------------------------------------------------------------------- */
@@ -390,7 +390,7 @@ static void test_repeated_push_applies_once_under_kills(void **state)
         assert_ok(jobq_info_check(info)); /* the whole job was retained, not only its id */
         jobq_info_free(info);
     }
-    assert_int_equal(count_audit_problems(p), 0);
+    assert_true(is_consistent(p));
 }
 
 /* ---- until_started (rule B6) ----------------------------------------------------------------- */
@@ -755,7 +755,7 @@ static void test_retry_races_with_deletion(void **state)
     clients_wait(&clients, 60);
     wait_until(count_all(p) == 0, 30);
     pool_stop(p, 30);
-    assert_int_equal(count_audit_problems(p), 0);
+    assert_true(is_consistent(p));
 }
 
 int main(void)
@@ -779,6 +779,5 @@ int main(void)
     };
 
     return stores_run_on_all("integration/concurrent_clients", tests,
-                             sizeof(tests) / sizeof(tests[0]), pool_set_up_short_lease,
-                             pool_tear_down);
+                             sizeof(tests) / sizeof(tests[0]), pool_set_up, pool_tear_down);
 }

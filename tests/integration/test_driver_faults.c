@@ -275,8 +275,6 @@ static int settle_all(size_t want)
     all[KEPT].keep_ms = all[DELAYS].delay_ms = HOUR_MS;
     all[KEPT].stored_result = all[PROGRESSES].stored_result = TEXT("result");
     all[DIES].failure_hook = &hook;
-    if (observer == store) /* the memory store keeps this entry if it then fails to add the hook */
-        all[DIES].history = jobq__slice(NULL, 0);
     all[BLOCKS].group = TEXT("g");
     return run_exchange(all, BLOCKS + 1, want);
 }
@@ -436,7 +434,7 @@ static bool run_with_fault(const operation *op, fault_kind kind, int n, int *rc_
     /* An open connection and a used batch would have their buffers already. A new Redis handle
      * would not know its queues, and leave an interrupted rescue alone for a minute. */
     jobq__batch_free(&got);
-    if (kind == NO_MEMORY && observer != store && op->run != rescue)
+    if (kind == NO_MEMORY && op->run != rescue)
         jobq__store_disconnect(store);
     store_now(); /* reconnects */
     allocations = jobq__alloc_count();
@@ -508,16 +506,15 @@ static int interrupt_everywhere(const operation *op, fault_kind kind)
     return n - 1;
 }
 
-static void interrupt_all_operations(const char *dsn, fault_kind kind)
+static void interrupt_all_operations(fault_kind kind)
 {
+    const char *dsn = store_fresh();
     int count = 0;
 
     store = contract_open(dsn);
-    observer = contract_has(JOBQ_FEATURE_SHARED) ? contract_open(dsn) : store;
+    observer = contract_open(dsn);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(operations); i++)
-        /* The memory store has no rollback, so only its settlements are tested. */
-        if (observer != store || operations[i].run == settle)
-            count += interrupt_everywhere(&operations[i], kind);
+        count += interrupt_everywhere(&operations[i], kind);
     print_message("%d faults\n", count);
     assert_true(count > 0);
 }
@@ -525,33 +522,30 @@ static void interrupt_all_operations(const char *dsn, fault_kind kind)
 static int close_stores(void **state)
 {
     (void)state;
-    if (observer != store)
-        jobq__store_free(observer);
+    jobq__store_free(observer);
     jobq__store_free(store);
     store = observer = NULL;
     return 0;
 }
 
-#define FAULT_TEST(name, dsn, kind)          \
-    static void name(void **state)           \
-    {                                        \
-        (void)state;                         \
-        interrupt_all_operations(dsn, kind); \
+#define FAULT_TEST(name, kind)          \
+    static void name(void **state)      \
+    {                                   \
+        (void)state;                    \
+        interrupt_all_operations(kind); \
     }
 
-FAULT_TEST(test_memory_store_survives_failed_allocations, "memory:", NO_MEMORY)
-FAULT_TEST(test_operations_survive_failed_allocations, store_fresh(), NO_MEMORY)
-FAULT_TEST(test_operations_survive_lost_requests, store_fresh(), LOST_REQUEST)
-FAULT_TEST(test_operations_survive_lost_replies, store_fresh(), LOST_REPLY)
-FAULT_TEST(test_operations_survive_failed_statements, store_fresh(), DISK_FULL)
-FAULT_TEST(test_operations_survive_lock_timeouts, store_fresh(), LOCK_TIMEOUT)
+FAULT_TEST(test_operations_survive_failed_allocations, NO_MEMORY)
+FAULT_TEST(test_operations_survive_lost_requests, LOST_REQUEST)
+FAULT_TEST(test_operations_survive_lost_replies, LOST_REPLY)
+FAULT_TEST(test_operations_survive_failed_statements, DISK_FULL)
+FAULT_TEST(test_operations_survive_lock_timeouts, LOCK_TIMEOUT)
 
 int main(void)
 {
     /* On these stores an operation is one script or function call, so it has no steps to fail. */
     enum { SINGLE_STATEMENT = 1 << STORE_REDIS | 1 << STORE_POSTGRES };
     const store_test tests[] = {
-        STORE_TEST_ONLY(test_memory_store_survives_failed_allocations, STORE_SQLITE),
         STORE_TEST(test_operations_survive_failed_allocations),
         STORE_TEST_EXCEPT(test_operations_survive_lost_requests, 1 << STORE_SQLITE),
         STORE_TEST_EXCEPT(test_operations_survive_lost_replies, 1 << STORE_SQLITE),

@@ -36,7 +36,6 @@ static int set_up(void **state)
     static fixture f;
     static int n;
 
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     snprintf(f.dsn, sizeof(f.dsn), "%s", store_fresh());
     snprintf(f.ledger, sizeof(f.ledger), "%s/events-%d.ledger", jobq_test_tmpdir(), ++n);
     snprintf(f.veto_file, sizeof(f.veto_file), "%s.closed", f.ledger);

@@ -15,7 +15,7 @@
 
 static int set_up(void **state)
 {
-    pool_set_up_short_lease(state);
+    pool_set_up(state);
     ((pool *)*state)->mode = POOL_FAILURE_HOOKS;
     return 0;
 }
@@ -263,21 +263,6 @@ static void test_max_jobs_waits_for_hook_retries(void **state)
     check_hook_retries(*state, "processes=1 max_jobs=5");
 }
 
-/* Rule D7: a handler or hook that closes its child's descriptors does not disturb the next hook. */
-static void test_hooks_run_after_descriptors_are_closed(void **state)
-{
-    pool *p = *state;
-
-    pool_push(p, "fail", POOL_HOOK_CLOSES_FDS, "tries=1 timeout=20");
-    pool_push(p, "fail", 0, "tries=1 timeout=20 delay=0.3");
-    pool_push(p, "close_fds", 0, "delay=0.6");
-    pool_push(p, "fail", 0, "tries=1 timeout=20 delay=0.9");
-    pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "hook-done") == 3, 15);
-    pool_stop(p, 20);
-    assert_int_equal(pool_ledger_count(p, "hook "), 3);
-}
-
 /* A worker with a job limit (the option `once` or `max_jobs`) waits for failure hooks before it
  * exits, and does not count them as jobs. */
 static void test_once_waits_for_hook(void **state)
@@ -512,7 +497,6 @@ int main(void)
         STORE_TEST(test_stop_when_empty_waits_for_hook_retries),
         STORE_TEST(test_idle_timeout_waits_for_hook_retries),
         STORE_TEST(test_max_jobs_waits_for_hook_retries),
-        STORE_TEST(test_hooks_run_after_descriptors_are_closed),
         STORE_TEST(test_once_waits_for_hook),
         STORE_TEST(test_once_waits_for_hook_after_failed_cleanup),
         STORE_TEST(test_max_jobs_excludes_hooks),

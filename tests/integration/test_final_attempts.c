@@ -247,5 +247,5 @@ int main(void)
     };
 
     return stores_run_on_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]),
-                             pool_set_up_short_lease, pool_tear_down);
+                             pool_set_up, pool_tear_down);
 }

@@ -240,25 +240,6 @@ static void test_forking_handler_completes_once(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Rule D7: the handler closes all descriptors and reuses their numbers for its own file. */
-static void test_handler_closes_descriptors(void **state)
-{
-    pool *p = *state;
-    char path[300];
-    FILE *f;
-
-    pool_push_many(p, "close_fds", 0, NULL, 3);
-    pool_push_many(p, "noop", 0, NULL, 30);
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger_count(p, "end close_fds"), 3);
-    assert_int_equal(pool_ledger_count(p, "end noop"), 30);
-    snprintf(path, sizeof(path), "%s.reused", p->ledger);
-    f = fopen(path, "r");
-    assert_non_null(f);
-    assert_int_equal(fgetc(f), EOF); /* the library did not write to the file */
-    fclose(f);
-}
-
 /* Rule D7: a handler that blocks the interrupt signal does not affect the next job's timeout. */
 static void test_handler_blocks_sigurg(void **state)
 {
@@ -334,14 +315,10 @@ int main(void)
     };
     /* These tests do not depend on the store. */
     const struct CMUnitTest store_independent[] = {
-        cmocka_unit_test_setup_teardown(test_handler_closes_descriptors, pool_set_up_short_lease,
-                                        pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_handler_blocks_sigurg, pool_set_up_short_lease,
-                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_handler_blocks_sigurg, pool_set_up, pool_tear_down),
     };
-    const int failed =
-        stores_run_on_all("integration/kill", tests, sizeof(tests) / sizeof(tests[0]),
-                          pool_set_up_short_lease, pool_tear_down);
+    const int failed = stores_run_on_all(
+        "integration/kill", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up, pool_tear_down);
 
     return failed + cmocka_run_group_tests_name("integration/kill", store_independent, NULL, NULL);
 }

@@ -406,37 +406,26 @@ static void fill_disk(const char *path)
     close(fd);
 }
 
-/* Counts the intact "processed" lines, and sums the reported number of dropped lines. */
-static int count_whole_lines(const char *path, int *dropped)
+/* Counts the intact "processed" lines. */
+static int count_whole_lines(const char *path)
 {
     FILE *f = fopen(path, "r");
     char line[1024];
-    int n = 0, lost;
+    int n = 0;
 
-    *dropped = 0;
-    while (f && fgets(line, sizeof(line), f)) {
-        const char *event = strstr(line, "\"event\":\"");
-        const size_t length = strlen(line);
-
-        if (length < 2 || line[0] != '{' || strcmp(line + length - 2, "}\n") != 0)
-            continue; /* truncated by the full disk */
-        n += event && strncmp(event + 9, "processed\"", 10) == 0;
-        if (strstr(line, "\"event\":\"dropped\"") &&
-            sscanf(strstr(line, "\"lines\":"), "\"lines\":%d", &lost) == 1)
-            *dropped += lost;
-    }
+    while (f && fgets(line, sizeof(line), f))
+        n += line[0] == '{' && strstr(line, "\"event\":\"processed\"") && strstr(line, "}\n");
     if (f)
         fclose(f);
     return n;
 }
 
 /* Rules G4, J1, case B149: the worker keeps running while the log disk is full. Afterwards it
- * writes intact lines again and reports exactly how many it dropped. */
-static void test_dropped_lines_are_reported(void **state)
+ * writes the lines that it has buffered. */
+static void test_lines_outlast_a_full_disk(void **state)
 {
     pool *p = *state;
     char directory[200], log[256], filler[256];
-    int dropped = 0, logged;
 
     snprintf(directory, sizeof(directory), "%s/disk", jobq_test_tmpdir());
     mkdir(directory, 0700);
@@ -449,20 +438,18 @@ static void test_dropped_lines_are_reported(void **state)
     p->stdout_fd = open(log, O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
     pool_push_many(p, "sleep", 1, NULL, 50);
     pool_start(p, "processes=2 output=json");
-    wait_until(count_whole_lines(log, &dropped) == 50, 20);
+    wait_until(count_whole_lines(log) == 50, 20);
     fill_disk(filler);
     pool_push_many(p, "sleep", 1, NULL, 150);
     wait_until(pool_ledger_count(p, "end sleep") == 200, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
+    assert_true(count_whole_lines(log) < 200);
     assert_int_equal(unlink(filler), 0);
     pool_push_many(p, "sleep", 1, NULL, 50);
     wait_until(pool_ledger_count(p, "end sleep") == 250, 30);
     pool_stop(p, 20);
     close(p->stdout_fd);
-    logged = count_whole_lines(log, &dropped);
-    print_message("%d of 250 in the log, %d dropped\n", logged, dropped);
-    assert_true(dropped > 50 && logged >= 100);
-    assert_int_equal(logged + dropped, 250);
+    assert_int_equal(count_whole_lines(log), 250);
     umount2(directory, MNT_DETACH);
 }
 
@@ -746,7 +733,7 @@ int main(void)
         TEST(test_jobs_run_with_closed_output),
         TEST(test_jobs_run_with_broken_pipe),
         TEST(test_jobs_run_with_full_disk),
-        TEST(test_dropped_lines_are_reported),
+        TEST(test_lines_outlast_a_full_disk),
         TEST(test_jobs_run_with_full_pipe),
         TEST(test_slow_reader_loses_no_output),
         TEST(test_detached_process_holds_pipe),

@@ -314,7 +314,7 @@ static void test_stop_from_handler(void **state)
     assert_true(pool_output_contains(p, "Stopping: shutdown requested"));
 }
 
-/* Case B099: the worker refuses to fork while this process has the SQLite file open elsewhere. */
+/* Case B099: the worker refuses to fork while this process has an SQLite file open. */
 static void test_open_sqlite_file_prevents_fork(void **state)
 {
     pool *p = *state;
@@ -322,7 +322,7 @@ static void test_open_sqlite_file_prevents_fork(void **state)
 
     /* The fixture reports a negative error code as the exit code 100 minus that code. */
     assert_int_equal(pool_run(p, "once=1"), 100 - JOBQ_EUNSUPPORTED);
-    assert_true(pool_output_contains(p, "open elsewhere"));
+    assert_true(pool_output_contains(p, "a SQLite connection is open"));
     close(fd);
 }
 

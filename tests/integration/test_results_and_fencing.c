@@ -3,18 +3,17 @@
  * Progress, results and waiting (rule N7), fenced statements and transactional completion under
  * kills and lost leases (rule O1), and idempotent pushes (rule B5), on every store.
  *
- * A fenced statement is SQL or Lua that the store executes only while the attempt still owns the
+ * A fenced statement is a script that Redis executes only while the attempt still owns the
  * job. The handlers record what they do in the ledger, a text file. Some wait until the test opens
  * the gate, a flag in that file.
  */
+#include <jobqueue/steps.h>
 #include <jobqueue/sys/worker.h>
 
 #include "harness/proxy.h"
 #include "harness/stores.h"
 #include "integration/app_db.h"
 #include "integration/clients.h"
-
-#include <sys/socket.h>
 
 #include "util/clock.h"
 
@@ -95,49 +94,31 @@ static int insert_fenced(jobq_job *job)
     return jobq_job_execute_fenced(job, &s, NULL);
 }
 
-/* Rule D7: the handler reuses the library's descriptor numbers for its own sockets. */
-enum { SOCKETS = 24 };
-static int sockets[SOCKETS][2];
-
-static void replace_descriptors(void)
-{
-    for (int fd = 3; fd < 256; fd++)
-        close(fd);
-    for (int i = 0; i < SOCKETS; i++)
-        if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, sockets[i]) != 0)
-            abort();
-}
-
-static void check_descriptors(const jobq_job *job)
-{
-    char bytes[64];
-
-    for (int i = 0; i < SOCKETS; i++)
-        for (int k = 0; k < 2; k++)
-            if (recv(sockets[i][k], bytes, sizeof(bytes), MSG_DONTWAIT) >= 0)
-                pool_ledger_record("touched", "socket", jobq_job_id(job));
-}
-
-/* Waits for the gate to open, then executes a fenced statement. If arg is 1, the handler first
- * executes another one and replaces all descriptors. */
+/* Waits for the gate to open, then executes a fenced statement. */
 static int do_fenced_insert(jobq_job *job, int arg)
 {
     int rc;
 
+    (void)arg;
     for (int i = 0; i < 2000 && !pool_gate_is_open(current_pool); i++)
         usleep(10000);
-    if (arg == 1) {
-        insert_fenced(job);
-        replace_descriptors();
-    }
     rc = insert_fenced(job);
-    if (arg == 1)
-        check_descriptors(job);
     pool_ledger_record(rc == 0             ? "inserted"
                        : rc == JOBQ_ELEASE ? "rejected"
                                            : jobq_error_message(jobq_error_last()),
                        "fenced_insert", jobq_job_id(job));
     return rc == 0 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
+}
+
+static int store_step(jobq_job *job)
+{
+    jobq_step step;
+    int rc = jobq_job_step_begin(job, "step", &step);
+
+    rc = rc < 0 ? rc : jobq_job_step_done(job, &step, (jobq_step_value){"1", 1, JOBQ_FORMAT_JSON});
+    if (rc == 0)
+        pool_ledger_record("stored", "step", jobq_job_id(job));
+    return rc;
 }
 
 /* What do_complete_in_tx() does with its transaction. */
@@ -381,24 +362,32 @@ static void test_result_survives_child_crash(void **state)
 
 /* ---- fenced statements (rule O1) ------------------------------------------------------------- */
 
-/* Counts the rows that the handlers inserted. It uses a fenced statement on a temporary job,
- * because that works on every store. */
+static int64_t query_job_writes(const pool *p, const char *select)
+{
+    app_db *db = app_db_open(p->dsn);
+    const int64_t n = app_db_query_int(db, with_table(select, ""));
+
+    app_db_close(db);
+    return n;
+}
+
+/* Counts the rows that the handlers inserted. On Redis, a temporary job executes the script. */
 static int64_t count_rows(pool *p)
 {
     static const char lua[] = "return redis.call('LLEN', KEYS[1] .. 'job_writes')";
-    const char *text =
-        store_under_test() == STORE_REDIS ? lua : with_table("SELECT count(*) FROM", "");
-    const jobq_statement s = {.text = {text, strlen(text)}};
+    const jobq_statement s = {.text = {lua, strlen(lua)}};
     const char *queues[] = {"default"};
     jobq_param value;
     jobq_job *job;
 
+    if (store_under_test() != STORE_REDIS)
+        return query_job_writes(p, "SELECT count(*) FROM");
     assert_int_equal(client_push(p, "count", 0, NULL, NULL), 0);
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, queues, 1, 30000, &job)), 1);
     assert_ok(jobq_job_execute_fenced(job, &s, &value));
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    return value.type == JOBQ_PARAM_INT ? value.integer : atoll(value.bytes.p);
+    return value.integer;
 }
 
 static void create_job_writes_table(const pool *p)
@@ -454,38 +443,7 @@ static void test_lost_lease_rejects_fenced_statement(void **state)
     assert_int_equal(count_rows(p), 1);
 }
 
-/* Rule D7: a handler closes all descriptors, including the library's connection to the store, and
- * reuses their numbers for its own sockets. The library must not write to those sockets. On server
- * stores, a fenced statement still succeeds in the same job. On SQLite it fails, and statements
- * work again in the next child. */
-static void test_fenced_statement_after_closing_descriptors(void **state)
-{
-    pool *p = *state;
-
-    create_job_writes_table(p);
-    pool_open_gate(p);
-    assert_int_equal(client_push(p, "fenced_insert", 1, "tries=1", NULL), 0);
-    start_worker(p, "processes=1");
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    assert_int_equal(client_push(p, "fenced_insert", 0, NULL, NULL), 0);
-    wait_until(pool_ledger_count(p, "done fenced_insert") ==
-                   (store_under_test() == STORE_SQLITE ? 1 : 2),
-               30);
-    pool_stop(p, 30);
-    assert_int_equal(pool_ledger_count(p, "touched"), 0);
-    assert_int_equal(count_rows(p), store_under_test() == STORE_SQLITE ? 2 : 3);
-}
-
 enum { TX_JOBS = 60 };
-
-static int64_t count_distinct(const pool *p)
-{
-    app_db *db = app_db_open(p->dsn);
-    const int64_t n = app_db_query_int(db, with_table("SELECT count(DISTINCT job) FROM", ""));
-
-    app_db_close(db);
-    return n;
-}
 
 static int64_t count_done(pool *p)
 {
@@ -535,7 +493,7 @@ static void test_completion_is_atomic_under_kills(void **state)
     assert_int_equal(pool_ledger_count(p, "no statement"), 0);
     assert_int_equal(count_done(p), TX_JOBS);
     assert_int_equal(count_rows(p), TX_JOBS - rolled_back);
-    assert_int_equal(count_distinct(p), TX_JOBS - rolled_back);
+    assert_int_equal(query_job_writes(p, "SELECT count(DISTINCT job) FROM"), TX_JOBS - rolled_back);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_false(pool_output_contains(p, "Lease lost"));
 }
@@ -551,7 +509,8 @@ static void test_inline_results_and_fenced_statements(void **state)
     create_job_writes_table(p);
     pool_open_gate(p);
     assert_int_equal(client_push(p, "report_progress", 300000, "id=inline track=true", NULL), 0);
-    assert_int_equal(client_push(p, "fenced_insert", 0, NULL, NULL), 0);
+    if (!sql)
+        assert_int_equal(client_push(p, "fenced_insert", 0, NULL, NULL), 0);
     for (int i = 0; sql && i < SCENARIOS; i++)
         if (i != DIES_BEFORE_COMMIT && i != DIES_AFTER_COMMIT)
             assert_int_equal(client_push(p, "complete_in_tx", i, "tries=1", NULL), 0);
@@ -563,8 +522,8 @@ static void test_inline_results_and_fenced_statements(void **state)
     assert_true(jobq_info_progress(info, NULL, NULL));
     jobq_info_free(info);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG) + pool_stat(p, JOBQ_STAT_DEAD), 0);
-    assert_int_equal(count_done(p), sql ? 5 : 2);
-    assert_int_equal(count_rows(p), sql ? 3 : 1);
+    assert_int_equal(count_done(p), sql ? 4 : 2);
+    assert_int_equal(count_rows(p), sql ? 2 : 1);
 }
 
 /* A handler that continues after committing its completion is not reported as losing its lease.
@@ -588,11 +547,11 @@ static void test_work_after_commit_keeps_lease(void **state)
 
 enum { CONCURRENT_JOBS = 6, RESULT_SIZE = 150000 };
 
-static void store_progress_row_and_result(jobq_job *job, int job_index)
+static void store_progress_step_and_result(jobq_job *job, int job_index)
 {
     char *result = make_result(RESULT_SIZE + job_index);
 
-    if (jobq_job_progress(job, job_index, NULL, 0) < 0 || insert_fenced(job) != 0 ||
+    if (jobq_job_progress(job, job_index, NULL, 0) < 0 || store_step(job) != 0 ||
         jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)(RESULT_SIZE + job_index)) < 0)
         pool_ledger_record("error", jobq_error_message(jobq_error_last()), jobq_job_id(job));
     free(result);
@@ -617,7 +576,7 @@ static int loop_concurrent(jobq_worker *worker)
             usleep(2000);
             continue;
         }
-        store_progress_row_and_result(job, pool_argument(job));
+        store_progress_step_and_result(job, pool_argument(job));
         running[n++] = job;
         for (int i = 0; n == CONCURRENT_JOBS && i < CONCURRENT_JOBS; i++)
             jobq_job_settle(running[i], JOBQ_OUTCOME_DONE, /* delay_ms */ -1);
@@ -633,7 +592,6 @@ static void test_concurrent_jobs_keep_separate_results(void **state)
     pool *p = *state;
     char id[32];
 
-    create_job_writes_table(p);
     for (int i = 0; i < CONCURRENT_JOBS; i++) {
         snprintf(id, sizeof(id), "id=concurrent-%d track=true", i);
         assert_int_equal(client_push(p, "concurrent", i, id, NULL), 0);
@@ -655,7 +613,7 @@ static void test_concurrent_jobs_keep_separate_results(void **state)
     }
     pool_stop(p, 30);
     assert_int_equal(pool_ledger_count(p, "error"), 0);
-    assert_int_equal(count_rows(p), CONCURRENT_JOBS);
+    assert_int_equal(pool_ledger_count(p, "stored step"), CONCURRENT_JOBS);
 }
 
 /* ---- idempotent pushes (rule B5) ------------------------------------------------------------- */
@@ -715,8 +673,7 @@ int main(void)
         STORE_TEST(test_waiting_clients_receive_results),
         STORE_TEST(test_wait_without_result),
         STORE_TEST(test_result_survives_child_crash),
-        STORE_TEST(test_lost_lease_rejects_fenced_statement),
-        STORE_TEST(test_fenced_statement_after_closing_descriptors),
+        STORE_TEST_ONLY(test_lost_lease_rejects_fenced_statement, STORE_REDIS),
         STORE_TEST_EXCEPT(test_completion_is_atomic_under_kills, NO_SQL),
         STORE_TEST_EXCEPT(test_work_after_commit_keeps_lease, NO_SQL),
         STORE_TEST(test_inline_results_and_fenced_statements),
@@ -725,6 +682,5 @@ int main(void)
     };
 
     return stores_run_on_all("integration/results_and_fencing", tests,
-                             sizeof(tests) / sizeof(tests[0]), pool_set_up_short_lease,
-                             pool_tear_down);
+                             sizeof(tests) / sizeof(tests[0]), pool_set_up, pool_tear_down);
 }

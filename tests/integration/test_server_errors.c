@@ -188,7 +188,7 @@ static pid_t hold_lock(const fixture *f, const char *sql, int seconds)
 }
 
 static const char *const lock_all[SERVER_STORE_KINDS] = {
-    NULL, "LOCK TABLE jobqueue.job IN ACCESS EXCLUSIVE MODE",
+    NULL, "LOCK TABLE jobqueue.jobqueue_job IN ACCESS EXCLUSIVE MODE",
     "SELECT * FROM jobqueue_job FOR UPDATE"};
 
 /* Rule K2, lock timeouts such as MySQL error 1205: while another session holds locks, each call

@@ -30,7 +30,6 @@ static int set_up(void **state)
     static fixture f;
     const char *dsn;
 
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     f.kind = *(store_kind *)*state;
     f.server = store_start_durable(f.kind, /* shiftable_clock */ true);
     f.proxy = proxy_start(server_port(f.server), NULL);

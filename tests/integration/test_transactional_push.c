@@ -5,6 +5,7 @@
  *
  * The producers and the worker's handlers record what they do in the ledger, a text file.
  */
+#include "core/client/message.h"
 #include "harness/stores.h"
 #include "integration/app_db.h"
 #include "integration/clients.h"
@@ -35,13 +36,8 @@ static void wait_for_more(const pool *p, const char *prefix, int n)
 
 static void push_guarded(pool *p, int client_index)
 {
-    static const char *const is_open[] = {
-        [STORE_REDIS] = "return redis.call('GET', KEYS[1] .. ':gate') == '1'",
-        [STORE_POSTGRES] = "SELECT is_open FROM gate FOR SHARE",
-        [STORE_MARIADB] = "SELECT is_open FROM gate",
-        [STORE_SQLITE] = "SELECT is_open FROM gate",
-    };
-    const jobq_statement guard = make_statement(is_open[store_under_test()]);
+    const jobq_statement guard =
+        make_statement("return redis.call('GET', KEYS[1] .. ':gate') == '1'");
     jobq_message *m = pool_message("noop", client_index, NULL);
 
     abort_on_error(jobq_message_set_guard(m, &guard));
@@ -56,17 +52,13 @@ static void push_guarded(pool *p, int client_index)
     jobq_message_free(m);
 }
 
-/* Sets the value that the guard reads. It executes the statement on behalf of a reserved job
- * (fencing_job), because that works on every store. */
+/* Sets the value that the guard reads. It executes the script on behalf of a reserved job. */
 static void set_guard_flag(jobq_job *fencing_job, bool open)
 {
     char text[64];
     jobq_statement s;
 
-    if (store_under_test() == STORE_REDIS)
-        snprintf(text, sizeof(text), "redis.call('SET', KEYS[1] .. ':gate', %d)", open);
-    else
-        snprintf(text, sizeof(text), "UPDATE gate SET is_open = %d", open);
+    snprintf(text, sizeof(text), "redis.call('SET', KEYS[1] .. ':gate', %d)", open);
     s = make_statement(text);
     assert_ok(jobq_job_execute_fenced(fencing_job, &s, NULL));
 }
@@ -82,8 +74,6 @@ static void test_guard_and_push_are_atomic(void **state)
 
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 600000, &fencing_job)), 1);
-    if (store_under_test() != STORE_REDIS)
-        execute(p, "CREATE TABLE gate AS SELECT 0 AS is_open");
     clients_start(&clients, p, PRODUCERS, push_guarded);
     for (int i = 0; i < ROUNDS; i++) {
         set_guard_flag(fencing_job, /* open */ true);
@@ -109,17 +99,22 @@ static void test_guard_and_push_are_atomic(void **state)
 static void place_order(pool *p, app_db *db, bool commit)
 {
     jobq_message *m = pool_message("noop", 0, "backoff=0 tries=0");
-    const jobq_statement *push;
+    jobq_batch out = {0};
+    jobq_push item;
+    jobq_tx_params push = {.push = &item, .out = &out};
     char sql[200];
 
-    abort_on_error(jobq_queue_push_statement(p->queue, m, JOBQ_PLACEHOLDER_NATIVE, &push));
+    /* This is the statement that a view executes. */
+    abort_on_error(jobq__message_prepare(m, "default", /* max_payload */ 1000, &item));
+    abort_on_error(jobq__store_tx_statement(p->queue->store, &push));
     snprintf(sql, sizeof(sql), "INSERT INTO orders VALUES('%s')", jobq_message_id(m));
     app_db_execute(db, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
-    assert_true(app_db_try_execute(db, push));
+    assert_true(app_db_try_execute(db, &push.statement));
     usleep(1000); /* widen the window for a kill between the two writes */
     app_db_execute(db, sql);
     app_db_execute(db, commit ? "COMMIT" : "ROLLBACK");
     pool_ledger_write(p, commit ? "committed" : "rolled back");
+    jobq__batch_free(&out);
     jobq_message_free(m);
 }
 
@@ -175,13 +170,13 @@ static void test_push_commits_with_transaction(void **state)
     pool_stop(p, 30);
     assert_true(pool_ledger_count(p, "rolled back") > 0);
     compare_with_orders(p);
-    assert_int_equal(count_audit_problems(p), 0);
+    assert_true(is_consistent(p));
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_guard_and_push_are_atomic),
+        STORE_TEST_ONLY(test_guard_and_push_are_atomic, STORE_REDIS),
         STORE_SMOKE_TEST_EXCEPT(test_push_commits_with_transaction, 1u << STORE_REDIS),
     };
 

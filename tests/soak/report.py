@@ -83,10 +83,10 @@ def check_single_jobs(ledger):
 
 
 def check_audit(ledger):
-    findings = [entry for entry in ledger.events["finding"] if entry["check"] == "audit"]
-    if not findings:
+    audits = ledger.events["audit"]
+    if not audits:
         yield "the audit did not run"
-    yield from (f"audit: {entry}" for entry in findings if entry["severity"] != "ok")
+    yield from (f"audit: {entry}" for entry in audits if entry["status"] != 0)
 
 
 def check_orchestration(ledger):

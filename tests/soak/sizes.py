@@ -13,7 +13,7 @@ from jobqueue import Queue
 
 # What the store keeps for an hour or a day, whatever the options are: metrics, recent activity, the
 # records of killed workers, and the flows of calls, whose home is the queue "orders".
-HISTORY = re.compile(r"metric|activity|worker|calls|orders\}:(keys|values)")
+HISTORY = re.compile(r"activity|worker|calls|orders\}:(keys|values)")
 REDIS_SIZES = """
 local length = {hash = 'HLEN', zset = 'ZCARD', set = 'SCARD', list = 'LLEN', stream = 'XLEN'}
 local reply = {}

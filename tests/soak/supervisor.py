@@ -66,8 +66,11 @@ def cpu_seconds(pids):
 
 
 def roles_of(worker):
-    roles = {"master": [worker], "dispatcher": [], "child": []}
-    for pid in descendants(worker)[1:]:
+    """`worker` is the supervisor that rolling_restart adds above the masters."""
+    roles = {"master": [], "dispatcher": [], "child": []}
+    with suppress(OSError):
+        roles["master"] = processes_of(worker)[1:]
+    for pid in [pid for master in roles["master"] for pid in descendants(master)[1:]]:
         with suppress(OSError):
             is_child = Path(f"/proc/{pid}/comm").read_text() == "soak-child\n"
             roles["child" if is_child else "dispatcher"].append(pid)

@@ -7,7 +7,9 @@ its own subdirectory. worker.php has the same handlers, except for "order" and "
 
 import heapq
 import itertools
+import os
 import random
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -140,6 +142,7 @@ def delay_outcome(job, payload, call_next):
 
 class Workload:
     def __init__(self, dsn, directory):
+        self.dsn = dsn
         self.directory = directory
         self.single = SingleJobs(dsn, directory / "single")
         self.orchestration = Orchestration(dsn, directory / "orchestration")
@@ -222,8 +225,9 @@ class Workload:
         self.audit()
 
     def audit(self):
-        for finding in self.queue.doctor(audit=True):
-            self.single.log("finding", **finding)
+        program = Path(os.environ["JOBQUEUE_BUILD"]) / "tests/audit/audit"
+        result = subprocess.run([program, self.dsn], stdout=subprocess.PIPE, text=True, check=False)
+        self.single.log("audit", status=result.returncode, output=result.stdout)
 
 
 if __name__ == "__main__":

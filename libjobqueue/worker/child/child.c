@@ -38,7 +38,7 @@ enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes its store
 void jobq__child_wake_dispatcher(const jobq_worker *worker)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_sleeping))
-        jobq__shared_wake(worker->shared.dispatcher_wakeup, &worker->shared.dispatcher_wakeup_id);
+        jobq__fd_wake(worker->shared.dispatcher_wakeup[1]);
 }
 
 void jobq__child_wake_master(const jobq_worker *worker)
@@ -47,7 +47,7 @@ void jobq__child_wake_master(const jobq_worker *worker)
 
     if (atomic_load(&control_block->master_sleeping) &&
         atomic_exchange(&control_block->master_sleeping, 0))
-        jobq__shared_wake(worker->shared.master_wakeup, &worker->shared.master_wakeup_id);
+        jobq__fd_wake(worker->shared.master_wakeup[1]);
 }
 
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
@@ -391,8 +391,7 @@ int jobq__child_fd(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
 
-    if (jobq__worker_is_forked(worker) || !shared->slot_wakeups ||
-        !jobq__fd_is(shared->slot_wakeups[worker->slot][0], &worker->child->wakeup_id))
+    if (jobq__worker_is_forked(worker) || !shared->slot_wakeups)
         return -1;
     return shared->slot_wakeups[worker->slot][0];
 }
@@ -477,7 +476,7 @@ static void set_line_buffering(void)
 static void detach_from_master(jobq_worker *worker, uint32_t slot)
 {
     setpgid(0, 0);
-    jobq__os_signal_on_parent_exit(SIGKILL);
+    jobq__os_kill_on_parent_exit();
     if (getppid() != worker->master_pid)
         _exit(1);
     close(worker->shared.master_wakeup[0]);
@@ -509,8 +508,6 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     child->overflow = jobq__slot_body_buffer(&worker->shared, slot);
     child->started_ms = jobq__clock_mono_ms();
     atomic_store(&child->slot->used, 1);
-    if (worker->shared.slot_wakeups)
-        jobq__fd_identify(worker->shared.slot_wakeups[slot][0], &child->wakeup_id);
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
 }
 

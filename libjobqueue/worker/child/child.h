@@ -15,26 +15,9 @@
 typedef struct {
     uint64_t delivery_number; /* identifies one reservation of a job; 0 = free */
     int64_t started_us;
-    uint64_t tag; /* identifies the processes that the job starts (common/subprocess.h) */
     jobq_job *job;
     jobq__buf payload;
 } jobq__child_attempt;
-
-/* The store connection for steps and fenced statements (store_access.c). */
-typedef struct {
-    /* NULL until it is needed. It is not the worker's handle, which the application's threads may
-     * be using when the idle connection is closed. */
-    jobq_queue *queue;
-    bool broken;     /* a handler closed the store's file, so this process cannot reopen it */
-    int64_t used_ms; /* on the monotonic clock */
-    size_t count;
-    struct {
-        int fd;
-        jobq__fd_identity identity;
-    } fds[16];
-    size_t free_count;
-    int free_fds[16]; /* the lowest descriptors that were free before the current call */
-} jobq__child_connection;
 
 struct jobq__child {
     jobq__slot *slot;
@@ -44,15 +27,16 @@ struct jobq__child {
     jobq__child_attempt *attempts; /* slot->concurrency entries */
     uint32_t running;              /* entries in use */
     bool exclusive;                /* the running job allows no concurrent jobs */
-    uint64_t last_tag;             /* of the job that started last */
-    jobq__fd_identity wakeup_id;
     bool has_message, message_has_overflow, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */
     int64_t started_ms;
     int64_t handlers_reset_us; /* when the signal handlers were last restored */
     jobq__memory_gauge memory;
     jobq__buf job_error, result_data;
-    jobq__child_connection connection;
+    /* For steps and fenced statements; NULL until it is needed. It is not the worker's handle,
+     * which the application's threads may be using when the idle connection is closed. */
+    jobq_queue *connection;
+    int64_t connection_used_ms; /* on the monotonic clock */
     jobq_event event;
     jobq_job event_job;
 };
@@ -90,9 +74,6 @@ int jobq__child_progress(jobq_job *job);
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
-void jobq__child_release_store(const jobq_job *job, const jobq__job_store_access *access);
-/* Drops the connection if a handler has closed one of its descriptors. */
-void jobq__child_check_connection(jobq_worker *worker);
 /* Closes the connection if no job is running and it has not been used for `min_idle_ms`. */
 void jobq__child_close_connection(jobq_worker *worker, int64_t min_idle_ms);
 

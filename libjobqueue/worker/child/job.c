@@ -18,7 +18,6 @@
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"
 #include "worker/common/signals.h"
-#include "worker/common/subprocess.h"
 
 enum { PAYLOAD_RETAINED_MAX = 65536 };
 
@@ -125,7 +124,7 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outc
 {
     const struct jobq__child *child = worker->child;
 
-    if (jobq__worker_needs_restart(job, attempt_of(job)->tag, child->last_tag)) {
+    if (jobq__worker_needs_restart(job)) {
         worker->interrupted = true;
         atomic_store(&child->slot->interrupted, 1);
         jobq__child_recycle(worker, "a job was interrupted");
@@ -156,7 +155,6 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
     atomic_store(&run_of(job)->delivery_number, 0);
-    jobq__child_check_connection(worker);
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
@@ -254,7 +252,6 @@ static void release_store(jobq_job *job, jobq__job_store_access *access, bool fo
 {
     if (for_done && access->result == 0)
         atomic_store(&run_of(job)->done_statement_delivery, delivery_of(job));
-    jobq__child_release_store(job, access);
 }
 
 static bool is_job_stopping(const jobq_job *job)
@@ -364,16 +361,6 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, 
     return true;
 }
 
-/* A tag is a number that the job's subprocesses inherit, so that they can be found and killed later
- * (common/subprocess.h). */
-static void tag_subprocesses(struct jobq__child *child, jobq__child_attempt *attempt)
-{
-    attempt->tag = child->last_tag = jobq__subprocess_tag(child->last_tag);
-    if (child->running == 1)
-        atomic_store(&child->slot->first_tag, attempt->tag);
-    atomic_store(&child->slot->last_tag, attempt->tag);
-}
-
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
@@ -391,7 +378,6 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
     reset_signal_handlers(child, now_us);
-    tag_subprocesses(child, &child->attempts[i]);
     jobq__child_check_recycle_due(worker);
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_out_of_memory(worker);

@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -19,8 +18,6 @@
 
 #include "util/platform.h"
 #include "util/process.h"
-
-enum { RECONNECT_TIMEOUT_MS = 2000 };
 
 typedef struct {
     union {
@@ -65,17 +62,6 @@ static bool contains(const char *list, const char *item)
     return false;
 }
 
-/* Recognizes the system log by its socket path. Children keep that connection. A TCP connection to
- * a log server is not recognized here: detach_one() reopens it because it has never received
- * data. */
-static bool is_system_log(const char *address)
-{
-    const char *slash = strrchr(address, '/');
-
-    return slash && (strstr(address, "/systemd/journal/") ||
-                     contains("log, log.sock, syslog, syslog.sock", slash + 1));
-}
-
 static bool is_worker_output(const jobq_worker *worker, int fd)
 {
     jobq__fd_identity identity;
@@ -96,25 +82,11 @@ static bool is_exclusive(const jobq_worker *worker, int fd, connection_info *inf
     return fd > STDERR_FILENO && getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
            (type == SOCK_STREAM || type == SOCK_SEQPACKET) &&
            getpeername(fd, &info->peer.any, &info->peer_size) == 0 && format_address(info) &&
-           !is_system_log(info->address) && !is_worker_output(worker, fd) &&
+           !is_worker_output(worker, fd) &&
            !contains(worker->run_conf->s.shared_sockets, info->address);
 }
 
 /* ---- replacing it ---------------------------------------------------------------------------- */
-
-static int reconnect(const connection_info *info)
-{
-    const int fd = jobq__os_socket(info->peer.any.sa_family, SOCK_STREAM);
-    struct pollfd connected = {.fd = fd, .events = POLLOUT};
-
-    if (fd < 0)
-        return -1;
-    if ((connect(fd, &info->peer.any, info->peer_size) == 0 || errno == EINPROGRESS) &&
-        poll(&connected, 1, RECONNECT_TIMEOUT_MS) == 1 && connected.revents == POLLOUT)
-        return fd;
-    close(fd);
-    return -1;
-}
 
 static int open_disconnected_socket(void)
 {
@@ -141,9 +113,7 @@ static int detach_one(void *user_data, int fd)
 
     if (!is_exclusive(context->worker, fd, &info))
         return 0;
-    replacement = jobq__os_tcp_received_nothing(fd) ? reconnect(&info) : -1;
-    if (replacement < 0)
-        replacement = open_disconnected_socket();
+    replacement = open_disconnected_socket();
     if (replacement < 0) {
         dprintf(STDERR_FILENO, "error: cannot detach a child from the connection to %s: %s\n",
                 info.address, strerror(errno));
@@ -180,7 +150,7 @@ static int list_one(void *user_data, int fd)
     const scan_context *context = user_data;
     connection_info info;
 
-    if (is_exclusive(context->worker, fd, &info) && !jobq__os_tcp_received_nothing(fd) &&
+    if (is_exclusive(context->worker, fd, &info) &&
         !contains(jobq__buf_text(context->addresses), info.address))
         jobq__buf_addf(context->addresses, "%s%s", context->addresses->n ? ", " : "", info.address);
     return 0;

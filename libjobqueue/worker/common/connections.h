@@ -10,11 +10,10 @@
 #include "worker/common/worker_state.h"
 
 /* Replaces each stream connection of this process by a socket whose peer has closed, without
- * sending anything. Clients react as they do to a server restart. A TCP connection that has never
- * received data, such as a log handler's, has no session to lose and is reopened instead.
+ * sending anything. Clients react as they do to a server restart.
  *
- * These sockets are not changed: datagram and listening sockets, socket pairs, the system log, the
- * worker's output, and the addresses in the option shared_sockets. */
+ * These sockets are not changed: datagram and listening sockets, socket pairs, the worker's output,
+ * and the addresses in the option shared_sockets. */
 void jobq__connections_detach(const jobq_worker *worker);
 /* Marks the same connections close-on-exec instead. */
 void jobq__connections_close_on_exec(const jobq_worker *worker);

@@ -8,6 +8,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "util/error.h"
 #include "util/str.h"
 
 enum { FIELD_TEXT = 't', FIELD_NUMBER = 'n', MESSAGE_MAX = 1024 };
@@ -21,15 +22,40 @@ const char *jobq_event_list(size_t i)
     return i < JOBQ_ARRAY_LENGTH(names) ? names[i] : NULL;
 }
 
-static const char *next_name(void *user_data, size_t i)
+/* Lists the events of a Queue, which are the last in the table, or else those of a Worker. */
+static const char *next_name(void *of_queue, size_t i)
 {
-    (void)user_data;
-    return jobq_event_list(i);
+    const size_t worker_events = JOBQ_ARRAY_LENGTH(names) - 1;
+
+    if (*(bool *)of_queue)
+        return jobq_event_list(worker_events + i);
+    return i < worker_events ? names[i] : NULL;
 }
 
-const char *jobq_event_nearest(const char *name)
+static bool is_event(const char *name, bool of_queue)
 {
-    return jobq__str_nearest(name, next_name, NULL);
+    for (size_t i = 0; next_name(&of_queue, i); i++)
+        if (strcmp(next_name(&of_queue, i), name) == 0)
+            return true;
+    return false;
+}
+
+int jobq_event_check(const char *name, bool of_queue)
+{
+    const char *owner = of_queue ? "Queue" : "Worker", *similar;
+    char allowed[512];
+
+    jobq__error_clear();
+    if (is_event(name, of_queue))
+        return 0;
+    if (is_event(name, !of_queue))
+        return jobq__error_invalid(name, "\"%s\" is an event of a %s, not of a %s", name,
+                                   of_queue ? "Worker" : "Queue", owner);
+    if ((similar = jobq__str_nearest(name, next_name, &of_queue)))
+        return jobq__error_invalid(name, "unknown event \"%.64s\", did you mean \"%s\"?", name,
+                                   similar);
+    jobq__str_list(allowed, sizeof(allowed), next_name, &of_queue);
+    return jobq__error_invalid(name, "unknown event \"%.64s\"; a %s has %s", name, owner, allowed);
 }
 
 const char *jobq_event_name(const jobq_event *event)

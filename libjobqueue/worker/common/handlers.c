@@ -8,9 +8,9 @@
 #include "worker/common/handlers.h"
 
 #include <string.h>
+#include <sys/wait.h>
 
 #include "util/error.h"
-#include "worker/common/subprocess.h"
 
 static bool has_name(const jobq__handler *handler, jobq_slice name)
 {
@@ -125,14 +125,19 @@ void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out)
     }
 }
 
-/* After a job was interrupted, its process may run further jobs only if both of these hold:
- * - The job stopped cleanly, as reported through jobq_job_set_cooperative.
- * - No subprocess that the job may have started is still running. Those subprocesses have the tags
- *   first_tag to last_tag (subprocess.h). */
-bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag)
+static bool has_subprocesses(void)
+{
+    siginfo_t info = {0};
+
+    return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+/* After a job was interrupted, its process may run further jobs only if the job stopped cleanly
+ * (jobq_job_set_cooperative) and cannot have left a subprocess running. */
+bool jobq__worker_needs_restart(const jobq_job *job)
 {
     return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&
-           (!job->cooperative || jobq__subprocess_exists(first_tag, last_tag));
+           (!job->cooperative || has_subprocesses());
 }
 
 void jobq_worker_expect_resolved_options(jobq_worker *worker)

@@ -18,9 +18,8 @@ const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
  * registered handlers. */
 uint16_t jobq__handler_concurrency(const jobq_conf *conf);
 uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
-/* Whether the job's interruption makes this process unfit for further jobs. The tag range
- * identifies the processes that the job may have started (subprocess.h). */
-bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag);
+/* Whether the job's interruption makes this process unfit for further jobs. */
+bool jobq__worker_needs_restart(const jobq_job *job);
 /* Append "NAME@VERSION\n" per handler, or "QUEUE\n" per queue, for the worker's record. */
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out);
 void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out);

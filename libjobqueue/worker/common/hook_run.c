@@ -27,7 +27,7 @@ static int postpone(jobq_job *job)
     return 0;
 }
 
-/* A child disconnects afterwards, because handlers may close any descriptor. A connection that the
+/* A child disconnects afterwards, so that it occupies no server connection. A connection that the
  * application opened stays open. */
 static int load(jobq_worker *worker)
 {

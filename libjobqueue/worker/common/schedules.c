@@ -5,8 +5,8 @@
 #include "worker/common/schedules.h"
 
 #include "core/client/message.h"
-#include "core/client/schedule.h"
-#include "core/schedules/change.h"
+#include "orchestration/schedules/api/manage.h"
+#include "orchestration/schedules/change.h"
 
 static const jobq__schedule *schedule_at(const jobq_worker *worker, size_t i)
 {

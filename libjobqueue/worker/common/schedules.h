@@ -14,8 +14,8 @@ int jobq__worker_store_schedule(const jobq_worker *worker, size_t i);
 /* Likewise, unless a live worker declares the stored definition. */
 int jobq__worker_restore_schedule(const jobq_worker *worker, size_t i);
 jobq_slice jobq__worker_schedule_name(const jobq_worker *worker, size_t i);
-/* Appends "NAME@schedule:HASH\n" per schedule to the handlers in the worker's record. The
- * coordinator runs a declared schedule only while a live worker has this line. */
+/* Appends "NAME@HASH\n" per schedule, for the worker's record. The coordinator runs a
+ * declared schedule only while a live worker has this line. */
 void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out);
 
 #endif

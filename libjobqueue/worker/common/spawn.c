@@ -51,28 +51,29 @@ static void leave_terminal(void)
 }
 
 typedef struct {
-    const char *program;
+    const char *directory, *program;
     char **arguments, **environment;
     pid_t parent;
+    int fd;
     int errors[2]; /* carries errno to the parent; a successful exec closes it */
 } launch;
 
 /* Runs after a fork of a process that may have threads, so it allocates nothing. */
-static _Noreturn void execute(const jobq__spawn_request *request, const launch *l)
+static _Noreturn void execute(const launch *l)
 {
     leave_terminal();
-    close_other_fds(request->fd, l->errors[1]);
-    fcntl(request->fd, F_SETFD, 0);
+    close_other_fds(l->fd, l->errors[1]);
+    fcntl(l->fd, F_SETFD, 0);
     if (JOBQ__LINUX) /* the fallback would not survive exec */
-        jobq__os_signal_on_parent_exit(request->parent_exit_signal);
+        jobq__os_kill_on_parent_exit();
     jobq__signals_reset_for_exec();
     environ = l->environment;
-    if (getppid() == l->parent && chdir(request->directory) == 0)
+    if (getppid() == l->parent && chdir(l->directory) == 0)
         execvp(l->program, l->arguments);
     _exit(write(l->errors[1], &errno, sizeof(errno)) < 0 ? 1 : 127);
 }
 
-static pid_t fork_and_execute(const jobq__spawn_request *request, launch *l)
+static pid_t fork_and_execute(launch *l)
 {
     sigset_t all, before;
     int error = 0;
@@ -83,7 +84,7 @@ static pid_t fork_and_execute(const jobq__spawn_request *request, launch *l)
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     if ((pid = fork()) == 0)
-        execute(request, l);
+        execute(l);
     error = pid < 0 ? errno : 0;
     close(l->errors[1]);
     if (pid > 0 && read(l->errors[0], &error, sizeof(error)) > 0)
@@ -94,16 +95,19 @@ static pid_t fork_and_execute(const jobq__spawn_request *request, launch *l)
     return error ? -1 : pid;
 }
 
-pid_t jobq__spawn_worker(const jobq__spawn_request *request)
+pid_t jobq__spawn_worker(const char *directory, char *variable, int fd)
 {
-    launch l = {.environment = jobq__launch_environment(request->variable), .parent = getpid()};
+    launch l = {.directory = directory,
+                .environment = jobq__launch_environment(variable),
+                .fd = fd,
+                .parent = getpid()};
     pid_t pid = -1;
 
     l.arguments = jobq__launch_command(&l.program);
     if (!l.arguments || !l.environment)
         jobq__error_set(JOBQ_EIO, "the command line of this process is not known");
-    else if ((pid = fork_and_execute(request, &l)) < 0)
-        jobq__error_set(JOBQ_EIO, "cannot execute %s in %s: %s", l.program, request->directory,
+    else if ((pid = fork_and_execute(&l)) < 0)
+        jobq__error_set(JOBQ_EIO, "cannot execute %s in %s: %s", l.program, directory,
                         strerror(errno));
     jobq__free(l.arguments);
     jobq__free(l.environment);

@@ -7,17 +7,11 @@
 
 #include "worker/common/worker_state.h"
 
-typedef struct {
-    const char *directory;
-    char *variable;         /* "NAME=value", added to the environment */
-    int fd;                 /* stays open */
-    int parent_exit_signal; /* sent to the new process if this one dies; Linux only */
-} jobq__spawn_request;
-
 /* Starts a new worker as a subprocess in its own process group. It gets the command, environment
  * and descriptors that this process was started with (util/launch.h), and default signal handling.
- * Returns its pid, or -1 after setting the error. */
-pid_t jobq__spawn_worker(const jobq__spawn_request *request);
+ * `variable` ("NAME=value") is added to its environment, and `fd` stays open. On Linux it is killed
+ * if this process dies. Returns its pid, or -1 after setting the error. */
+pid_t jobq__spawn_worker(const char *directory, char *variable, int fd);
 
 /* The other functions implement the option preload=false: each child loads the application itself.
  * When that program starts its worker, it joins the existing pool as a child. */

@@ -8,7 +8,6 @@
  */
 #include "worker/dispatcher/autoscale.h"
 
-#include "util/error.h"
 #include "util/str.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"

@@ -15,8 +15,8 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "util/process.h"
 #include "util/str.h"
-#include "worker/common/subprocess.h"
 #include "worker/scheduler/accept.h"
 #include "worker/scheduler/assign.h"
 #include "worker/scheduler/event_queue.h"
@@ -335,16 +335,24 @@ void jobq__results_handle_deaths(jobq__scheduler *scheduler)
 
 /* ---- recovery after the master or dispatcher died -------------------------------------------- */
 
+/* False for a zombie and for a process that does not exist. */
+static bool is_running(pid_t pid)
+{
+    const char state = jobq__process_state(pid);
+
+    return state && state != 'Z' && state != 'X';
+}
+
 void jobq__results_detect_deaths(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__slot *slot = scheduler->children[i].slot;
-        uint32_t state = atomic_load(&slot->state);
+        const uint32_t state = atomic_load(&slot->state);
+        const pid_t pid = atomic_load(&slot->pid);
 
-        if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) &&
-            !jobq__process_is_running(atomic_load(&slot->pid))) {
-            if (atomic_load(&slot->interrupted) || jobq__slot_running(slot))
-                jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
+        if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) && !is_running(pid)) {
+            if (pid > 1 && (atomic_load(&slot->interrupted) || jobq__slot_running(slot)))
+                kill(-pid, SIGKILL);
             atomic_store(&slot->wait_status, SIGKILL);
             atomic_store(&slot->state, JOBQ__SLOT_DEAD);
         }
@@ -384,6 +392,13 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     }
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
+    if (state == JOBQ__DELIVERY_POSTPONED) { /* its error and result are lost */
+        inflight->marked_running = true;
+        inflight->delay_ms = inflight->delivery->postponed.delay_ms;
+        inflight->ran_us = inflight->delivery->postponed.ran_us;
+        inflight->has_done_statement = inflight->delivery->postponed.has_done_statement;
+        jobq__jobs_end(scheduler, inflight, inflight->delivery->postponed.outcome);
+    }
 }
 
 void jobq__results_recover(jobq__scheduler *scheduler)

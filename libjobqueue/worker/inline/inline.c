@@ -26,6 +26,7 @@
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
+#include "worker/scheduler/settlement.h"
 #include "worker/scheduler/write_ahead.h"
 
 enum { EXIT_MEMORY = 12 };
@@ -131,7 +132,7 @@ static void wait_without_handle(const struct jobq__inline *state, int64_t wait_m
         hooks->idle_leave(hooks->user_data);
 }
 
-/* An in-process store (the memory driver) receives new jobs only from other threads. They use the
+/* An in-process store (`memory:`) receives new jobs only from other threads. They use the
  * same queue handle, so the worker waits without it, and they wake the worker afterwards. */
 static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
 {
@@ -348,6 +349,11 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
         return jobq__inline_restart_error(scheduler->worker);
+    if (code != 0 && scheduler->input.outage.failures == 0 && scheduler->settlements->abandoned)
+        return jobq__error_set(JOBQ_EBUSY,
+                               "cannot store the outcome of job %s: another transaction has "
+                               "locked the job",
+                               scheduler->worker->job.id);
     if (code == 0 || scheduler->input.outage.failures == 0)
         return code;
     jobq__error_restore(&scheduler->outage->last_error);

@@ -17,7 +17,7 @@
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/scheduler.h"
 
-enum { JOBQ__INLINE_MAX_INFLIGHT = 4 };
+enum { JOBQ__INLINE_MAX_INFLIGHT = 32 }; /* most of the room is for postponed outcomes */
 
 struct jobq__inline {
     pthread_t thread; /* the thread that runs the loop */
@@ -25,7 +25,6 @@ struct jobq__inline {
     jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
     jobq__inflight *current; /* the running job, or NULL */
     int64_t started_us, deadline_ms, drain_at_ms;
-    uint64_t tag;               /* marks the current job's subprocesses */
     jobq__heartbeat *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
     bool timeout_received, stop_received; /* the handler has received that interrupt */

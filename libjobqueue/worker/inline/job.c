@@ -13,7 +13,6 @@
 #include "worker/common/handlers.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
-#include "worker/common/subprocess.h"
 #include "worker/inline/inline.h"
 #include "worker/scheduler/accept.h"
 #include "worker/scheduler/control.h"
@@ -146,12 +145,8 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
     jobq_worker *worker = state->scheduler->worker;
 
     if (jobq__worker_is_forked(worker))
-        return; /* forked by the handler: the tagged processes include the worker itself */
-    worker->interrupted = worker->abandoned_transaction ||
-                          jobq__worker_needs_restart(&worker->job, state->tag, state->tag);
-    jobq__subprocess_untag();
-    if (worker->interrupted || outcome == JOBQ_OUTCOME_CRASHED)
-        jobq__subprocess_kill(state->tag, state->tag);
+        return;
+    worker->interrupted = worker->abandoned_transaction || jobq__worker_needs_restart(&worker->job);
     if (worker->interrupted)
         stop_interrupted(state, JOBQ__STOP_INTERRUPTED);
     else if (outcome == JOBQ_OUTCOME_EXITED)
@@ -406,7 +401,6 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
 
     jobq__jobs_assign(scheduler, inflight);
     state->current = inflight;
-    state->tag = jobq__subprocess_tag(state->tag);
     state->started_us = jobq__clock_mono_us();
     state->timeout_received = state->stop_received = false;
     state->deadline_ms = inflight->delivery->policy.timeout_ms > 0

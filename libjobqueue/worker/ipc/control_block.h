@@ -67,7 +67,7 @@ typedef struct {
     jobq__atomic_u32 paused;      /* master: set by SIGUSR2, cleared by SIGCONT */
     /* dispatcher */
     jobq__shared_mark restart_mark; /* later requests restart the worker */
-    jobq__shared_mark seen_mark;    /* the requests seen so far, which a successor must ignore */
+    jobq__shared_mark seen_mark;    /* the requests seen so far, which the next worker ignores */
     jobq__atomic_u32 ready;         /* serving: connected, not draining, not paused */
     jobq__atomic_u32 registered;    /* the worker has registered in the store */
     char stop_detail[384];          /* suffix for the stop message, written before stop_reason */
@@ -86,7 +86,7 @@ typedef struct {
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
     jobq__atomic_i64 jobs_run; /* handlers that ran (compared with the worker's job limit) */
     /* master */
-    jobq__atomic_u32 replaced; /* a rolling restart has begun; the ready_file is the successor's */
+    jobq__atomic_u32 replaced; /* a restart has begun; the ready_file is the next worker's */
     jobq__atomic_u32 dispatcher_starts;
     /* Set during long waits. A child clears it and wakes the master. */
     jobq__atomic_u32 master_sleeping;

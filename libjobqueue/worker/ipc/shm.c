@@ -44,9 +44,9 @@ static void *map(size_t n, const char *purpose)
     return p;
 }
 
-static int open_wakeup(int fds[2], jobq__fd_identity *identity)
+static int open_wakeup(int fds[2])
 {
-    if (jobq__fd_pipe(fds) != 0 || !jobq__fd_identify(fds[1], identity))
+    if (jobq__fd_pipe(fds) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a wakeup pipe: %s", strerror(errno));
     return 0;
 }
@@ -59,8 +59,8 @@ static int open_slot_wakeups(jobq__shared *shared, uint32_t slots)
     for (uint32_t i = 0; i < slots; i++)
         shared->slot_wakeups[i][0] = shared->slot_wakeups[i][1] = -1;
     for (uint32_t i = 0; i < slots; i++)
-        if (jobq__fd_pipe(shared->slot_wakeups[i]) != 0)
-            return jobq__error_set(JOBQ_EIO, "cannot create a wakeup pipe: %s", strerror(errno));
+        if (open_wakeup(shared->slot_wakeups[i]) < 0)
+            return JOBQ_EIO;
     return 0;
 }
 
@@ -115,8 +115,8 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     shared->control_block->slot_count = slots;
     atomic_store(&shared->control_block->next_delivery, 1);
     atomic_store(&shared->control_block->restart_mark.generation, JOBQ__RESTART_MARK_UNKNOWN);
-    if ((rc = open_wakeup(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id)) < 0 ||
-        (rc = open_wakeup(shared->master_wakeup, &shared->master_wakeup_id)) < 0)
+    if ((rc = open_wakeup(shared->dispatcher_wakeup)) < 0 ||
+        (rc = open_wakeup(shared->master_wakeup)) < 0)
         return rc;
     if (processes && (rc = map_pool(shared, processes, concurrency, max_body, max_result)) < 0)
         return rc;
@@ -193,10 +193,4 @@ void jobq__shared_restrict_to_slot(jobq__shared *shared, uint32_t slot)
     if (shared->result_buffers)
         unmap_others(shared->result_buffers, shared->result_buffer_size,
                      shared->control_block->slot_count, slot);
-}
-
-void jobq__shared_wake(const int wakeup[2], const jobq__fd_identity *identity)
-{
-    if (jobq__fd_is(wakeup[1], identity))
-        jobq__fd_wake(wakeup[1]);
 }

@@ -129,8 +129,6 @@ typedef struct {
     jobq__run run;                /* the first entry; see jobq__slot_run */
     jobq__atomic_u32 used;        /* child: high-water mark of the run entries */
     jobq__atomic_u32 interrupted; /* child: it exits because a job was interrupted */
-    /* child: subprocess tags of the jobs that it has started since it was last idle */
-    jobq__atomic_u64 first_tag, last_tag;
     /* The master writes these two before it kills the child. */
     jobq__atomic_u32 kill_kind;
     jobq__atomic_u64 killed_delivery; /* the delivery that caused the kill */
@@ -168,7 +166,8 @@ static inline uint64_t jobq__packed_state(uint64_t number, unsigned state)
 enum {
     JOBQ__DELIVERY_NONE,
     JOBQ__DELIVERY_PREFETCHED /* reserved, but not sent to a child */,
-    JOBQ__DELIVERY_ASSIGNED /* in a slot */
+    JOBQ__DELIVERY_ASSIGNED /* in a slot */,
+    JOBQ__DELIVERY_POSTPONED /* ended and no longer in a slot; the store has it locked */
 };
 
 /* What must be written to the store before a job starts (scheduler/write_ahead.h). START: the job
@@ -191,6 +190,11 @@ typedef struct {
     uint8_t admission;             /* JOBQ_ADMISSION_* */
     bool is_coordinated;           /* its settlement may write to the coordinator's journal */
     uint16_t concurrency;          /* the handler's limit per child */
+    struct {
+        jobq_outcome outcome;
+        int64_t delay_ms, ran_us;
+        bool has_done_statement;
+    } postponed; /* valid when POSTPONED */
     uint16_t queue_n, name_n;
     char id[JOBQ_ID_SIZE], queue[131], name[256];
 } jobq__delivery;
@@ -206,9 +210,7 @@ typedef struct {
     jobq__delivery *deliveries; /* NULL in children */
     size_t delivery_count;
     int dispatcher_wakeup[2], master_wakeup[2]; /* pipes: [0] read, [1] write */
-    /* A child verifies the write ends before use, because a handler may have closed them. */
-    jobq__fd_identity dispatcher_wakeup_id, master_wakeup_id;
-    uint32_t concurrency;   /* maximum jobs per child */
+    uint32_t concurrency;                       /* maximum jobs per child */
     int (*slot_wakeups)[2]; /* a pipe per slot if concurrency > 1, otherwise NULL */
 } jobq__shared;
 
@@ -236,9 +238,6 @@ static inline char *jobq__slot_result_buffer(const jobq__shared *shared, size_t 
 {
     return shared->result_buffers + i * shared->result_buffer_size;
 }
-/* Writes to a wakeup pipe, unless a handler has closed it and reused its descriptor. Skipping the
- * wakeup is safe, because the master and the dispatcher also poll while jobs run. */
-void jobq__shared_wake(const int wakeup[2], const jobq__fd_identity *identity);
 
 /* Returns run entry i. All but the first are located after the rings. */
 jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i);

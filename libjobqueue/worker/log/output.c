@@ -141,30 +141,11 @@ static int64_t count_lines(const char *p, size_t n)
     return lines;
 }
 
-/* Discards the buffer and counts its lines as dropped. If the buffer holds an unwritten "N lines
- * dropped" report, that line counts as N, so that the next report includes those lines. */
-static void drop_all(jobq__output *out)
-{
-    out->dropped += count_lines(out->pending.p + out->written, pending_bytes(out));
-    if (out->drops_in_report > 0)
-        out->dropped += out->drops_in_report - 1;
-    out->dropped -= out->newline_queued;
-    out->is_truncated = out->is_truncated || out->is_midline;
-    out->drops_in_report = 0;
-    out->newline_queued = false;
-    out->written = 0;
-    jobq__buf_reset(&out->pending);
-}
-
 static void record_write(jobq__output *out, size_t n)
 {
     out->written += n;
     out->last_progress_ms = jobq__clock_mono_ms();
     out->is_midline = out->pending.p[out->written - 1] != '\n';
-    if (out->newline_queued)
-        out->is_truncated = out->newline_queued = false;
-    if (out->drops_in_report > 0 && out->written >= out->report_end)
-        out->drops_in_report = 0;
     if (pending_bytes(out) == 0) {
         out->written = 0;
         jobq__buf_reset(&out->pending);
@@ -177,7 +158,6 @@ static void compact_buffer(jobq__output *out)
         return;
     out->pending.n -= out->written;
     memmove(out->pending.p, out->pending.p + out->written, out->pending.n);
-    out->report_end -= out->drops_in_report > 0 ? out->written : 0;
     out->written = 0;
 }
 
@@ -188,7 +168,6 @@ static void flush_to_callback(jobq__output *out)
     const char *p = lines.p, *end;
 
     memset(&out->pending, 0, sizeof(out->pending));
-    out->drops_in_report = 0;
     for (size_t pending_bytes = lines.n; pending_bytes && (end = memchr(p, '\n', pending_bytes));
          p = end + 1) {
         out->line(out->user_data, p, (size_t)(end - p));
@@ -209,11 +188,10 @@ static void write_while_ready(jobq__output *out, int wait_ms)
         n = write_quietly(out->fd, out->pending.p + out->written, next_write_size(out));
         if (n < 0 && (errno == EINTR || errno == EAGAIN))
             return;
-        /* Broken pipe or full disk: drop the buffer, but try again with later lines. */
-        if (n <= 0)
-            drop_all(out);
-        else
-            record_write(out, (size_t)n);
+        out->is_broken = n <= 0; /* the next flush tries again */
+        if (out->is_broken)
+            return;
+        record_write(out, (size_t)n);
     }
 }
 
@@ -237,33 +215,21 @@ static void write_pending(jobq__output *out, int wait_ms)
         poll(NULL, 0, 1); /* also keeps a caller that polls the descriptor from spinning */
     }
     write_while_ready(out, wait_ms);
-    if (locks && (!out->is_midline || pending_bytes(out) == 0))
+    if (locks && (!out->is_midline || !jobq__output_is_pending(out)))
         set_lock(out, F_UNLCK);
-}
-
-/* Adds the newline of a truncated line, so that the next line is not joined to it. */
-static void end_truncated_line(jobq__output *out)
-{
-    if (!out->is_truncated || out->newline_queued)
-        return;
-    jobq__buf_addc(&out->pending, '\n');
-    out->newline_queued = !out->pending.failed;
 }
 
 static void report_drops(jobq__output *out)
 {
-    if (out->dropped == 0 || out->drops_in_report > 0 || pending_bytes(out) > PENDING_MAX / 2)
+    if (out->dropped == 0 || pending_bytes(out) > PENDING_MAX / 2)
         return;
     if (out->format_dropped)
         out->format_dropped(out->format_user_data, &out->pending, out->dropped);
     else
         jobq__buf_addf(&out->pending, "%lld line%s dropped\n", (long long)out->dropped,
                        jobq__plural(out->dropped));
-    if (out->pending.failed)
-        return;
-    out->drops_in_report = out->dropped;
-    out->report_end = out->pending.n;
-    out->dropped = 0;
+    if (!out->pending.failed)
+        out->dropped = 0;
 }
 
 /* Returns false if memory runs out. */
@@ -271,7 +237,6 @@ static bool reserve_space(jobq__output *out, size_t n)
 {
     if (pending_bytes(out) == 0)
         out->last_progress_ms = jobq__clock_mono_ms();
-    end_truncated_line(out);
     report_drops(out);
     compact_buffer(out);
     if (jobq__buf_reserve(&out->pending, n))
@@ -305,12 +270,12 @@ int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)
 {
     const int64_t wait_ms = out->last_progress_ms + MAX_STALL_MS - mono_ms;
 
-    return pending_bytes(out) <= FORWARD_MAX || wait_ms < 0 ? 0 : wait_ms;
+    return pending_bytes(out) <= FORWARD_MAX || out->is_broken || wait_ms < 0 ? 0 : wait_ms;
 }
 
 bool jobq__output_is_pending(const jobq__output *out)
 {
-    return pending_bytes(out) > 0;
+    return pending_bytes(out) > 0 && !out->is_broken;
 }
 
 bool jobq__output_is_congested(jobq__output *out)

@@ -24,13 +24,10 @@ typedef struct jobq__output {
     /* If set, this callback receives the lines instead of `fd`. */
     jobq_line_function line;
     void *user_data;
-    int64_t dropped;         /* dropped lines not yet reported */
-    int64_t drops_in_report; /* the N of an unwritten "N lines dropped" report, or 0 */
-    size_t report_end;       /* offset of that report's end in `pending` */
-    bool is_midline;         /* the last write did not end with a newline */
-    bool is_truncated;       /* the rest of that line was dropped */
-    bool newline_queued;     /* `pending` starts with the missing newline */
-    int64_t checked_ms;      /* last check for log rotation */
+    int64_t dropped;    /* dropped lines not yet reported */
+    bool is_midline;    /* the last write did not end with a newline */
+    bool is_broken;     /* the last write failed, for example on a broken pipe or a full disk */
+    int64_t checked_ms; /* last check for log rotation */
     /* Formats the drop report, including its newline. NULL selects "N lines dropped". */
     void (*format_dropped)(void *user_data, jobq__buf *line, int64_t dropped);
     void *format_user_data;
@@ -47,6 +44,7 @@ void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
 /* Returns how long to wait for buffer space before passing more lines. Returns 0 if there is space
  * or the reader has read nothing for too long. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
+/* Whether it is worth waiting for the descriptor to become writable. */
 bool jobq__output_is_pending(const jobq__output *out);
 /* Returns true if more than half of the buffer is in use and the reader accepts no more now. */
 bool jobq__output_is_congested(jobq__output *out);

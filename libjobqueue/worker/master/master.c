@@ -28,7 +28,7 @@
 #include "worker/common/spawn.h"
 #include "worker/dispatcher/dispatcher.h"
 #include "worker/master/preflight.h"
-#include "worker/master/rolling.h"
+#include "worker/pools/channel.h"
 
 enum {
     FIRST_WATCHDOG_MS = 10000, /* time for a new dispatcher to show that it is alive */
@@ -250,20 +250,14 @@ static void update_clock(jobq__master *master)
     master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
-/* Acts on a rolling restart, and notifies systemd. */
+/* systemd listens only to the process that it has started. */
 static void publish_state(jobq__master *master)
 {
-    const jobq__report report = jobq__master_report(master);
-    jobq__service_state state = {.registered = atomic_load(&master->control_block->registered),
-                                 .stopping = atomic_load(&master->control_block->stop) !=
-                                             JOBQ__SHUTDOWN_NONE};
-
-    if (master->rolling) {
-        jobq__rolling_tick(master, &report);
-        jobq__rolling_describe(master, &state);
-    }
-    if (!master->first_master)
-        jobq__master_wake_by(master, jobq__notify_report(&master->notifier, state, master->now_ms));
+    if (master->supervised)
+        jobq__master_report(master);
+    else
+        jobq__master_wake_by(
+            master, jobq__notify_tick(&master->notifier, master->control_block, master->now_ms));
 }
 
 static int run_loop(jobq__master *master)
@@ -283,29 +277,6 @@ static int run_loop(jobq__master *master)
         if (fork_missing_children(master) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
         wait_for_events(master);
-    }
-}
-
-/* The first master stays after its own pool has ended, because the service manager watches it. */
-static void wait_for_successors(jobq__master *master, int *code)
-{
-    const int fds[] = {jobq__signals_fd(), -1};
-    jobq_worker *worker = master->worker;
-
-    jobq__rolling_pool_ended(master, *code);
-    for (;;) {
-        update_clock(master);
-        jobq__master_handle_signals(master);
-        publish_state(master);
-        jobq__master_reap(master);
-        if (jobq__rolling_is_finished(master, code))
-            break;
-        jobq__capture_wait(master->capture, fds, master->wake_ms);
-    }
-    if (master->stop_signals && jobq__master_is_replaced(master)) {
-        atomic_store(&master->control_block->stop_reason, JOBQ__STOP_SIGNAL);
-        jobq__control_block_stop_message(master->control_block, worker->stop_message,
-                                         sizeof(worker->stop_message));
     }
 }
 
@@ -345,20 +316,6 @@ static size_t max_result(const jobq_worker *worker)
     return (size_t)worker->queue->conf->s.max_payload + RESULT_OVERHEAD;
 }
 
-static int prepare_restarts(jobq__master *master)
-{
-    const jobq_worker *worker = master->worker;
-    int rc = jobq__successor_join(master);
-
-    if (rc >= 0 && !master->first_master && worker->run_conf->s.rolling_restart)
-        rc = jobq__rolling_new(master);
-    if (master->first_master || master->rolling)
-        jobq__logger_share(master->logger);
-    jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
-    jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
-    return rc;
-}
-
 static int prepare(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
@@ -377,21 +334,23 @@ static int prepare(jobq__master *master)
         return jobq__error_nomem();
     if ((rc = jobq__logger_new(worker, &master->logger)) < 0)
         return rc;
+    if (master->supervised)
+        jobq__logger_share(master->logger);
     jobq__logger_check_queues(master->logger);
     if ((rc = jobq__capture_new(master->shared, master->logger, &master->capture)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);
-    if ((rc = jobq__preflight_check(worker)) < 0)
+    if ((rc = jobq__preflight_check(worker, master->logger)) < 0)
         return rc;
     worker->master_pid = getpid();
     if (!worker->run_conf->s.preload && (master->spawn_fd = jobq__spawn_prepare(worker)) < 0)
         return master->spawn_fd;
     update_clock(master);
-    if ((rc = prepare_restarts(master)) < 0)
-        return rc;
+    jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
+    jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);
     jobq__notify_begin(&master->notifier, master->now_ms);
     jobq__logger_starting(master->logger);
-    if (master->first_master)
+    if (master->supervised)
         jobq__master_handle_signals(master); /* a pause or stop applies before the first job */
     return fork_dispatcher(master);
 }
@@ -415,7 +374,8 @@ static void log_shutdown(jobq__master *master, int *code_out)
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
     static volatile jobq__master inherited __attribute__((unused));
-    jobq__master master = {.worker = worker, .spawn_fd = -1};
+    jobq__master master = {
+        .worker = worker, .spawn_fd = -1, .supervised = jobq__channel_open() != NULL};
     const int rc = prepare(&master);
 
     if (rc >= 0) {
@@ -425,12 +385,7 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
             return JOBQ_ROLE_CHILD;
         }
         log_shutdown(&master, code_out);
-        if (master.rolling)
-            wait_for_successors(&master, code_out);
     }
-    jobq__rolling_free(master.rolling);
-    if (master.first_master)
-        close(master.first_master_fd);
     jobq__capture_free(master.capture);
     jobq__logger_free(master.logger);
     jobq__free(master.children);

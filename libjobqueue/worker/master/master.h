@@ -19,8 +19,6 @@ typedef struct {
     bool seen_started, killed;
 } jobq__child_process;
 
-typedef struct jobq__rolling jobq__rolling;
-
 typedef struct {
     jobq_worker *worker;
     jobq__shared *shared;
@@ -32,7 +30,7 @@ typedef struct {
     int64_t now_ms;                /* of this round */
     int64_t wake_ms;               /* latest start of the next round */
     int spawn_fd; /* the shared memory file with preload=false, otherwise negative */
-    /* Counted apart, because a service manager may signal the first master and its successors. */
+    /* Counted apart, because a service manager may signal the supervisor and every master. */
     int stop_signals, passed_stop_signals;
     int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
     bool had_child;                               /* a child has completed its startup */
@@ -49,18 +47,11 @@ typedef struct {
     /* consecutive deaths before the first watchdog update */
     int dispatcher_failures;
     int64_t watchdog_resumes_ms; /* no watchdog until then, as the master was suspended */
-    /* rolling restart (rolling.h) */
-    jobq__rolling *rolling; /* in the first master if the option is on, otherwise NULL */
-    pid_t first_master;     /* in a successor, otherwise 0 */
-    int first_master_fd;
-    int64_t reported_flags, reported_ms;
+    /* supervisor (pools/supervisor.h) */
+    bool supervised;
+    int reported_flags;
+    int64_t reported_ms;
 } jobq__master;
-
-/* Whether a rolling restart or a supervisor of pools started this process. */
-bool jobq__is_successor(void);
-/* If a supervisor of pools started this process, returns the pool's name and sets *fd_out (may be
- * NULL) to the socket. Otherwise, and once the worker has started, returns NULL. */
-const char *jobq__successor_pool(int *fd_out);
 
 /* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
 int jobq__master_run(jobq_worker *worker, int *code_out);
@@ -84,6 +75,14 @@ void jobq__master_reap(jobq__master *master);
 /* Records a failed fork or a child that died during startup. */
 void jobq__master_record_failed_start(jobq__master *master);
 void jobq__master_check_dispatcher(jobq__master *master); /* kills it if it hangs */
+
+/* restart.c */
+/* Whether this pool stops because new code takes over. */
+bool jobq__master_is_replaced(const jobq__master *master);
+/* Stops this pool in favour of the one that the supervisor starts next. */
+void jobq__master_step_down(jobq__master *master);
+/* Steps down after a restart request, and reports the pool's state to the supervisor. */
+void jobq__master_report(jobq__master *master);
 
 /* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard_stop`. */
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop);

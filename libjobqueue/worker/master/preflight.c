@@ -6,7 +6,6 @@
 #include "worker/master/preflight.h"
 
 #include <fcntl.h>
-#include <jobqueue/sys/array.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -26,20 +25,7 @@
 
 enum { THREAD_WAIT_MS = 250 };
 
-/* ---- database connections -------------------------------------------------------------------- */
-
-static int fail_open_connection(const jobq_worker *worker, const char *client, const char *address)
-{
-    char option[64];
-
-    return jobq__error_set(
-        JOBQ_EUNSUPPORTED,
-        "cannot start the worker: a %s connection is open (%s), and forked children cannot share "
-        "it. Close it before the worker runs and connect in the handler or in a child.started "
-        "listener, or set %s to false to load the application in each child",
-        client, address,
-        jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
-}
+/* ---- connections ----------------------------------------------------------------------------- */
 
 static int is_same_file(void *user_data, int fd)
 {
@@ -48,29 +34,6 @@ static int is_same_file(void *user_data, int fd)
 
     return fstat(fd, &st) == 0 && st.st_dev == wanted->st_dev && st.st_ino == wanted->st_ino &&
            !jobq__lock_fd_is_idle(fd);
-}
-
-/* Fails if the application has its own connection open to the store's SQLite file. Unlike the other
- * checks, this one also applies with preload=false or check_connections=false. The dispatcher (the
- * process that uses the store) is always forked, and it would inherit the lock state of that
- * connection. */
-static int check_store_file(const char *file)
-{
-    static const char *const suffixes[] = {"", "-wal", "-shm"};
-    char path[PATH_MAX + 8];
-    struct stat st;
-
-    for (size_t i = 0; file && i < JOBQ_ARRAY_LENGTH(suffixes); i++) {
-        snprintf(path, sizeof(path), "%s%s", file, suffixes[i]);
-        if (stat(path, &st) == 0 && jobq__process_each_fd(is_same_file, &st))
-            return jobq__error_set(
-                JOBQ_EUNSUPPORTED,
-                "cannot start the worker: this process has the store's file %s open elsewhere "
-                "(PDO, sqlite3). Close that connection before the worker runs and connect in the "
-                "handler or in a child.started listener",
-                path);
-    }
-    return 0;
 }
 
 /* Returns `fd` if it is a SQLite database that is open for writing, otherwise 0. */
@@ -87,22 +50,23 @@ static int match_sqlite_file(void *user_data, int fd)
     return memcmp(header, magic, sizeof(magic)) == 0 && !jobq__lock_fd_is_idle(fd) ? fd : 0;
 }
 
-static int check_sqlite_files(const void *user_data)
+static int find_sqlite_file(const void *user_data)
 {
-    const jobq_worker *worker = user_data;
-    const jobq__settings *settings = &worker->run_conf->s;
-    const int rc = check_store_file(jobq__store_file(worker->queue->store));
-    char link[64], path[PATH_MAX] = "";
-    int fd;
+    (void)user_data;
+    return jobq__process_each_fd(match_sqlite_file, NULL);
+}
 
-    if (rc < 0 || !settings->preload || !settings->check_connections)
-        return rc;
-    fd = jobq__process_each_fd(match_sqlite_file, NULL);
+static bool describe_sqlite_file(jobq__buf *out)
+{
+    const int fd = jobq__fork_inspect(find_sqlite_file, NULL);
+    char link[64], path[PATH_MAX] = "";
+
     if (!fd)
-        return 0;
+        return false;
     snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    return fail_open_connection(worker, "SQLite",
-                                readlink(link, path, sizeof(path) - 1) > 0 ? path : link);
+    jobq__buf_addf(out, "a SQLite connection is open (%s)",
+                   readlink(link, path, sizeof(path) - 1) > 0 ? path : link);
+    return true;
 }
 
 /* Whether descriptor `fd` of a subprocess is a pipe to this process, and not an inherited one. */
@@ -117,40 +81,66 @@ static bool is_piped_to_us(const char *pid, int fd)
 }
 
 /* A subprocess that answers requests over its standard input and output is a connection too. */
-static int check_subprocesses(const jobq_worker *worker)
+static bool describe_subprocess(jobq__buf *out)
 {
     FILE *children = fopen("/proc/thread-self/children", "re");
-    char pid[16], description[64];
     bool found = false;
+    char pid[16];
 
     if (!children)
-        return 0;
+        return false;
     while (!found && fscanf(children, "%15s", pid) == 1)
         found = is_piped_to_us(pid, STDIN_FILENO) && is_piped_to_us(pid, STDOUT_FILENO);
     fclose(children);
-    if (!found)
-        return 0;
-    snprintf(description, sizeof(description), "pipes to and from process %s", pid);
-    return fail_open_connection(worker, "subprocess", description);
+    if (found)
+        jobq__buf_addf(out, "a subprocess connection is open (pipes to and from process %s)", pid);
+    return found;
 }
 
-int jobq__preflight_check(const jobq_worker *worker)
+/* `client` is the database client that the binding has found connected, or empty. Other sockets
+ * count only with preload=auto, because many of their clients reconnect by themselves. */
+static bool describe_socket(const jobq_worker *worker, const char *client, jobq__buf *out)
 {
-    const jobq__settings *settings = &worker->run_conf->s;
     jobq__buf addresses = {0};
-    char client[128] = "";
-    int rc;
+    bool found;
+
+    jobq__connections_list(worker, &addresses);
+    found = client[0] || (addresses.n && worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO);
+    if (found)
+        jobq__buf_addf(out, "a %s connection is open (%s)", client[0] ? client : "network",
+                       addresses.n ? jobq__buf_text(&addresses) : "address unknown");
+    jobq__buf_free(&addresses);
+    return found;
+}
+
+int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger)
+{
+    jobq__settings *settings = &worker->run_conf->s;
+    char client[128] = "", option[JOBQ__OPTION_NAME_SIZE];
+    jobq__buf found = {0};
+    bool is_connected;
+    int rc = 0;
 
     if (worker->hooks.prepare_pool)
         worker->hooks.prepare_pool(worker->hooks.user_data, client, sizeof(client));
-    if (settings->preload && settings->check_connections && (rc = check_subprocesses(worker)) < 0)
-        return rc;
-    if (!client[0] || !settings->preload || !settings->check_connections)
-        return jobq__fork_inspect(check_sqlite_files, worker);
-    jobq__connections_list(worker, &addresses);
-    rc = fail_open_connection(worker, client,
-                              addresses.n ? jobq__buf_text(&addresses) : "address unknown");
-    jobq__buf_free(&addresses);
+    is_connected = settings->preload && settings->check_connections &&
+                   (describe_subprocess(&found) || describe_socket(worker, client, &found) ||
+                    describe_sqlite_file(&found));
+    if (is_connected && settings->preload == JOBQ__PRELOAD_AUTO)
+        jobq__logger_note(logger,
+                          "Loading the application in each child, because %s. To load it only "
+                          "once and save memory, connect on first use",
+                          jobq__buf_text(&found));
+    else if (is_connected)
+        rc = jobq__error_set(
+            JOBQ_EUNSUPPORTED,
+            "cannot start the worker: %s, and forked children cannot share it. Close it before the "
+            "worker runs and connect in the handler or in a child.started listener, or set %s to "
+            "false to load the application in each child",
+            jobq__buf_text(&found),
+            jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
+    settings->preload = (int8_t)(settings->preload && !is_connected);
+    jobq__buf_free(&found);
     return rc;
 }
 

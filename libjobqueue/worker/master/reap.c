@@ -15,8 +15,7 @@
 
 #include "util/str.h"
 #include "worker/common/readiness.h"
-#include "worker/common/subprocess.h"
-#include "worker/master/rolling.h"
+#include "worker/master/master.h"
 
 enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, MAX_FAILED_STARTS = 5, EARLY_EXIT_MS = 1000 };
 
@@ -61,18 +60,13 @@ void jobq__master_record_failed_start(jobq__master *master)
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NO_CHILD);
 }
 
-/* Kills the subprocesses of a child that crashed or was interrupted, because its job may be retried
- * at any moment. After an orderly exit they keep running. The child has not been reaped yet, so its
- * process group id cannot have been reused. */
+/* Kills the process group of a child that crashed or was interrupted, because its job may be
+ * retried at any moment. After an orderly exit its subprocesses keep running. The child has not
+ * been reaped yet, so its process group id cannot have been reused. */
 static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
 {
-    const bool interrupted = atomic_load(&slot->interrupted);
-
-    if (!interrupted && info->si_code == CLD_EXITED && info->si_status == 0)
-        return;
-    kill(-info->si_pid, SIGKILL);
-    if (interrupted || jobq__slot_running(slot))
-        jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
+    if (atomic_load(&slot->interrupted) || info->si_code != CLD_EXITED || info->si_status != 0)
+        kill(-info->si_pid, SIGKILL);
 }
 
 /* Whether the child died unexpectedly before its first job. Such deaths are likely to repeat, and
@@ -220,8 +214,7 @@ static void reap_orphans(const jobq__master *master)
 
     while (getpid() == 1 && waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
            info.si_pid) {
-        is_ours = info.si_pid == master->dispatcher ||
-                  (master->rolling && jobq__rolling_has_pid(master->rolling, info.si_pid));
+        is_ours = info.si_pid == master->dispatcher;
         for (uint32_t i = 0; i < master->control_block->slot_count; i++)
             is_ours = is_ours || info.si_pid == master->children[i].pid;
         if (is_ours)

@@ -6,12 +6,12 @@
  * Each child has a slot in shared memory, with a "run entry" for each running job (ipc/shm.h). The
  * dispatcher process sets `settled` once it has stored all job outcomes.
  */
-#include <errno.h>
 #include <signal.h>
 
 #include "util/str.h"
 #include "worker/common/signals.h"
-#include "worker/master/rolling.h"
+#include "worker/master/master.h"
+#include "worker/pools/channel.h"
 
 enum { MIN_EXIT_TIMEOUT_MS = 1000, DISPATCHER_EXIT_TIMEOUT_MS = 5000, RECYCLE_LEAD_MS = 1000 };
 
@@ -143,7 +143,7 @@ static void handle_signal(jobq__master *master, int signal_number, int *stop_cou
         log_status(master);
     else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
         set_paused(master, signal_number == SIGUSR2);
-    else if (signal_number == SIGHUP && (master->rolling || master->first_master))
+    else if (signal_number == SIGHUP && master->supervised)
         jobq__master_step_down(master);
     else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
              signal_number == SIGHUP)
@@ -152,8 +152,6 @@ static void handle_signal(jobq__master *master, int signal_number, int *stop_cou
         return; /* SIGCHLD only wakes the loop */
     if (master->worker->run_conf->s.forward_signals)
         forward_signal(master, signal_number);
-    if (master->rolling)
-        jobq__rolling_signal(master, signal_number);
 }
 
 void jobq__master_handle_signals(jobq__master *master)
@@ -162,7 +160,7 @@ void jobq__master_handle_signals(jobq__master *master)
 
     while ((signal_number = jobq__signals_next()) != 0)
         handle_signal(master, signal_number, &master->stop_signals);
-    while ((signal_number = jobq__successor_next_signal(master)) != 0)
+    while (master->supervised && (signal_number = jobq__channel_next_signal()) != 0)
         handle_signal(master, signal_number, &master->passed_stop_signals);
 }
 

@@ -2,12 +2,10 @@
  *
  * Validates named pools, and decides whether this process supervises them or runs one of them.
  */
-#include <jobqueue/sys/pools.h>
-#include <signal.h>
+#include "worker/pools/pools.h"
+
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "core/config/validate.h"
 #include "util/error.h"
@@ -15,8 +13,11 @@
 #include "worker/common/options.h"
 #include "worker/pools/supervisor.h"
 
+enum { LIST_SIZE = JOBQ__POOLS_MAX * JOBQ__POOL_NAME_SIZE };
+
 /* Tells the children of a pool with preload=false which pool they belong to. */
 static const char pool_variable[] = "JOBQUEUE_POOL";
+static bool is_selected; /* this process runs a named pool */
 
 static int check_name(const char *name)
 {
@@ -55,68 +56,80 @@ int jobq_pool_check(const char *name, const char *const *queues, size_t count,
     return jobq__worker_check_options(conf, distinct);
 }
 
-static int make_list(const char *const *names, size_t count, jobq__pool_list *list)
+/* In a process that the supervisor has started: sends the configured pools. If they do not include
+ * the pool of this process, it exits, and the supervisor starts those that are configured. */
+static int send_pools(const char *list, const char *pool, int *code_out)
 {
-    int rc = 0;
+    const int rc = jobq__channel_send("pools", list, strlen(list));
+
+    *code_out = 0;
+    if (rc < 0)
+        return rc;
+    return jobq__str_list_contains(list, pool, strlen(pool)) ? JOBQ_POOLS_SELECTED
+                                                             : JOBQ_POOLS_ENDED;
+}
+
+static int supervise(const char *list, bool rolling, int *code_out)
+{
+    const jobq__supervisor_params params = {.pools = list, .rolling = rolling};
+    const int rc = jobq__supervisor_run(&params, code_out);
+
+    return rc < 0 ? rc : JOBQ_POOLS_ENDED;
+}
+
+static int make_list(const char *const *names, size_t count, char list[LIST_SIZE])
+{
+    int n = 0, rc = 0;
 
     if (count == 0 || count > JOBQ__POOLS_MAX)
         return jobq__error_invalid("pools", "there must be 1 to %d pools, got %zu", JOBQ__POOLS_MAX,
                                    count);
     for (size_t i = 0; i < count && (rc = check_name(names[i])) == 0; i++)
-        jobq__format(list->names[i], sizeof(list->names[i]), "%s", names[i]);
+        n += jobq__format(list + n, (size_t)(LIST_SIZE - n), "%s%s", i ? " " : "", names[i]);
     return rc;
 }
 
-/* One write, so that the supervisor never sees the report without the list. */
-static int send_list(int fd, const jobq__pool_list *list)
+static int select_pool(const char *const *names, size_t count, const char *pool, int *index_out)
 {
-    const jobq__report report = {.flags = JOBQ__REPORT_POOLS};
-    char message[sizeof(report) + sizeof(*list)];
-
-    memcpy(message, &report, sizeof(report));
-    memcpy(message + sizeof(report), list, sizeof(*list));
-    if (send(fd, message, sizeof(message), MSG_NOSIGNAL) != (ssize_t)sizeof(message))
-        return jobq__error_set(JOBQ_EIO, "the pool cannot reach its supervisor: the application "
-                                         "has closed inherited descriptors");
-    kill(getppid(), SIGCHLD);
-    return 0;
-}
-
-static int select_pool(const jobq__pool_list *list, const char *name, int *result_out)
-{
-    *result_out = 0;
-    for (int i = 0; i < JOBQ__POOLS_MAX && list->names[i][0]; i++) {
-        if (strcmp(list->names[i], name) == 0) {
-            *result_out = i;
-            return JOBQ_POOLS_SELECTED;
-        }
+    for (size_t i = 0; pool && i < count; i++) {
+        if (strcmp(names[i], pool) != 0)
+            continue;
+        *index_out = (int)i;
+        is_selected = true;
+        return setenv(pool_variable, names[i], 1) == 0 ? JOBQ_POOLS_SELECTED : jobq__error_nomem();
     }
-    return JOBQ_POOLS_ENDED;
+    return jobq__error_set(JOBQ_EUNSUPPORTED, "the child's worker is not one of the pools that "
+                                              "are configured now: restart the worker");
 }
 
 int jobq_pools_start(const char *const *names, size_t count, int *result_out)
 {
-    jobq__pool_list list = {0};
-    const char *name;
-    int fd, rc;
+    const char *pool = jobq__channel_open();
+    char list[LIST_SIZE] = "";
+    int rc;
 
     jobq__error_clear();
-    if ((rc = make_list(names, count, &list)) < 0)
+    if ((rc = make_list(names, count, list)) < 0)
         return rc;
-    if (jobq_worker_is_spawned()) {
-        name = getenv(pool_variable);
-        if (name && select_pool(&list, name, result_out) == JOBQ_POOLS_SELECTED)
-            return JOBQ_POOLS_SELECTED;
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the child's worker is not one of the pools "
-                                                  "that are configured now: restart the worker");
-    }
-    if ((name = jobq__successor_pool(&fd)) != NULL) {
-        if (setenv(pool_variable, name, 1) != 0)
-            return jobq__error_nomem();
-        return (rc = send_list(fd, &list)) < 0 ? rc : select_pool(&list, name, result_out);
-    }
-    if (jobq__is_successor())
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "pools cannot replace a single worker in a "
-                                                  "rolling restart: restart the service");
-    return (rc = jobq__supervisor_run(&list, result_out)) < 0 ? rc : JOBQ_POOLS_ENDED;
+    if (jobq_worker_is_spawned())
+        return select_pool(names, count, getenv(pool_variable), result_out);
+    if (!pool)
+        return supervise(list, /* rolling */ false, result_out);
+    rc = send_pools(list, pool, result_out);
+    return rc == JOBQ_POOLS_SELECTED ? select_pool(names, count, pool, result_out) : rc;
+}
+
+int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out)
+{
+    const char *pool = jobq__channel_open();
+
+    if (is_selected || jobq_worker_is_spawned())
+        return JOBQ_POOLS_SELECTED;
+    if (pool)
+        return send_pools(JOBQ__UNNAMED_POOL, pool, code_out);
+    if (!worker->run_conf->s.rolling_restart)
+        return JOBQ_POOLS_SELECTED;
+    jobq_queue_disconnect(worker->queue);
+    jobq__format(worker->stop_message, sizeof(worker->stop_message), "supervised worker exited");
+    return supervise(JOBQ__UNNAMED_POOL, /* rolling */ true, code_out);
 }

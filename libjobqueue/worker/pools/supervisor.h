@@ -1,24 +1,28 @@
 /* SPDX-License-Identifier: MIT
  *
- * The supervisor of several pools (rules W5 to W8). It starts each pool's master as a successor
- * (master/rolling.h), so it receives the same reports and passes signals on in the same way.
+ * The supervisor: a process that runs no jobs and never loads new code. It executes its own command
+ * line once for each pool, passes signals on, and starts a pool again when it restarts or exits.
  *
- * The supervisor never loads new code, and knows only the names of the pools. Each process that it
- * starts reads the configuration itself, and sends the names in it before its first report.
+ * Three features use it. Named pools (rules W5 to W8) are the general case. A worker with the
+ * option rolling_restart (rule L4) is one unnamed pool. `work --reload` also starts as one unnamed
+ * pool, and restarts when a file changes.
+ *
+ * The supervisor knows only the names of the pools. Each process that it starts reads the
+ * configuration itself, and sends the names in it (channel.h).
  */
 #ifndef JOBQ_WORKER_POOLS_SUPERVISOR_H
 #define JOBQ_WORKER_POOLS_SUPERVISOR_H
 
-#include "worker/master/rolling.h"
+#include "worker/pools/channel.h"
+#include "worker/pools/watch.h"
 
-enum { JOBQ__POOLS_MAX = 64, JOBQ__POOL_NAME_SIZE = 65 };
-
-/* Follows a report whose flags are JOBQ__REPORT_POOLS. Unused entries are empty. */
 typedef struct {
-    char names[JOBQ__POOLS_MAX][JOBQ__POOL_NAME_SIZE];
-} jobq__pool_list;
+    const char *pools;       /* the names to begin with, separated by spaces */
+    bool rolling;            /* they are known to have the option rolling_restart */
+    jobq__watch_list *files; /* with --reload, otherwise NULL */
+} jobq__supervisor_params;
 
 /* Runs the pools until all have ended. Returns 0 and the exit code, or an error code. */
-int jobq__supervisor_run(const jobq__pool_list *list, int *code_out);
+int jobq__supervisor_run(const jobq__supervisor_params *params, int *code_out);
 
 #endif

@@ -9,8 +9,8 @@
 
 #include <string.h>
 
-#include "core/flows/start_check.h"
 #include "core/job/settlement.h"
+#include "orchestration/flows/start_check.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"

@@ -5,9 +5,9 @@
  */
 #include "worker/scheduler/coordination.h"
 
-#include "core/coordinator/round.h"
-#include "core/schedules/tick.h"
 #include "driver/common.h"
+#include "orchestration/coordinator/round.h"
+#include "orchestration/schedules/fire.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -268,18 +268,23 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
         jobq__logger_info(scheduler->logger, "%s", text);
 }
 
+/* The store goes on reporting that the queue needs a round, unless the pause is shared. */
+static void pause_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
+                         bool is_shared)
+{
+    queue->retry_at_ms = scheduler->now_ms + ms;
+    if (!is_shared && scheduler->coordination->poll_until_ms < queue->retry_at_ms)
+        scheduler->coordination->poll_until_ms = queue->retry_at_ms;
+}
+
 /* This is not recorded as an outage, which would stop all queues. If the store is really down, the
  * next exchange finds that out. */
 static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
                      const jobq__round_params *round)
 {
-    jobq__coordination *state = scheduler->coordination;
-
     scheduler->now_ms = jobq__clock_mono_ms();
     queue->failures = round->failures;
-    queue->retry_at_ms = scheduler->now_ms + round->backoff_ms;
-    if (!round->is_backoff_shared && state->poll_until_ms < queue->retry_at_ms)
-        state->poll_until_ms = queue->retry_at_ms;
+    pause_rounds(scheduler, queue, round->backoff_ms, round->is_backoff_shared);
     jobq__scheduler_request_fetch(scheduler); /* fetches may have omitted the later queues */
     jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     jobq__error_clear();
@@ -311,6 +316,8 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     }
     jobq__scheduler_set_clock(scheduler, round.now_ms);
     queue->round_ended_ms = scheduler->now_ms;
+    if (round.found_lock)
+        pause_rounds(scheduler, queue, JOBQ__LOCK_RETRY_MS, /* is_shared */ false);
     if (!round.committed) {
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return true;

@@ -8,7 +8,7 @@
 #ifndef JOBQ_WORKER_SCHEDULER_COORDINATION_H
 #define JOBQ_WORKER_SCHEDULER_COORDINATION_H
 
-#include "core/coordinator/demand.h"
+#include "orchestration/coordinator/demand.h"
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 

@@ -7,6 +7,7 @@
  */
 #include "worker/scheduler/exchange.h"
 
+#include "orchestration/coordinator/catch_up.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/scheduler/accept.h"
@@ -34,13 +35,16 @@ static bool is_outcome_known(int rc)
            rc == JOBQ_ENOMEM;
 }
 
-static size_t build_settlements(jobq__scheduler *scheduler)
+/* Returns false if a settlement that is due has to wait for a later exchange. */
+static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
 {
+    jobq__inflight *inflight = scheduler->jobs->ended.first;
     size_t n = 0, bytes = 0;
 
     jobq__arena_reset(&scheduler->arena);
-    for (jobq__inflight *inflight = scheduler->jobs->ended.first;
-         inflight && n < scheduler->settlements->max; inflight = inflight->next) {
+    for (; inflight && n < scheduler->settlements->max; inflight = inflight->next) {
+        if (!jobq__settlement_is_due(scheduler, inflight))
+            continue;
         bytes += inflight->result_data.n;
         if (n > 0 && bytes > SETTLE_BYTES)
             break;
@@ -51,7 +55,8 @@ static size_t build_settlements(jobq__scheduler *scheduler)
             break;
         scheduler->settlements->jobs[n++] = inflight;
     }
-    return n;
+    *count_out = n;
+    return !inflight;
 }
 
 /* Returns true if a job became ready again. Unconfirmed settlements wait for the next exchange. */
@@ -108,10 +113,10 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
 
     *exchange = (jobq_exchange){.worker = scheduler->id,
                                 .lease_ms = scheduler->settings->lease_ms,
-                                .settle = scheduler->settlements->items};
-    exchange->settle_count = build_settlements(scheduler);
+                                .settle = scheduler->settlements->items,
+                                .skip_locked = true};
     /* Fetched hooks run first, so a start that is recorded now would have to be withdrawn. */
-    if (exchange->settle_count == scheduler->jobs->ended.count &&
+    if (build_settlements(scheduler, &exchange->settle_count) &&
         !(want > 0 && scheduler->input.hooks.fetched))
         jobq__write_ahead_attach(scheduler, exchange);
     exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
@@ -139,6 +144,8 @@ static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
     rc = jobq__store_exchange(scheduler->store, exchange);
     if (rc == 0)
         jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
+    if (rc == 0 && (rc = jobq__deferred_refetch(scheduler->store, exchange)) < 0)
+        scheduler->reconcile->needed = true;
     return rc;
 }
 
@@ -182,6 +189,7 @@ static void promote_before_starting(jobq__scheduler *scheduler)
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
     jobq__fetch_batch *fetch = jobq__jobs_acquire_batch(scheduler);
+    const bool resends = scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
     jobq_exchange exchange;
     size_t fetched;
     bool requeued, more_queues;
@@ -200,6 +208,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     jobq__outage_record_success(scheduler, exchange.now_ms);
     jobq__control_record_version(scheduler, exchange.control_version);
     requeued = complete_settlements(scheduler, exchange.settle_count);
+    jobq__settlement_schedule_resend(scheduler, resends);
     jobq__weights_record_exchange(scheduler, &exchange);
     more_queues = jobq__coordination_record_exchange(scheduler, &exchange);
     fetched = accept_all(scheduler, fetch);

@@ -5,13 +5,11 @@
  */
 #include "worker/scheduler/heartbeat.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "core/worker_status.h"
 #include "util/platform.h"
-#include "util/str.h"
 #include "worker/common/handlers.h"
 #include "worker/common/schedules.h"
 #include "worker/scheduler/children.h"
@@ -21,33 +19,24 @@
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/write_ahead.h"
 
-enum { HOST_MAX = 64, MEMORY_MAX_AGE_MS = 1000 };
+enum { MEMORY_MAX_AGE_MS = 1000 };
 
-/* Prepares the strings for the worker's record. The host is stored as "host (name)", with the name
- * truncated to fit the column. */
+/* Prepares the strings for the worker's record. */
 void jobq__heartbeat_init(jobq__scheduler *scheduler)
 {
-    const char *name = scheduler->settings->name;
-    char host[HOST_MAX + 1] = "";
-
-    if (gethostname(host, HOST_MAX) != 0)
-        memcpy(host, "localhost", sizeof("localhost"));
-    snprintf(scheduler->heartbeat->host, sizeof(scheduler->heartbeat->host),
-             name ? "%s (%.*s)" : "%s", host,
-             name ? (int)jobq__utf8_truncate(name, strlen(name),
-                                             sizeof(scheduler->heartbeat->host) - HOST_MAX - 4)
-                  : 0,
-             name);
+    if (gethostname(scheduler->heartbeat->host, sizeof(scheduler->heartbeat->host) - 1) != 0)
+        memcpy(scheduler->heartbeat->host, "localhost", sizeof("localhost"));
     jobq__worker_list_handlers(scheduler->worker, &scheduler->heartbeat->handlers);
-    jobq__worker_list_schedules(scheduler->worker, &scheduler->heartbeat->handlers);
-    scheduler->heartbeat->handlers_n = scheduler->heartbeat->handlers.n;
+    jobq__worker_list_schedules(scheduler->worker, &scheduler->heartbeat->schedules);
     jobq__worker_list_queues(scheduler->worker, &scheduler->heartbeat->queues);
 }
 
 void jobq__heartbeat_free(jobq__scheduler *scheduler)
 {
     jobq__buf_free(&scheduler->heartbeat->handlers);
+    jobq__buf_free(&scheduler->heartbeat->schedules);
     jobq__buf_free(&scheduler->heartbeat->queues);
+    jobq__buf_free(&scheduler->heartbeat->status);
 }
 
 static jobq_slice slice_of(const jobq__buf *buf)
@@ -114,8 +103,8 @@ static void update_status(jobq__scheduler *scheduler, const jobq__inflight *curr
                         current->delivery->delivered_mono_ms);
     for (size_t i = 0; i < scheduler->child_count; i++)
         add_jobs_of_child(scheduler, &status, &scheduler->children[i]);
-    scheduler->heartbeat->handlers.n = scheduler->heartbeat->handlers_n;
-    jobq__worker_status_write(&status, &scheduler->heartbeat->handlers);
+    scheduler->heartbeat->status.n = 0;
+    jobq__worker_status_write(&status, &scheduler->heartbeat->status);
 }
 
 /* ---- renewing -------------------------------------------------------------------------------- */
@@ -170,6 +159,9 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     renewal.host = jobq__slice_text(scheduler->heartbeat->host);
     renewal.queues = slice_of(&scheduler->heartbeat->queues);
     renewal.handlers = slice_of(&scheduler->heartbeat->handlers);
+    renewal.schedules = slice_of(&scheduler->heartbeat->schedules);
+    renewal.label = jobq__slice_text(scheduler->settings->name);
+    renewal.status = slice_of(&scheduler->heartbeat->status);
     renewal.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
     renewal.processes = atomic_load(&scheduler->control_block->processes);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);

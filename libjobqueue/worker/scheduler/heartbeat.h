@@ -12,8 +12,8 @@
 
 typedef struct jobq__heartbeat {
     char host[256];
-    jobq__buf handlers, queues; /* one per line, for the worker's record */
-    size_t handlers_n;          /* the length of `handlers` without the status lines */
+    jobq__buf handlers, schedules, queues; /* one per line, for the worker's record */
+    jobq__buf status;                      /* see core/worker_status.h */
     int64_t memory_bytes, memory_measured_ms;
     int64_t sent_ms;
 } jobq__heartbeat;

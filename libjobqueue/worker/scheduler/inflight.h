@@ -50,6 +50,7 @@ typedef struct jobq__inflight {
     int status;                            /* result code of the settlement */
     uint8_t phase;
     bool decided;             /* `disposition` is final */
+    bool postponed;           /* its settlement met a lock and will be sent again */
     bool maybe_settled;       /* sent in a store call that may have been executed */
     bool had_concurrent_jobs; /* other jobs were running in the crashed child */
     bool awaits_exit;         /* finished, but settled only after its child exits */

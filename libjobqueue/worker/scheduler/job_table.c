@@ -212,9 +212,44 @@ static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__
     jobq__slot_wake(slot); /* the child may be waiting for the buffer */
 }
 
+/* Returns false if memory ran out. */
+static bool copy_unless_owned(jobq_slice *bytes, char **own)
+{
+    if (bytes->n == 0 || bytes->p == *own)
+        return true;
+    jobq__free(*own);
+    if ((*own = jobq__memdup(bytes->p, bytes->n)) != NULL)
+        bytes->p = *own;
+    return *own != NULL;
+}
+
+/* A child cannot reuse its result buffers, or be replaced, while an unsettled job refers to them.
+ * The outcome therefore moves to the delivery, where a new dispatcher would find it. */
+void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+
+    scheduler->jobs->postponed += !inflight->postponed;
+    inflight->postponed = true;
+    if (!inflight->counted_in_child ||
+        !copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
+        !copy_unless_owned(&inflight->result_data, &inflight->own_result))
+        return;
+    delivery->postponed.outcome = inflight->outcome;
+    delivery->postponed.delay_ms = inflight->delay_ms;
+    delivery->postponed.ran_us = inflight->ran_us;
+    delivery->postponed.has_done_statement = inflight->has_done_statement;
+    atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
+    if (inflight->result_in_overflow)
+        release_result_buffer(scheduler, inflight);
+    child_of(scheduler, inflight)->unsettled--;
+    inflight->result_in_overflow = inflight->counted_in_child = false;
+}
+
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     unlink_inflight(scheduler, inflight);
+    scheduler->jobs->postponed -= inflight->postponed;
     scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
     if (inflight->marked_running)
         scheduler->jobs->running_list_changed = true;

@@ -16,6 +16,7 @@ typedef struct jobq__job_table {
     size_t capacity;
     jobq__inflight_list unused, prefetched, ended; /* each child lists its assigned jobs */
     size_t assigned;                               /* jobs in phase ASSIGNED */
+    size_t postponed;                              /* ended jobs whose settlement met a lock */
     int64_t ran;                                   /* jobs that ran and are not settled yet */
     int64_t hooks;                                 /* jobs that run a `failed` callback */
     size_t progress_dirty_count;                   /* running jobs with unwritten progress */
@@ -43,6 +44,8 @@ void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Likewise, but does nothing if the child has already started the job. */
 void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight);
 void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome);
+/* Marks an ended job as postponed, and frees what it occupies in its child. */
+void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight);
 void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler);
 /* Drops an unstarted job whose lease is lost, or notifies the handler of a running one. */
 void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight);

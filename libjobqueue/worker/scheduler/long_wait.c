@@ -5,7 +5,7 @@
  */
 #include "worker/scheduler/long_wait.h"
 
-#include "core/txn/index.h"
+#include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/control.h"

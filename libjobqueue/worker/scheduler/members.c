@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps this worker from starting the members of a stopped flow (core/flows/start_check.h).
+ * Keeps this worker from starting the members of a stopped flow
+ * (orchestration/flows/start_check.h).
  */
 #include "worker/scheduler/members.h"
 
-#include "core/flows/start_check.h"
-#include "util/error.h"
+#include "orchestration/flows/start_check.h"
 #include "worker/scheduler/job_table.h"
 
 void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)

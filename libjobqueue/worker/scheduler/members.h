@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps this worker from starting the members of a stopped flow (core/flows/start_check.h).
+ * Keeps this worker from starting the members of a stopped flow
+ * (orchestration/flows/start_check.h).
  */
 #ifndef JOBQ_WORKER_SCHEDULER_MEMBERS_H
 #define JOBQ_WORKER_SCHEDULER_MEMBERS_H

@@ -143,7 +143,7 @@ static int64_t remaining_jobs(const jobq__policy_input *input)
 
 static int64_t unmet_demand(const jobq__policy_input *input)
 {
-    return input->fetch.demand > input->jobs.prefetched
+    return !input->fetch.no_room && input->fetch.demand > input->jobs.prefetched
                ? input->fetch.demand - input->jobs.prefetched
                : 0;
 }
@@ -173,11 +173,17 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
     return want < HOOKS_PER_FETCH ? want : HOOKS_PER_FETCH;
 }
 
+static bool has_due_settlements(const jobq__policy_input *input)
+{
+    return input->jobs.unsettled > input->jobs.postponed ||
+           (input->jobs.postponed > 0 && input->now_ms >= input->deadlines.resend_at_ms);
+}
+
 static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 {
     int64_t want = jobs_to_fetch(input), hooks = hooks_to_fetch(input);
     bool fetch = want > 0 && !jobq__policy_queues_are_empty(input);
-    bool settle = input->jobs.unsettled > 0;
+    bool settle = has_due_settlements(input);
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
     bool probe = input->outage.failures > 0 && !is_stopping(input);
 
@@ -197,7 +203,8 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 static bool waits_on_store(const jobq__policy_input *input)
 {
     return jobq__policy_queues_are_empty(input) && input->outage.failures == 0 &&
-           input->jobs.unsettled == 0 && input->fetch.idle_children > 0 && jobs_to_fetch(input) > 0;
+           !has_due_settlements(input) && input->fetch.idle_children > 0 &&
+           jobs_to_fetch(input) > 0;
 }
 
 /* Polling is unnecessary in an idle worker that is stopping or waiting on the store, since that
@@ -249,19 +256,24 @@ static bool may_abandon_results(const jobq__policy_input *input)
     return input->control.stop_requested || input->limits.max_reserve_failures > 0;
 }
 
-/* Decides whether a stopping worker can exit. During an outage it keeps trying to store its job
- * results for at least one lease period. */
+/* Whether an outage or a lock keeps the worker from storing outcomes. */
+static bool cannot_settle(const jobq__policy_input *input)
+{
+    return input->outage.failures > 0 || input->jobs.postponed > 0;
+}
+
+/* Decides whether a stopping worker can exit. If it cannot store its job results, it keeps trying
+ * for at least one lease period. */
 static void decide_end(const jobq__policy_input *input, jobq__actions *out)
 {
-    bool outage = input->outage.failures > 0;
     int64_t idle_ms =
         input->control.idle_since_ms > 0 ? input->now_ms - input->control.idle_since_ms : 0;
 
     if (!is_stopping(input) || input->jobs.assigned > 0)
         return;
-    if (outage && input->jobs.results > 0)
+    if (cannot_settle(input) && input->jobs.results > 0)
         out->give_up = may_abandon_results(input) && idle_ms >= input->lease_ms;
-    else if (outage)
+    else if (cannot_settle(input))
         out->finished =
             over_max_failures(input) || idle_ms >= REQUEUE_TIMEOUT_MS || !has_reservations(input);
     else
@@ -303,6 +315,8 @@ static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
         wake_by(wait, input, input->deadlines.status_at_ms);
     if (must_poll_control(input))
         wake_by(wait, input, input->control.poll_at_ms);
+    if (input->jobs.postponed > 0)
+        wake_by(wait, input, input->deadlines.resend_at_ms);
     wake_by(wait, input, input->deadlines.progress_at_ms);
     wake_by(wait, input, input->deadlines.metrics_at_ms);
 }
@@ -312,7 +326,7 @@ static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
 {
     if (input->jobs.results > 0 && !may_abandon_results(input))
         return;
-    if (is_stopping(input) && input->outage.failures > 0 && input->control.idle_since_ms > 0)
+    if (is_stopping(input) && cannot_settle(input) && input->control.idle_since_ms > 0)
         wake_by(wait, input,
                 input->control.idle_since_ms +
                     (input->jobs.results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));

@@ -34,6 +34,7 @@ typedef struct {
         int64_t assigned;       /* includes unstarted jobs in children */
         int64_t run;
         int64_t unsettled; /* ended, but not confirmed by the store */
+        int64_t postponed; /* those of `unsettled` that met a lock (settlement.h) */
         int64_t results;   /* `unsettled` without the unstarted jobs */
     } jobs;
 
@@ -42,6 +43,7 @@ typedef struct {
         int64_t demand; /* jobs that the children could accept now */
         int64_t idle_children, rest_until_ms;
         bool vetoed;         /* listeners have vetoed new jobs in every child */
+        bool no_room;        /* postponed jobs have filled the job table */
         bool round_pending;  /* a coordinator round that is due may yet make jobs ready */
         bool store_empty;    /* the last fetch exhausted the queues */
         bool skipped_locked; /* the last fetch skipped locked jobs */
@@ -83,6 +85,7 @@ typedef struct {
     /* When periodic work is due. */
     struct {
         int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms;
+        int64_t resend_at_ms;   /* the postponed settlements */
         int64_t round_at_ms;    /* the coordinator's next round (coordination.h) */
         int64_t status_at_ms;   /* when to ask the store whether a round is due */
         int64_t children_at_ms; /* an additional time to check the children */
@@ -98,7 +101,7 @@ typedef struct {
     bool requeue;         /* return all unstarted jobs to the store */
     uint32_t stop_reason; /* JOBQ__STOP_*; 0 = continue */
     int64_t stop_number;  /* the count or duration that the stop message shows */
-    bool give_up;         /* the outage outlasted the lease: discard unsettled results */
+    bool give_up;         /* an outage or lock outlasted the lease: discard the results */
     bool finished;        /* exit the loop */
     int exit_code;        /* with finished or stop_reason */
     bool wait_store;      /* wait on the store as well as the wakeup pipe */

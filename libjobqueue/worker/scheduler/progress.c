@@ -121,7 +121,7 @@ void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *infligh
 
     if (start_write)
         inflight->writes_wanted = 0;
-    else
+    else if (settlement->result != JOBQ_EBUSY)
         clear_dirty(scheduler, inflight);
     if (settlement->result == 0) {
         inflight->writes_done |= start_write;
@@ -139,12 +139,13 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
     jobq_exchange exchange = {.worker = scheduler->id,
                               .lease_ms = scheduler->settings->lease_ms,
                               .settle = scheduler->settlements->items,
+                              .skip_locked = true,
                               .out = &scheduler->scratch};
 
     for (jobq__inflight *inflight = scheduler->jobs->ended.first;
          inflight && exchange.settle_count < scheduler->settlements->max;
          inflight = inflight->next) {
-        if (!inflight->progress_unsaved)
+        if (!inflight->progress_unsaved || !jobq__settlement_is_due(scheduler, inflight))
             continue;
         jobq__jobs_decide(scheduler, inflight);
         if (inflight->disposition.op == JOBQ_OP_RETRY)
@@ -157,7 +158,7 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
     if (jobq__store_exchange(scheduler->store, &exchange) < 0)
         return;
     for (size_t i = 0; i < exchange.settle_count; i++)
-        scheduler->settlements->jobs[i]->progress_unsaved = false;
+        scheduler->settlements->jobs[i]->progress_unsaved = exchange.settle[i].result == JOBQ_EBUSY;
 }
 
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -166,6 +167,7 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
                               .lease_ms = scheduler->settings->lease_ms,
                               .settle = scheduler->settlements->items,
                               .settle_count = 1,
+                              .skip_locked = true,
                               .out = &scheduler->scratch};
 
     scheduler->now_ms = jobq__clock_mono_ms();

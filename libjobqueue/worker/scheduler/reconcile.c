@@ -20,12 +20,14 @@ static bool contains(const jobq_batch *batch, jobq_lease_token token)
     return false;
 }
 
-/* Requeues reservations that never arrived. Returns 1 if more may remain, 0, or an error code. */
+/* Requeues reservations that never arrived. Returns 1 if more may remain, 0, or an error code.
+ * A locked one remains until jobq__reconcile_compare_counts notices it. */
 static int requeue_orphans(jobq__scheduler *scheduler)
 {
     jobq_exchange exchange = {.worker = scheduler->id,
                               .lease_ms = scheduler->settings->lease_ms,
-                              .settle = scheduler->settlements->items};
+                              .settle = scheduler->settlements->items,
+                              .skip_locked = true};
     int rc;
 
     for (const jobq_record *record = scheduler->scratch.first;

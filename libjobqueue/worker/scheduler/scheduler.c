@@ -237,8 +237,11 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->deadlines.metrics_at_ms =
         jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
     input->jobs.unsettled = (int64_t)scheduler->jobs->ended.count;
-    input->jobs.results =
-        input->outage.failures > 0 ? count_results(scheduler) : input->jobs.unsettled;
+    input->jobs.postponed = (int64_t)scheduler->jobs->postponed;
+    input->jobs.results = input->outage.failures > 0 || input->jobs.postponed > 0
+                              ? count_results(scheduler)
+                              : input->jobs.unsettled;
+    input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
     if (!is_idle(input))
         input->limits.empty_since_ms = 0;
     else if (input->limits.empty_since_ms == 0)

@@ -14,6 +14,12 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/report.h"
 
+enum {
+    RESEND_MIN_MS = 2, /* the commit of another worker or producer ends soon */
+    RESEND_MAX_MS = 500,
+    LOG_LOCK_AFTER_MS = 1000
+};
+
 int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity)
 {
     jobq__settlements *settlements = scheduler->settlements;
@@ -30,6 +36,36 @@ void jobq__settlements_free(jobq__scheduler *scheduler)
 {
     jobq__free(scheduler->settlements->items);
     jobq__free(scheduler->settlements->jobs);
+}
+
+bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    return !inflight->postponed || scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
+}
+
+void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent)
+{
+    int64_t *delay_ms = &scheduler->settlements->resend_delay_ms;
+
+    if (scheduler->jobs->postponed == 0) {
+        scheduler->input.deadlines.resend_at_ms = *delay_ms = 0;
+    } else if (resent) {
+        *delay_ms = *delay_ms ? 2 * *delay_ms : RESEND_MIN_MS;
+        if (*delay_ms > RESEND_MAX_MS)
+            *delay_ms = RESEND_MAX_MS;
+        scheduler->input.deadlines.resend_at_ms = scheduler->now_ms + *delay_ms;
+    }
+}
+
+static void postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__jobs_postpone(scheduler, inflight);
+    if (scheduler->now_ms - inflight->ended_mono_ms >= LOG_LOCK_AFTER_MS &&
+        jobq__scheduler_should_log(scheduler, "locked", jobq__slice("", 0)))
+        jobq__logger_info(scheduler->logger,
+                          "Job %s is locked by another transaction; its outcome will be stored "
+                          "when that ends",
+                          inflight->delivery->id);
 }
 
 /* A dead job needs an error message even if no handler ran. */
@@ -134,6 +170,10 @@ static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
+    if (inflight->status == JOBQ_EBUSY) {
+        postpone(scheduler, inflight);
+        return;
+    }
     if (retry_without_details(scheduler, inflight))
         return;
     if (is_done_by_statement(inflight))
@@ -151,6 +191,7 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
 
 void jobq__settlement_abandon_all(jobq__scheduler *scheduler)
 {
+    scheduler->settlements->abandoned = true;
     jobq__arena_reset(&scheduler->arena);
     while (scheduler->jobs->ended.first) {
         jobq__inflight *inflight = scheduler->jobs->ended.first;

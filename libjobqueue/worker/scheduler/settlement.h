@@ -5,6 +5,9 @@
  *
  * A settlement is the store write that completes, retries, requeues or buries a job. An exchange is
  * the store call that sends settlements and fetches new jobs.
+ *
+ * A settlement that meets another transaction's lock is postponed. The job stays reserved, and its
+ * settlement is left out of the exchanges until input.deadlines.resend_at_ms.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
 #define JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
@@ -15,12 +18,18 @@
 /* The settlements of the current exchange. */
 typedef struct jobq__settlements {
     jobq_settlement *items;
-    jobq__inflight **jobs; /* the job of each item */
-    size_t max;            /* per exchange */
+    jobq__inflight **jobs;   /* the job of each item */
+    size_t max;              /* per exchange */
+    int64_t resend_delay_ms; /* doubles while settlements remain postponed */
+    bool abandoned;          /* the worker has given up on storing its outcomes */
 } jobq__settlements;
 
 int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity);
 void jobq__settlements_free(jobq__scheduler *scheduler);
+/* Whether the next exchange should include this ended job. */
+bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
+/* Call after an exchange. `resent`: the postponed settlements were due when it was prepared. */
+void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent);
 /* The strings in `out` are valid until the exchange is complete. */
 void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out);

@@ -80,17 +80,21 @@ static size_t list_unfinished(jobq__scheduler *scheduler)
     return n;
 }
 
-size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
+/* A finished attempt stays listed until its result is stored. */
+static size_t add_ended(jobq__scheduler *scheduler, size_t n, bool only_postponed)
 {
-    size_t n = list_unfinished(scheduler);
-
-    /* A finished attempt stays listed until its result is stored. */
     for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
          inflight = inflight->next)
         if (inflight->marked_running && !inflight->lost && records_start(inflight) &&
-            jobq__outcome_was_started(inflight->outcome))
+            jobq__outcome_was_started(inflight->outcome) &&
+            (inflight->postponed || !only_postponed))
             scheduler->write_ahead->running[n++] = inflight->delivery->token;
     return n;
+}
+
+size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
+{
+    return add_ended(scheduler, list_unfinished(scheduler), /* only_postponed */ false);
 }
 
 static bool is_requested(const jobq__inflight *inflight)
@@ -104,7 +108,7 @@ void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchang
 
     if (scheduler->write_ahead->pending == 0)
         return;
-    marked = n = list_unfinished(scheduler);
+    marked = n = add_ended(scheduler, list_unfinished(scheduler), /* only_postponed */ true);
     for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
         if (is_requested(inflight))

@@ -37,7 +37,7 @@ bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *infli
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler);
 /* Fills `running` for a lease renewal and returns the number of entries. */
 size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler);
-/* Adds the requested starts to an exchange, which must acknowledge all finished jobs. */
+/* Adds the requested starts to an exchange, which must include all settlements that are due. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange);
 /* Applies the result of that exchange, whether or not it succeeded. */
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange);

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A worker's side of the channel to its supervisor (channel.h).
+ */
+#include "worker/pools/channel.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "util/error.h"
+#include "util/platform.h"
+#include "util/str.h"
+
+enum { FIELD_FD, FIELD_SUPERVISOR, FIELD_GENERATION, FIELD_CONTROL_VERSION, FIELDS };
+
+static struct {
+    pid_t supervisor; /* 0 = none */
+    int fd;
+    jobq__fd_identity identity;
+    jobq_restart_mark seen;
+    char pool[JOBQ__POOL_NAME_SIZE];
+} channel;
+
+/* Programs that the application starts while it loads inherit the variable, but have another
+ * parent. */
+const char *jobq__channel_open(void)
+{
+    char *value = getenv(JOBQ__CHANNEL_VARIABLE);
+    int64_t fields[FIELDS];
+
+    for (int i = 0; value && i < FIELDS; i++)
+        fields[i] = strtoll(value, &value, 10);
+    if (value && value[0] == ' ' && fields[FIELD_SUPERVISOR] == getppid()) {
+        channel.supervisor = (pid_t)fields[FIELD_SUPERVISOR];
+        channel.fd = (int)fields[FIELD_FD];
+        channel.seen = (jobq_restart_mark){fields[FIELD_GENERATION], fields[FIELD_CONTROL_VERSION]};
+        jobq__format(channel.pool, sizeof(channel.pool), "%s", value + 1);
+        jobq__fd_identify(channel.fd, &channel.identity);
+        fcntl(channel.fd, F_SETFD, FD_CLOEXEC);
+        unsetenv(JOBQ__CHANNEL_VARIABLE);
+    }
+    return channel.supervisor && channel.supervisor == getppid() ? channel.pool : NULL;
+}
+
+/* One call of send(), so that the lines of several processes are not mixed. The application may
+ * have closed the socket and opened another file under the same number. */
+static bool send_line(const char *keyword, const char *text, size_t n, int flags)
+{
+    char line[JOBQ__CHANNEL_LINE_SIZE];
+    const int length = jobq__format(line, sizeof(line), "%s %.*s\n", keyword, (int)n, text);
+
+    if (length >= (int)sizeof(line) || !jobq__fd_is(channel.fd, &channel.identity) ||
+        send(channel.fd, line, (size_t)length, MSG_NOSIGNAL | flags) != length)
+        return false;
+    kill(channel.supervisor, SIGCHLD);
+    return true;
+}
+
+static int report_unreachable(void)
+{
+    return jobq__error_set(JOBQ_EIO, "the worker cannot reach its supervisor: the application has "
+                                     "closed inherited descriptors");
+}
+
+int jobq__channel_send(const char *keyword, const char *text, size_t n)
+{
+    return send_line(keyword, text, n, 0) ? 0 : report_unreachable();
+}
+
+static bool send_report(const jobq_worker *worker, int flags, jobq_restart_mark seen,
+                        int send_flags)
+{
+    const jobq__settings *settings = &worker->run_conf->s;
+    char text[64];
+    int n;
+
+    flags |= JOBQ__REPORT_STARTED;
+    if (settings->rolling_restart)
+        flags |= JOBQ__REPORT_ROLLING;
+    if (settings->stop_when_empty || settings->stop_when_empty_for_ms || settings->once)
+        flags |= JOBQ__REPORT_FINITE;
+    if (settings->processes == 0)
+        flags |= JOBQ__REPORT_INLINE;
+    n = jobq__format(text, sizeof(text), "%d %lld %lld", flags, (long long)seen.generation,
+                     (long long)seen.control_version);
+    return send_line("report", text, (size_t)n, send_flags);
+}
+
+int jobq__channel_join(jobq_worker *worker)
+{
+    /* A restart request that came while the application was loading may concern newer code. */
+    if (channel.seen.generation != JOBQ__RESTART_MARK_UNKNOWN)
+        worker->restart_mark = channel.seen;
+    jobq__os_kill_on_parent_exit();
+    return send_report(worker, 0, worker->restart_mark, 0) ? 0 : report_unreachable();
+}
+
+bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen)
+{
+    return send_report(worker, flags, seen, MSG_DONTWAIT);
+}
+
+int jobq__channel_next_signal(void)
+{
+    char byte;
+
+    return recv(channel.fd, &byte, 1, MSG_DONTWAIT) == 1 ? byte : 0;
+}

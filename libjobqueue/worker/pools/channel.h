@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The channel between the supervisor (supervisor.h) and a process that it has started: a socket
+ * pair, which an environment variable names. The functions here are that process's side.
+ *
+ * The supervisor sends signal numbers as bytes, because a real signal could kill an application
+ * that is still loading. The process sends these lines:
+ *
+ *     file PATH                                    it has loaded this file (work --reload)
+ *     pools NAME...                                the pools in the configuration that it has read
+ *     report FLAGS GENERATION CONTROL_VERSION      its state, and the restart requests it has seen
+ *
+ * After writing, either side wakes the other with SIGCHLD. The two may be different versions of the
+ * library, so these formats must not change.
+ */
+#ifndef JOBQ_WORKER_POOLS_CHANNEL_H
+#define JOBQ_WORKER_POOLS_CHANNEL_H
+
+#include "worker/common/worker_state.h"
+
+/* The value is "SOCKET SUPERVISOR_PID GENERATION CONTROL_VERSION POOL". */
+#define JOBQ__CHANNEL_VARIABLE "JOBQUEUE_SUPERVISOR"
+/* Stands for a single worker in place of a pool's name. It is not a valid name. */
+#define JOBQ__UNNAMED_POOL "*"
+
+enum { JOBQ__POOLS_MAX = 64, JOBQ__POOL_NAME_SIZE = 65, JOBQ__CHANNEL_LINE_SIZE = 8192 };
+
+/* A master reports each change of these flags, and once a second as a sign of life. */
+enum {
+    JOBQ__REPORT_STARTED = 1,  /* it handles signals, and may take jobs */
+    JOBQ__REPORT_WORKING = 2,  /* it has reached the store and started a child */
+    JOBQ__REPORT_REPLACED = 4, /* it takes no more jobs, because of a restart request */
+    JOBQ__REPORT_ROLLING = 8,  /* it has the option rolling_restart */
+    JOBQ__REPORT_FINITE = 16,  /* it has an option to stop when it runs out of jobs */
+    JOBQ__REPORT_INLINE = 32   /* it reports only once, and needs real signals */
+};
+
+/* Opens the channel, and returns the pool that the supervisor has started this process for. Returns
+ * NULL if no supervisor has started it. May be called repeatedly. */
+const char *jobq__channel_open(void);
+/* Sends "KEYWORD TEXT", from any process of the worker. Returns 0 or JOBQ_EIO. */
+int jobq__channel_send(const char *keyword, const char *text, size_t n);
+/* Sends the first report, and makes the worker obey every restart request that the pool's previous
+ * process has not seen. Call it before the worker forks or takes a job. */
+int jobq__channel_join(jobq_worker *worker);
+/* Sends a report without blocking, and returns whether it was sent. `flags` are added to those that
+ * follow from the worker's options. */
+bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen);
+/* Returns the next signal that the supervisor has passed on, or 0. */
+int jobq__channel_next_signal(void);
+
+#endif

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Starts a process for the supervisor, reads its messages and signals it (subprocess.h).
+ */
+#include "worker/pools/subprocess.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/platform.h"
+#include "util/str.h"
+#include "worker/common/spawn.h"
+#include "worker/pools/release.h"
+
+static void send_signal(const jobq__subprocess *sub, int signal_number)
+{
+    const char byte = (char)signal_number;
+
+    send(sub->fd, &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+int jobq__subprocess_start(jobq__subprocess *sub, const char *pool, bool paused)
+{
+    char variable[256];
+    int ends[2];
+
+    if (jobq__os_socket_pair(ends) != 0)
+        return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
+    sub->fd = ends[0];
+    jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %s", ends[1],
+                 (int)getpid(), (long long)sub->seen.generation,
+                 (long long)sub->seen.control_version, pool);
+    if (paused)
+        send_signal(sub, SIGUSR2);
+    sub->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
+    close(ends[1]);
+    if (sub->pid < 0)
+        close(ends[0]);
+    return sub->pid < 0 ? JOBQ_EIO : 0;
+}
+
+/* Takes one complete line from the socket, and removes its newline. */
+static bool read_line(int fd, char line[JOBQ__CHANNEL_LINE_SIZE])
+{
+    const ssize_t n = recv(fd, line, JOBQ__CHANNEL_LINE_SIZE, MSG_PEEK | MSG_DONTWAIT);
+    char *end = n > 0 ? memchr(line, '\n', (size_t)n) : NULL;
+
+    if (!end || recv(fd, line, (size_t)(end + 1 - line), MSG_DONTWAIT) < 0)
+        return false;
+    *end = '\0';
+    return true;
+}
+
+void jobq__subprocess_read(jobq__subprocess *sub)
+{
+    char line[JOBQ__CHANNEL_LINE_SIZE], *text;
+
+    while (read_line(sub->fd, line)) {
+        if (!(text = strchr(line, ' ')))
+            continue;
+        *text++ = '\0';
+        if (strcmp(line, "file") == 0 && sub->files) {
+            jobq__watch_list_add(sub->files, text);
+        } else if (strcmp(line, "pools") == 0) {
+            jobq__format(sub->pools, sizeof(sub->pools), "%s", text);
+        } else if (strcmp(line, "report") == 0) {
+            sub->flags = strtoll(text, &text, 10);
+            sub->seen.generation = strtoll(text, &text, 10);
+            sub->seen.control_version = strtoll(text, &text, 10);
+            sub->reported_ms = jobq__clock_mono_ms();
+        }
+    }
+}
+
+bool jobq__is_stop_signal(int signal_number)
+{
+    return signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT;
+}
+
+/* A master reports its start before it reads the socket. If there is no report after the signal was
+ * written, the process will therefore never take a job, and can be killed. */
+void jobq__subprocess_signal(jobq__subprocess *sub, int signal_number)
+{
+    send_signal(sub, signal_number);
+    jobq__subprocess_read(sub);
+    if (sub->flags & JOBQ__REPORT_INLINE) {
+        /* Under nohup it would ignore HUP. */
+        kill(sub->pid, signal_number == SIGHUP ? SIGQUIT : signal_number);
+    } else if (sub->flags) {
+        kill(sub->pid, SIGCHLD);
+    } else if (signal_number == SIGHUP || jobq__is_stop_signal(signal_number)) {
+        sub->killed = true;
+        kill(-sub->pid, SIGKILL);
+        kill(sub->pid, SIGKILL);
+    }
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A process that the supervisor has started, and the supervisor's side of their channel.
+ */
+#ifndef JOBQ_WORKER_POOLS_SUBPROCESS_H
+#define JOBQ_WORKER_POOLS_SUBPROCESS_H
+
+#include "worker/pools/channel.h"
+#include "worker/pools/watch.h"
+
+typedef struct {
+    pid_t pid;
+    int fd;
+    bool killed;             /* by the supervisor, while it was loading */
+    jobq__watch_list *files; /* receives the files that it has loaded; set by the caller */
+    /* What it has sent. */
+    int64_t flags;          /* JOBQ__REPORT_*; 0 while it is loading */
+    jobq_restart_mark seen; /* set by the caller: the restart requests that it must ignore */
+    int64_t reported_ms;
+    char pools[JOBQ__CHANNEL_LINE_SIZE]; /* names separated by spaces, or empty */
+} jobq__subprocess;
+
+/* Executes the command line in the release directory. Returns 0 or JOBQ_EIO. The caller closes
+ * sub->fd after reaping the process. */
+int jobq__subprocess_start(jobq__subprocess *sub, const char *pool, bool paused);
+/* Reads everything that it has sent. */
+void jobq__subprocess_read(jobq__subprocess *sub);
+/* Passes a signal on. A signal that ends a worker kills one that is still loading. */
+void jobq__subprocess_signal(jobq__subprocess *sub, int signal_number);
+
+bool jobq__is_stop_signal(int signal_number);
+
+#endif
