@@ -35,15 +35,15 @@ typedef struct {
 /* The options from options.c, named as on the command line. `args` are the positional arguments,
  * and `source` is the value of --exec, --bootstrap or --app. */
 typedef struct {
-    const char *dsn, *queue, *name, *reason, *group, *after, *source, *completion, *guard;
-    jobq__arg_list queues, contexts, guard_params, args;
+    const char *dsn, *queue, *name, *reason, *group, *after, *source, *completion;
+    jobq__arg_list queues, contexts, args;
     int64_t limit, older_than_ms, max_age_ms; /* the durations are -1 if not given */
     int64_t watch_ms;                         /* 0: not given */
     int64_t ttl_ms;                           /* 0: none */
     int64_t minutes;                          /* 0: not given */
     int64_t wait_ms;                          /* -1: not given */
     const char *state;
-    bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
+    bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
     bool remove, fresh;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */

@@ -20,7 +20,7 @@ static const jobq__command commands[] = {
         .summary = "start a worker and process jobs",
         .details = "Queues are processed in the order given. On SIGTERM, SIGINT, SIGQUIT or "
                    "SIGHUP, the worker finishes its running jobs and exits.",
-        .options = JOBQ__OPTS_WORK | JOBQ__OPTS_IGNORED,
+        .options = JOBQ__OPTS_WORK,
         .scope = JOBQ_SCOPE_WORKER,
         .max_args = 1,
         .exit_codes = "0 normal shutdown, 1 unrecoverable store failure, 12 an inline worker "
@@ -36,26 +36,12 @@ static const jobq__command commands[] = {
                    "from standard input, as {\"name\": ..., \"payload\": ...}. A line may also "
                    "contain push options, spelled with underscores. \"push --raw\" without a name "
                    "reads the output of \"show --raw --json\".",
-        .options = JOBQ__OPTS_CONTEXT | JOBQ__OPTS_RAW | JOBQ__OPTS_GUARD,
+        .options = JOBQ__OPTS_CONTEXT | JOBQ__OPTS_RAW,
         .scope = JOBQ_SCOPE_PUSH,
         .max_args = 2,
         .exit_codes = "0 stored or skipped as a duplicate, 1 a job was rejected (for example, the "
                       "queue is full, the guard is false or the id exists)",
         .run = jobq__cmd_push,
-    },
-    {
-        .name = "flow",
-        .arguments = "chain|batch|graph",
-        .summary = "create a chain, batch or graph of jobs and print its id",
-        .details = "Reads one job per line from standard input, like \"push -\". In a graph, each "
-                   "line also has a \"key\", and may have \"after\", a list of the keys that it "
-                   "waits for. A line whose \"callback\" is then, catch or finally defines that "
-                   "callback, and must precede the other lines.",
-        .scope = JOBQ_SCOPE_FLOW,
-        .min_args = 1,
-        .max_args = 1,
-        .exit_codes = "0 success, 1 a job was rejected",
-        .run = jobq__cmd_flow,
     },
     {
         .name = "flows",
@@ -347,21 +333,9 @@ static const jobq__command commands[] = {
         .name = "doctor",
         .arguments = "",
         .summary = "check the store's configuration, the connection and the workers",
-        .options = JOBQ__OPTS_AUDIT,
         .if_missing = JOBQ__IF_MISSING_WARN,
         .exit_codes = "0 no problems, 3 a problem was found",
         .run = jobq__cmd_doctor,
-    },
-    {
-        .name = "repair",
-        .arguments = "",
-        .summary = "rebuild or delete damaged records, after confirmation",
-        .details = "Jobs, limits, schedules and flows are kept. A record that a later version has "
-                   "written counts as damaged, so run the latest version that uses the store.",
-        .options = JOBQ__OPTS_FORCE | JOBQ__OPTS_DRY_RUN,
-        .exit_codes = "0 success, 1 not confirmed",
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .run = jobq__cmd_repair,
     },
     {
         .name = "config",

@@ -26,16 +26,13 @@ enum {
     JOBQ__OPTS_TTL = 1 << 14,
     JOBQ__OPTS_HARD = 1 << 15,
     JOBQ__OPTS_FORCE = 1 << 16,
-    JOBQ__OPTS_GUARD = 1 << 17,
     JOBQ__OPTS_MINUTES = 1 << 18,
     JOBQ__OPTS_WAIT = 1 << 19,
-    JOBQ__OPTS_AUDIT = 1 << 20,
     JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
     JOBQ__OPTS_SCHEDULE = 1 << 22,
     JOBQ__OPTS_SERVE = 1 << 23,
     JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */
-    JOBQ__OPTS_FRESH = 1 << 25,
-    JOBQ__OPTS_IGNORED = 1 << 26 /* --daemon */
+    JOBQ__OPTS_FRESH = 1 << 25
 };
 
 typedef struct jobq__command {
@@ -66,7 +63,6 @@ int jobq__cmd_stats(jobq__cli *cli);
 int jobq__cmd_jobs(jobq__cli *cli);
 int jobq__cmd_show(jobq__cli *cli);
 int jobq__cmd_wait(jobq__cli *cli);
-int jobq__cmd_flow(jobq__cli *cli);
 int jobq__cmd_flows(jobq__cli *cli);
 int jobq__cmd_capacity(jobq__cli *cli);
 int jobq__cmd_limit(jobq__cli *cli);
@@ -88,7 +84,6 @@ int jobq__cmd_top(jobq__cli *cli);
 int jobq__cmd_serve(jobq__cli *cli);
 int jobq__cmd_monitor(jobq__cli *cli);
 int jobq__cmd_doctor(jobq__cli *cli);
-int jobq__cmd_repair(jobq__cli *cli);
 int jobq__cmd_migrate(jobq__cli *cli);
 int jobq__cmd_ping(jobq__cli *cli);
 int jobq__cmd_config(jobq__cli *cli);

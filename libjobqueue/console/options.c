@@ -169,14 +169,6 @@ static const cli_option options[] = {
      "write (show) or read (push NAME) the encoded payload; \"show --raw --json\" exports "
      "a whole job for \"push --raw\"",
      JOBQ__OPTS_RAW, FIELD(raw), set_flag},
-    {"guard", "SQL",
-     "push only if this SQL query (on Redis, a Lua script) returns true; evaluated "
-     "atomically with the push",
-     JOBQ__OPTS_GUARD, FIELD(guard), set_string},
-    {"guard-param", "VALUE",
-     "parameter for --guard: a number, true, false, null or a string (use double quotes to "
-     "force a string); may be repeated",
-     JOBQ__OPTS_GUARD, FIELD(guard_params), add_string},
     {"pause", NULL, "stop pushing jobs until --resume", JOBQ__OPTS_SCHEDULE, FIELD(pause_schedule),
      set_flag},
     {"resume", NULL, "continue with the next run", JOBQ__OPTS_SCHEDULE, FIELD(resume_schedule),
@@ -190,9 +182,6 @@ static const cli_option options[] = {
      FIELD(minutes), set_minutes},
     {"timeout", "SECONDS", "maximum time to wait; 0 checks once (default: no limit)",
      JOBQ__OPTS_WAIT, FIELD(wait_ms), set_seconds},
-    {"audit", NULL,
-     "also verify that every job is in exactly one state; safe while workers are running",
-     JOBQ__OPTS_AUDIT, FIELD(audit), set_flag},
     {"remove", NULL, "remove the limit", JOBQ__OPTS_REMOVE_LIMIT, FIELD(remove), set_flag},
     {"watch", "SECONDS", "time between refreshes (default 1)", JOBQ__OPTS_WATCH, FIELD(watch_ms),
      set_watch},
@@ -202,8 +191,6 @@ static const cli_option options[] = {
      JOBQ__OPTS_WORK, FIELD(queues), add_list},
     {"reload", NULL, "restart gracefully when a loaded source file changes (for development)",
      JOBQ__OPTS_WORK, FIELD(reload), set_flag},
-    {"daemon", NULL, "ignored; accepted for compatibility with Laravel", JOBQ__OPTS_IGNORED,
-     FIELD(daemon), set_flag},
     {"listen", "HOST:PORT", "address to listen on (default 127.0.0.1:8079)", JOBQ__OPTS_SERVE,
      FIELD(listen), set_string},
     {"token-file", "FILE",
@@ -254,9 +241,7 @@ static void view_option(const cli_option *option, jobq__option_view *out)
                 option->placeholder ? option->placeholder : "");
     out->description = option->description;
     out->definition = option;
-    out->section = option->group == JOBQ__OPTS_GLOBAL    ? JOBQ__SECTION_GLOBAL
-                   : option->group == JOBQ__OPTS_IGNORED ? JOBQ__SECTION_ADVANCED
-                                                         : JOBQ__SECTION_COMMON;
+    out->section = option->group == JOBQ__OPTS_GLOBAL ? JOBQ__SECTION_GLOBAL : JOBQ__SECTION_COMMON;
 }
 
 /* Describes the source option (--exec, --bootstrap or --app), with which the host program (the
@@ -382,6 +367,8 @@ void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size)
 
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view)
 {
+    if (!*view->placeholder && view->range && strstr(view->range, "auto"))
+        return view->range;
     if (!*view->placeholder)
         return view->default_value && strcmp(view->default_value, "true") == 0
                    ? jobq__cli_format(cli, "default true; turn it off with --%s=false", view->name)

@@ -62,21 +62,6 @@ int jobq__api_cancel(jobq__request *request)
     return 0;
 }
 
-const char *jobq__api_write_body(jobq__json *json, const char *key, int format, const void *p,
-                                 size_t n)
-{
-    char *text = NULL;
-    size_t length = 0;
-
-    if (!p || jobq_payload_to_json(format, p, n, &text, &length) < 0) {
-        jobq__json_null(json, key);
-        return p ? jobq_error_message(jobq_error_last()) : NULL;
-    }
-    jobq__json_raw(json, key, text, length);
-    jobq_text_free(text);
-    return NULL;
-}
-
 size_t jobq__api_message_length(const char *message)
 {
     size_t n = message ? strnlen(message, JOBQ__API_MAX_MESSAGE) : 0;

@@ -34,10 +34,6 @@ int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Cancels the job or flow whose id is the request's segment, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
 
-/* Writes an encoded payload or result as JSON, or null if `p` is NULL. Returns NULL, or why it
- * could not be decoded; that message is valid until the next library call. */
-const char *jobq__api_write_body(jobq__json *json, const char *key, int format, const void *p,
-                                 size_t n);
 /* Writes the fields of a job that lists show, as an object. */
 void jobq__api_write_summary(jobq__json *json, const jobq_info *job);
 /* The handler of /api/newest. */

@@ -214,40 +214,6 @@ static int list_jobs(jobq__request *request)
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
-static void write_context(jobq__json *json, const jobq_info *job)
-{
-    const char *key, *value;
-    size_t key_n, value_n;
-    char name[256]; /* the writer needs a terminated key */
-
-    jobq__json_open(json, "context", '{');
-    for (size_t i = 0; jobq_info_context(job, i, &key, &key_n, &value, &value_n); i++) {
-        snprintf(name, sizeof(name), "%.*s", (int)key_n, key);
-        jobq__json_string_n(json, name, value, value_n);
-    }
-    jobq__json_close(json, '}');
-}
-
-static void write_application_data(jobq__json *json, const jobq_info *job)
-{
-    const char *error, *storage_error;
-    size_t n;
-    int format;
-    const void *body = jobq_info_body(job, &n, &format);
-
-    if (jobq_info_check(job) < 0) {
-        jobq__json_null(json, "payload");
-        error = jobq_error_message(jobq_error_last());
-    } else {
-        error = jobq__api_write_body(json, "payload", format, body, n);
-    }
-    jobq__json_string(json, "payload_error", error);
-    body = jobq_info_result(job, &n, &format, &storage_error);
-    error = jobq__api_write_body(json, "result", format, body, n);
-    jobq__json_string(json, "result_error", error ? error : storage_error);
-    write_context(json, job);
-}
-
 /* The two errors are hidden too, because they can quote the data. */
 static void write_hidden_data(jobq__json *json)
 {
@@ -298,7 +264,7 @@ static int get_job(jobq__request *request)
     if (is_hidden)
         write_hidden_data(json);
     else
-        write_application_data(json, job);
+        jobq_info_data_fields(job, /* payload_error */ NULL, JOBQ__JSON_FIELDS(json));
     rc = write_flow(request, job);
     jobq_info_free(job);
     return rc;

@@ -24,24 +24,15 @@ typedef struct {
 
 static void write_step(const step_list *list, const jobq_step_info *info)
 {
-    const jobq_step_value none = {0}, value = list->hides_values ? none : info->step.value;
     const bool has_ended = info->started_at_ms && info->ended_at_ms;
+    jobq_step_info shown = *info;
     jobq__json *json = list->json;
 
+    if (list->hides_values)
+        shown.step.value = (jobq_step_value){0};
     jobq__json_open(json, NULL, '{');
-    jobq__json_string(json, "name", info->name);
-    jobq__json_int(json, "occurrence", info->occurrence);
-    jobq__json_string(json, "kind", jobq_step_kind_name(info->kind));
-    jobq__json_string(json, "state", jobq_step_state_name(info->step.state));
-    jobq__json_time(json, "started_at", info->started_at_ms);
-    jobq__json_time(json, "ended_at", info->ended_at_ms);
-    jobq__json_time(json, "due_at", info->due_at_ms);
+    jobq_step_fields(&shown, "value_error", JOBQ__JSON_FIELDS(json));
     jobq__json_seconds(json, "duration", has_ended ? info->ended_at_ms - info->started_at_ms : -1);
-    jobq__json_string(json, "value_error",
-                      jobq__api_write_body(json, "value", value.format, value.body, value.n));
-    jobq__json_string(json, "error_class", info->step.error_class);
-    jobq__json_string(json, "error_message", info->step.error_message);
-    jobq__json_string(json, "flow_id", info->flow_id);
     jobq__json_close(json, '}');
 }
 

@@ -7,10 +7,11 @@
 #include <string.h>
 #include <strings.h>
 
+#include "server/api.h"
 #include "server/background.h"
 #include "server/sampler.h"
 
-enum { MAX_POINTS = 120, DEFAULT_LIMIT = 50, MAX_LIMIT = 200 };
+enum { MAX_POINTS = 120 };
 
 /* Returns the locked snapshot. If the store is down, fails the request and returns NULL. */
 static const jobq__snapshot *lock_snapshot(jobq__request *request)
@@ -243,9 +244,10 @@ static int list_queues(jobq__request *request)
     const char *after = jobq__request_string(request, "after");
     const char *last = NULL;
     const jobq__snapshot *snapshot;
-    int64_t limit = DEFAULT_LIMIT, total = 0, remaining = 0;
+    const int limit = jobq__api_limit(request);
+    int64_t total = 0, remaining = 0;
 
-    if (jobq__request_int(request, "limit", 1, MAX_LIMIT, &limit) < 0)
+    if (limit < 0)
         return JOBQ_EINVAL;
     snapshot = lock_snapshot(request);
     if (!snapshot)

@@ -4,7 +4,6 @@
  */
 #include "server/request.h"
 
-#include <jobqueue/payload.h>
 #include <jobqueue/sys/array.h>
 
 #include <ctype.h>
@@ -178,40 +177,6 @@ int jobq__request_int(jobq__request *request, const char *name, int64_t min, int
             request, 400, "invalid_argument",
             "parameter \"%s\" must be an integer from %lld to %lld, got \"%.100s\"", name,
             (long long)min, (long long)max, text);
-    *value = n;
-    return 0;
-}
-
-/* Uses the library's JSON reader, because strtod depends on the host program's locale. */
-static bool parse_real(const char *text, double *value_out)
-{
-    jobq_reader *reader = jobq_reader_new();
-    jobq_token token, end;
-    bool valid;
-
-    if (!reader)
-        return false;
-    jobq_reader_open(reader, JOBQ_FORMAT_JSON, text, strlen(text));
-    valid = jobq_reader_next(reader, &token) == 1 && jobq_reader_next(reader, &end) == 0 &&
-            (token.kind == JOBQ_INT || token.kind == JOBQ_DOUBLE);
-    if (valid)
-        *value_out = token.kind == JOBQ_INT ? (double)token.as.integer : token.as.number;
-    jobq_reader_free(reader);
-    return valid;
-}
-
-int jobq__request_real(jobq__request *request, const char *name, double min, double max,
-                       double *value)
-{
-    const char *text = jobq__request_string(request, name);
-    double n;
-
-    if (!text)
-        return 0;
-    if (!parse_real(text, &n) || !(n >= min && n <= max))
-        return jobq__request_fail(request, 400, "invalid_argument",
-                                  "parameter \"%s\" must be a number from %g to %g, got \"%.100s\"",
-                                  name, min, max, text);
     *value = n;
     return 0;
 }

@@ -8,8 +8,8 @@
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
 
+#include "payload/json_writer.h"
 #include "server/server.h"
-#include "util/json_writer.h"
 
 enum { JOBQ__REQUEST_MAX_PARAMS = 16 };
 
@@ -70,11 +70,9 @@ const char *jobq__request_string(const jobq__request *request, const char *name)
 
 /* Fails if the parameter is missing or empty. */
 int jobq__request_required(jobq__request *request, const char *name, const char **value_out);
-/* These three leave *value unchanged if the parameter is missing or empty. */
+/* These two leave *value unchanged if the parameter is missing or empty. */
 int jobq__request_int(jobq__request *request, const char *name, int64_t min, int64_t max,
                       int64_t *value);
-int jobq__request_real(jobq__request *request, const char *name, double min, double max,
-                       double *value);
 int jobq__request_bool(jobq__request *request, const char *name,
                        bool *value); /* true, false, 1, 0 */
 

@@ -33,7 +33,7 @@ assert_zsh_completes() {
     load_bash_completion
     assert_bash_completes 'jobqueue wo' work workers
     assert_bash_completes 'jobqueue --json wor' work workers
-    assert_bash_completes 'jobqueue queue:fl' flow flows flush
+    assert_bash_completes 'jobqueue queue:fl' flows flush
     assert_bash_completes 'jobqueue fai' failed
     assert_bash_completes '/usr/bin/jobqueue migr' migrate
     assert_bash_completes 'jobqueue work '

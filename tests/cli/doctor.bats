@@ -65,14 +65,6 @@ assert_healthy() {
     assert_stdout_contains 'note     mode' 'chmod 0600' '0644'
 }
 
-@test "sqlite: a missing index is a problem, and the advised statement repairs it" {
-    require_command sqlite3
-    sqlite3 store.db 'DROP INDEX jobqueue_job_dead'
-    assert_problem schema 'jobqueue_job_dead is missing'
-    sqlite3 store.db "$(grep -o -m 1 'CREATE INDEX[^"]*' stdout.txt)"
-    assert_healthy
-}
-
 @test "sqlite: a read-only file is a problem, and doctor leaves no files behind" {
     [ "$(id -u)" = 0 ] || skip 'only root can switch users'
     require_command setpriv
@@ -156,25 +148,11 @@ END
 }
 
 # bats test_tags=postgres
-@test "postgresql: a missing index is a problem" {
-    require_command psql
-    start_server postgres --durable
-    assert_healthy
-    psql -qX "$JOBQUEUE_DSN" <<'END'
-SELECT format('DROP INDEX %s', indexrelid::regclass)
-FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
-WHERE relnamespace = 'jobqueue'::regnamespace AND relname LIKE '%job%' AND NOT indisprimary
-ORDER BY indexrelid LIMIT 1 \gexec
-END
-    assert_problem schema 'has no valid index on'
-}
-
-# bats test_tags=postgres
 @test "postgresql: a schema newer than the library is a problem" {
     require_command psql
     start_server postgres --durable
     jobqueue migrate
-    psql -qX "$JOBQUEUE_DSN" -c 'ALTER TABLE jobqueue.schema_version ALTER version SET DEFAULT 99, ALTER compatible_version SET DEFAULT 99'
+    psql -qX "$JOBQUEUE_DSN" -c 'ALTER TABLE jobqueue.jobqueue_schema_version ALTER version SET DEFAULT 99, ALTER compatible_version SET DEFAULT 99'
     run_jobqueue 2 doctor --dsn="$(dsn_with "$JOBQUEUE_DSN" migrate=off)"
     assert_stdout_contains 'problem  connection' 'schema version 99' 'update the library'
 }
@@ -187,26 +165,10 @@ damage_location_of_schedule() {
 }
 
 # Rule K11.
-@test "repair rebuilds a damaged record that doctor reports" {
+@test "a schedule whose location is damaged is named, and can be removed" {
     damage_location_of_schedule
-    run_jobqueue 3 doctor
-    assert_stdout_contains 'the location of schedule "report" is damaged'
-    run_jobqueue 0 repair --force --json
-    assert_stdout '{"repaired":1,"dry_run":false}'
+    run_jobqueue 1 schedule report --pause
+    assert_stderr_contains 'cannot find schedule "report"' 'remove the schedule'
+    run_jobqueue 0 schedule report --remove
     run_jobqueue 0 doctor
-}
-
-# Rule K11.
-@test "repair changes nothing until it is confirmed" {
-    damage_location_of_schedule
-    assert_usage_error 'needs --force' repair
-    run_jobqueue 0 repair --dry-run
-    assert_stdout_contains 'the location of schedule "report"' '1 record would be repaired'
-    run_on_terminal 1 repair <<<n
-    assert_stdout_contains 'the location of schedule "report"' 'delete 1 record? [y/N]'
-    run_jobqueue 3 doctor
-    run_on_terminal 0 repair <<<y
-    assert_stdout_contains '1 record repaired'
-    run_on_terminal 0 repair </dev/null
-    assert_stdout_contains '0 records repaired'
 }

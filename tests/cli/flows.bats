@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: MIT
 #
-# The commands flow and flows, and flow ids in other commands (rules V1, V2, V5, V6).
+# The command flows, and flow ids in other commands (rules V1, V2, V5, V6). The flows are created
+# in PHP, which needs TEST_PHP_EXECUTABLE and JOBQUEUE_EXTENSION.
 
 load helpers
 
-# create KIND LINE...: creates a flow and sets $id
+# create CALL: calls a method of JobQueue\Queue that creates a flow, and sets $id
 create() {
-    local kind=$1
-    shift
-    id=$(printf '%s\n' "$@" | "$JOBQUEUE_BIN" flow "$kind")
+    [[ -n ${TEST_PHP_EXECUTABLE:-} && -e ${JOBQUEUE_EXTENSION:-} ]] || skip 'no PHP extension'
+    id=$("$TEST_PHP_EXECUTABLE" -d "extension=$JOBQUEUE_EXTENSION" -r "echo (new JobQueue\\Queue())->$1;")
 }
 
 @test "a graph fails, is retried by its id and finishes" {
-    create graph '{"callback": "then", "name": "end"}' '' \
-        '{"key": "b", "name": "second", "after": ["a"]}' '{"key": "a", "name": "first", "tries": 1}'
+    create 'graph(["b" => ["second", null, "after" => ["a"]], "a" => ["first", null, "tries" => 1]], then: "end")'
     run_jobqueue 1 wait "$id" --timeout=0
     run_jobqueue 0 work --exec=false --stop-when-empty
     run_jobqueue 0 show "$id"
@@ -37,7 +36,7 @@ create() {
 }
 
 @test "retry explains that a cleared flow has no dead jobs" {
-    create chain '{"name": "cleared"}'
+    create 'chain(["cleared"])'
     run_jobqueue 0 clear default --force
     run_jobqueue 1 retry "$id"
     assert_stdout '0 retried, 1 flow without dead jobs'
@@ -45,8 +44,8 @@ create() {
 }
 
 @test "flows lists pages, and cancel takes a flow id" {
-    create chain '{"name": "old"}'
-    create batch '{"name": "new", "queue": "mail"}'
+    create 'chain(["old"])'
+    create 'batch([["new", null, "queue" => "mail"]])'
     run_jobqueue 0 cancel "$id"
     run_jobqueue 0 flows --limit=1
     assert_stdout_contains "$id" batch cancelled mail
@@ -56,27 +55,10 @@ create() {
     assert_stdout '{"flows":[],"next":null}'
 }
 
-@test "flow with an idempotent id is created once" {
-    id=$("$JOBQUEUE_BIN" flow chain --id=order-42 <<<'{"name": "x"}')
-    run_jobqueue 0 flow chain --id=order-42 --idempotent <<<'{"name": "x"}'
-    assert_stdout "$id"
-    assert_error 1 'belongs to flow' flow chain --id=order-42 <<<'{"name": "x"}'
-}
-
-@test "flow rejects invalid input and stores nothing" {
-    assert_error 2 'must be chain, batch or graph' flow tree </dev/null
-    assert_error 2 'cycle: "a" after "a"' flow graph <<<'{"key": "a", "name": "x", "after": ["a"]}'
-    assert_error 2 'line 2: the members of a chain' flow chain <<<$'{"name": "x"}\n{"name": "x", "key": "k"}'
-    assert_error 2 'precede the members' flow batch <<<$'{"name": "x"}\n{"name": "x", "callback": "then"}'
-    assert_error 2 '"after" must be a list' flow graph <<<'{"key": "a", "name": "x", "after": "b"}'
-    run_jobqueue 0 flows --json
-    assert_stdout '{"flows":[],"next":null}'
-}
-
 # Rule V5.
 @test "jobs reports an unreadable flow as a failure, not as a usage error" {
     require_command sqlite3
-    create chain '{"name": "x"}'
+    create 'chain(["x"])'
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
         "UPDATE jobqueue_kv SET value = x'02' WHERE hex(key) LIKE '66%' AND length(key) = 37"
     assert_error 1 'is damaged or was written by a later version' jobs "$id"

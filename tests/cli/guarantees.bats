@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# Capacity, deduplication, guards, results, retention, metrics and the audit, on every store. The
-# audit checks that every job is in exactly one state.
+# Capacity, deduplication, guards, results, retention and metrics, on every store.
 
 load helpers
 
@@ -104,33 +103,15 @@ check_idempotency() {
 # bats test_tags=mariadb
 @test "mysql: an idempotent job is stored once, even after it is done (rule B5)" { check_idempotency mysql; }
 
-check_guards() {
-    use_store "$1"
-    local guard='SELECT ? > 2'
-    case $DRIVER in
-    redis) guard='return tonumber(ARGV[1]) > 2' ;;
-    postgresql) guard='SELECT $1::int > 2' ;;
-    esac
-    run_jobqueue 0 push a --queue="$QUEUE" --guard="$guard" --guard-param=3
-    assert_error 1 'guard of job' push a --queue="$QUEUE" --guard="$guard" --guard-param=1
-    assert_stderr_contains 'was false'
-    assert_usage_error 'guard' push a --queue="$QUEUE" --guard='SELECT no_such_column'
-
+# bats test_tags=redis
+@test "redis: a job is only stored if its guard is true (rule B7)" {
+    use_store redis
+    local guard='return tonumber(ARGV[1]) > 2'
     printf '{"name":"a","guard":["%s",[%s]]}\n' "$guard" 3 "$guard" 1 >input
     run_jobqueue 1 push - --queue="$QUEUE" --json <input
     assert_stdout_contains '"line":2,"code":"guard_failed"' '"pushed":1,'
-    assert_usage_error 'does not accept --guard' push - --guard="$guard" <input
-    assert_stats "$QUEUE" '"ready":2,'
+    assert_stats "$QUEUE" '"ready":1,'
 }
-
-# bats test_tags=sqlite
-@test "sqlite: a job is only stored if its guard is true (rule B7)" { check_guards sqlite; }
-# bats test_tags=redis
-@test "redis: a job is only stored if its guard is true (rule B7)" { check_guards redis; }
-# bats test_tags=postgres
-@test "postgresql: a job is only stored if its guard is true (rule B7)" { check_guards postgresql; }
-# bats test_tags=mariadb
-@test "mysql: a job is only stored if its guard is true (rule B7)" { check_guards mysql; }
 
 check_wait() {
     use_store "$1"
@@ -212,32 +193,3 @@ check_metrics() {
 @test "postgresql: stats --minutes shows metrics (rule N1)" { check_metrics postgresql; }
 # bats test_tags=mariadb
 @test "mysql: stats --minutes shows metrics (rule N1)" { check_metrics mysql; }
-
-check_audit() {
-    use_store "$1"
-    local producer
-    push_many 300 "{\"name\":\"a\",\"queue\":\"$QUEUE\"}"
-    for _ in {1..30}; do push a --queue="$QUEUE"; done 3>&- &
-    producer=$!
-    start_jobqueue work --exec=true --queue="$QUEUE" --stop-when-empty --quiet
-    # Test servers do not sync to disk, so doctor may exit with 3 for that reason.
-    for _ in 1 2 3; do
-        run_jobqueue '[03]' doctor --audit
-        assert_stdout_contains "queue \"$QUEUE\": " 'all consistent'
-        refute_stdout_contains 'problem  audit'
-    done
-    wait "$producer"
-    wait_for_exit 0
-    run_jobqueue '[03]' doctor --audit --json
-    assert_stdout_contains '"check":"audit","text":"queue'
-    refute_stdout_contains '"severity":"problem","check":"audit"'
-}
-
-# bats test_tags=sqlite
-@test "sqlite: doctor --audit finds no inconsistency under load (rule N5)" { check_audit sqlite; }
-# bats test_tags=redis
-@test "redis: doctor --audit finds no inconsistency under load (rule N5)" { check_audit redis; }
-# bats test_tags=postgres
-@test "postgresql: doctor --audit finds no inconsistency under load (rule N5)" { check_audit postgresql; }
-# bats test_tags=mariadb
-@test "mysql: doctor --audit finds no inconsistency under load (rule N5)" { check_audit mysql; }

@@ -31,7 +31,7 @@ load helpers
 
 @test "help says how to turn off a flag that is on by default" {
     run_jobqueue 0 help work
-    assert_stdout_contains 'default true; turn it off with --preload=false' '--check-connections=false'
+    assert_stdout_contains 'default true; turn it off with --check-connections=false'
     refute_stdout_contains '--once=false'
 }
 

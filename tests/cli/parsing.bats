@@ -62,10 +62,10 @@ load helpers
 }
 
 @test "a misplaced option names the command that accepts it" {
-    assert_usage_error 'an option of "doctor"' stats --audit
+    assert_usage_error 'an option of "retry"' stats --fresh
     assert_usage_error 'an option of "stats"' monitor q:1 --minutes=3
     assert_usage_error 'an option of "top"' stats --watch=1
-    assert_usage_error 'an option of "push"' stats --guard=x
+    assert_usage_error 'an option of "push", "schedule"' stats --context=a=b
     assert_usage_error 'an option of "push", "show"' stats --raw
     assert_usage_error 'an option of "work"' push a --processes=3
     assert_usage_error 'an option of "work"' stats --reload
@@ -87,7 +87,6 @@ load helpers
     assert_usage_error 'needs a value' jobs q --limit --json
     assert_usage_error 'takes no value' stats --json=1
     assert_usage_error 'must not be empty' stats --dsn=
-    assert_usage_error 'must not be empty' push a --guard=
     assert_usage_error 'option --exec must not be empty' work --exec=
 }
 

@@ -68,6 +68,17 @@ check_reload() {
     check_reload app/artisan.php queue:listen
 }
 
+@test "a script that fails before it runs the command restarts when the failing file changes" {
+    install_app
+    start_background "${PHP[@]}" app/artisan.php work --reload
+    wait_for_log 'Worker .* watching' 1
+    echo '<?php syntax error' >app/new.php
+    sed -i 's#^return #require __DIR__ . "/new.php";\n&#' app/worker.php
+    wait_for_log 'waiting for a file change'
+    echo '<?php' >app/new.php
+    wait_for_log 'Worker .* watching' 2
+}
+
 @test "work CONNECTION --bootstrap selects the store and names it in events" {
     install_app
     use_named_connection

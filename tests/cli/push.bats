@@ -26,7 +26,6 @@ load helpers
 }
 
 @test "push rejects an option that depends on a missing one" {
-    assert_usage_error '--guard-param requires --guard' push a --guard-param=1
     assert_usage_error 'unique' push a --unique-scope=until_started
     assert_usage_error 'unique' push a --on-duplicate=replace
     assert_usage_error 'replace' push a --unique=k --max-wait=3
@@ -45,10 +44,6 @@ load helpers
 @test "an existing id is rejected (rule B5)" {
     id=$(jobqueue push a)
     assert_error 1 "$id" push other --id="$id"
-}
-
-@test "the memory store does not support guards, the SQL or Lua conditions of a push (rule B7)" {
-    assert_usage_error 'guard' push a --dsn=memory: --guard='SELECT 1'
 }
 
 @test "push - reports invalid lines and stores the others" {

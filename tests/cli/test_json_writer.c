@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 typedef struct {
     const char *input;

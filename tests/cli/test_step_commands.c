@@ -108,7 +108,7 @@ static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
     assert_ok(jobq_job_wait_for(job, "approved", 60000, &step));
     run(0, "show j --json");
     assert_output("\"value\":{\"by\":7}");
-    assert_output("\"name\":\"other\",\"kind\":\"signal\"");
+    assert_output("\"name\":\"other\",\"occurrence\":0,\"kind\":\"signal\"");
     assert_output("\"waiting_for\":null");
     settle(jobq_job_done);
 }

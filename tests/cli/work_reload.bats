@@ -34,7 +34,7 @@ start_reloader() {
     push a
     wait_until test -e started
     write_script handler <<<'echo new code'
-    wait_for_log 'handler has changed: restarting the worker after its running jobs finish'
+    wait_for_log 'handler has changed: restarting after the running jobs'
     wait_until test ! -e ready
     [ "$(grep -c 'Worker .* watching' background.log)" = 1 ]
     touch proceed
@@ -42,6 +42,26 @@ start_reloader() {
     wait_for_worker 2
     push b
     wait_for_log '^new code'
+}
+
+@test "a worker without children restarts and stops too" {
+    write_script handler <<<'echo old code'
+    start_reloader --processes=0
+    write_script handler <<<'echo new code'
+    wait_for_worker 2
+    push a
+    wait_for_log '^new code'
+    kill -TERM "$PID"
+    wait_for_exit 0
+}
+
+@test "a restart request restarts the worker, and SIGHUP stops it" {
+    write_script handler <<<'exit 0'
+    start_reloader --rolling-restart
+    run_jobqueue 0 restart
+    wait_for_worker 2
+    kill -HUP "$PID"
+    wait_for_exit 0
 }
 
 @test "SIGTERM during a restart does not interrupt the running job" {
@@ -81,18 +101,18 @@ start_reloader() {
     run_jobqueue 2 work --exec=true --reload --dsn=nowhere
 }
 
-@test "the worker stops gracefully if the process that watches the files is killed (rule H3)" {
+@test "the worker does not outlive the process that watches the files (rule H3)" {
     write_script handler <<<'exit 0'
     start_reloader
     worker=$(sed -n 's/^Worker [^:]*:\([0-9]*\):.*/\1/p' background.log)
     kill -KILL "$PID"
     wait_until has_exited "$worker"
-    wait_for_log 'Stopping: shutdown requested'
 }
 
 @test "SIGUSR1 and SIGINT are forwarded to the worker (rule H2)" {
     write_script handler <<<'exit 0'
-    start_reloader
+    start_reloader --ready-file="$TEST_DIR/ready"
+    wait_until test -e "$TEST_DIR/ready"
     kill -USR1 "$PID"
     wait_for_log 'idle; 0 jobs so far'
     kill -INT "$PID"

@@ -12,7 +12,7 @@ from typing import Any
 from serving import PROGRAM, Server
 
 # Counters in SQLite's metrics table. RUNS and WAITS are the first buckets of the histograms.
-DONE, FAILED, RUN_SUM, RUNS, WAITS = 1, 2, 7, 16, 40
+DONE, FAILED, RUN_SUM, RUNS, WAITS = 3, 4, 0, 9, 33  # see jobq__metrics_counter
 
 
 def eventually(check: Callable[[], Any]) -> Any:
@@ -54,10 +54,17 @@ def set_metrics(dsn: str, queue: str, minute: int, counters: dict[int, int]) -> 
     """Writes to a SQLite store directly, because the API cannot record metrics in the past."""
     path = dsn.removeprefix("sqlite://").partition("?")[0]
     with closing(sqlite3.connect(path, timeout=60)) as database, database:
-        database.executemany(
-            "REPLACE INTO jobqueue_metric SELECT ?, id, ?, ? FROM jobqueue_queue WHERE name = ?",
-            [(minute, counter, value, queue) for counter, value in counters.items()],
-        )
+        for counter, value in counters.items():
+            key = (queue, minute * 60000, bytes([counter // 4]))
+            database.execute(
+                "INSERT OR IGNORE INTO jobqueue_activity VALUES (3, ?, ?, ?, 1, 0, 0, 0, 0, 0, x'')",
+                key,
+            )
+            database.execute(
+                f"UPDATE jobqueue_activity SET sum{counter % 4 + 1} = ? "
+                "WHERE kind = 3 AND (queue, at, label) = (?, ?, ?)",
+                (value, *key),
+            )
 
 
 def current_minute() -> int:

@@ -23,28 +23,30 @@ MAX_TIME = 30
 HUGE, LOWEST = 2**63 - 1, -(2**63)
 NUMBERS = (
     f"enqueued_at = {HUGE}, deadline_base = {-HUGE}, failures = {HUGE}, crashes = {HUGE}, "
-    f"snoozed_since = {-HUGE}, cancel = 99, reason = 99, version = -1"
+    f"snoozed_since = {-HUGE}, snoozed_for = {HUGE}, cancel = 99, reason = 99, version = -1"
 )
 WORKER_NUMBERS = f"started_at = {HUGE}, lease_expires_at = {2**62}"
+HUGE_METRICS = "UPDATE jobqueue_activity SET " + ", ".join(f"sum{n} = {HUGE}" for n in (1, 2, 3, 4))
 SQL_DAMAGE = {
     "sqlite": [
         f"UPDATE jobqueue_job SET {NUMBERS}, releases = 'x', died_at = died_at + {2**62}",
         "UPDATE jobqueue_job SET id = id || x'ff00' || hex(zeroblob(999)), name = name || x'00ff'",
         f"UPDATE jobqueue_worker SET {WORKER_NUMBERS}, host = x'ff00', queues = x'ff0a'",
-        f"UPDATE jobqueue_metric SET value = {HUGE}",
+        HUGE_METRICS,
         "INSERT INTO jobqueue_queue (name, capacity) VALUES (CAST(x'ff' AS TEXT), 1), ('', 1)",
     ],
     "postgres": [
         f"UPDATE jobqueue_job SET {NUMBERS}, died_at = died_at + {2**62}",
         "UPDATE jobqueue_job SET id = id || repeat('x', 2000), name = ''",
         f"UPDATE jobqueue_worker SET {WORKER_NUMBERS}",
+        HUGE_METRICS,
         "INSERT INTO jobqueue_capacity VALUES ('a,b', 1), (repeat('x', 2000), 1)",
     ],
     "mariadb": [
         f"UPDATE jobqueue_job SET {NUMBERS}, died_at = IF(died_at, {HUGE}, 0)",
         "UPDATE jobqueue_job SET id = CONCAT(id, x'ff00'), name = CONCAT(name, x'00ff')",
         f"UPDATE jobqueue_worker SET {WORKER_NUMBERS}, host = x'ff00', queues = x'ff0a'",
-        f"UPDATE jobqueue_metric SET amount = {HUGE}",
+        HUGE_METRICS,
         "INSERT INTO jobqueue_capacity (queue, capacity) VALUES (x'ff', 1)",
     ],
 }
@@ -64,6 +66,7 @@ REJECTED_DAMAGE = [
     ("postgres", "UPDATE jobqueue_blocked SET place = 32767"),
     ("postgres", "UPDATE jobqueue_job SET rank = 32767"),
     ("mariadb", f"UPDATE jobqueue_job SET due = {LOWEST}"),
+    ("mariadb", "UPDATE jobqueue_job SET admission = -1"),
     ("mariadb", f"UPDATE jobqueue_job SET died_at = {LOWEST}"),
     ("mariadb", "UPDATE jobqueue_job SET block_key = 'x' WHERE state_or_worker = 0"),
     ("mariadb", f"UPDATE jobqueue_control SET control_version = {LOWEST}"),
@@ -167,9 +170,7 @@ def assert_healthy_jobs_run(queue: Queue) -> None:
 
 
 def problems(queue: Queue, check: str) -> list[Any]:
-    return [
-        f for f in queue.doctor(audit=True) if (f["check"], f["severity"]) == (check, "problem")
-    ]
+    return [f for f in queue.doctor() if (f["check"], f["severity"]) == (check, "problem")]
 
 
 @pytest.mark.parametrize("dsn", SQL_DAMAGE, indirect=True)
@@ -200,7 +201,7 @@ def test_extreme_value_stops_nothing(
     assert reserved
     execute_sql(dsn, [statement])
     assert_listings_work(dsn, queue, serve())
-    queue.doctor(audit=True)
+    queue.doctor()
     assert_healthy_jobs_run(queue)
 
 
@@ -246,7 +247,7 @@ def test_damaged_redis_values(dsn: str, queue: Queue, serve: Callable[..., Serve
     assert reserved
     redis("set", f"{{{prefix}:bad}}:capacity", "x")
     redis("hset", f"{{{prefix}:bad}}:arrival_counts", "tenant", "x")
-    redis("xadd", f"{{{prefix}:bad}}:p0", "*", "j", b"\x01\xff", "m", b"\x7f" * 105)
+    redis("xadd", f"{{{prefix}:bad}}:p0", "*", "j", b"\x01\xff", "m", b"\x7f" * 113)
     redis("hset", f"{{{prefix}}}:pauses", "bad", "x")
     redis("zadd", f"{{{prefix}}}:queues", "inf", b"\xff")
     assert_listings_work(dsn, queue, serve())

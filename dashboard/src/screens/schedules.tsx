@@ -17,7 +17,6 @@ const HELD = {
     queue_full: "The queue is full",
     not_declared: "No worker declares it",
     unknown_timezone: "Unknown time zone",
-    key_locked: "An open transaction has its unique key",
     moving: "Moving to another queue",
     unreadable: "Damaged, or written by a later version",
 };

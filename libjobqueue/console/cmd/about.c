@@ -10,7 +10,7 @@
 #include "console/format/print.h"
 #include "console/help/generate.h"
 #include "console/options.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 /* ---- config ---------------------------------------------------------------------------------- */
 

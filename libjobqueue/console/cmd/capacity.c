@@ -6,7 +6,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 #include "util/str.h"
 
 #define CAPACITY_MAX INT64_C(1000000000000)

@@ -10,7 +10,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "core/admin/unknown_queues.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 #include "util/str.h"
 
 /* ---- pause, resume --------------------------------------------------------------------------- */

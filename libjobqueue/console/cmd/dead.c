@@ -9,7 +9,7 @@
 
 #include "console/format/print.h"
 #include "console/options.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 #include "util/str.h"
 
 typedef struct {

@@ -1,129 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates, lists and shows flows: chains, batches and graphs of jobs, which are called members. A
- * table title that starts with '>' is aligned to the right.
+ * Lists and shows flows: chains, batches and graphs of jobs, which are called members. A table
+ * title that starts with '>' is aligned to the right.
  */
 #include "console/cmd/flows.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
-#include "console/cmd/ndjson.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "util/error.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 #include "util/str.h"
-
-/* ---- flow ------------------------------------------------------------------------------------ */
-
-typedef struct {
-    jobq_flow *flow;
-    jobq_message *message;
-    jobq__buf line;
-    jobq__flow_fields fields;
-} flow_input;
-
-static int add_callback(flow_input *in)
-{
-    static const char *const names[JOBQ_FLOW_CALLBACKS] = {"then", "catch", "finally"};
-
-    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
-        jobq_message *m;
-
-        if (strcmp(names[which], in->fields.callback) != 0)
-            continue;
-        if (!(m = jobq_flow_callback(in->flow, (jobq_flow_callback_kind)which)))
-            return jobq__error_code();
-        jobq_message_reset(m);
-        return jobq__ndjson_parse_member(in->line.p, in->line.n, m, &in->fields);
-    }
-    return jobq__error_set(JOBQ_EINVAL,
-                           "\"callback\" must be then, catch or finally, got \"%.64s\"",
-                           in->fields.callback);
-}
-
-static int add_line(flow_input *in)
-{
-    const jobq__flow_fields *fields = &in->fields;
-    int rc;
-
-    if (in->line.failed)
-        return jobq__error_nomem();
-    if (strspn(jobq__buf_text(&in->line), " \t\r") == in->line.n)
-        return 0;
-    jobq_message_reset(in->message);
-    if ((rc = jobq__ndjson_parse_member(in->line.p, in->line.n, in->message, &in->fields)) < 0)
-        return rc;
-    if (fields->callback)
-        return add_callback(in);
-    return jobq_flow_add(in->flow, in->message, fields->key, fields->after, fields->after_count);
-}
-
-/* Returns 0, or prints an error and returns the exit code. */
-static int read_members(jobq__cli *cli, flow_input *in)
-{
-    int c = 0;
-
-    for (int64_t line_number = 1; c != EOF; line_number++) {
-        jobq__buf_reset(&in->line);
-        while ((c = getchar()) != EOF && c != '\n')
-            jobq__buf_addc(&in->line, (char)c);
-        if (ferror(stdin)) {
-            jobq__cli_error(cli, "could not read standard input: %s", strerror(errno));
-            return JOBQ__EXIT_FAILED;
-        }
-        if (add_line(in) < 0) {
-            jobq__cli_error(cli, "line %" PRId64 ": %s", line_number,
-                            jobq_error_message(jobq_error_last()));
-            return jobq__cli_exit_code(jobq_error_last());
-        }
-    }
-    return 0;
-}
-
-static void print_id(const jobq__cli *cli, const char *id)
-{
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "id", id);
-        jobq__json_close(&j, '}');
-    } else if (jobq__cli_prints_text(cli)) {
-        puts(id);
-    }
-}
-
-int jobq__cmd_flow(jobq__cli *cli)
-{
-    const char *kind_name = cli->parsed.args.items[0];
-    int code, kind = JOBQ_FLOW_CHAIN;
-    flow_input in = {0};
-
-    while (kind <= JOBQ_FLOW_GRAPH && strcmp(jobq_flow_kind_name(kind), kind_name) != 0)
-        kind++;
-    if (kind > JOBQ_FLOW_GRAPH)
-        return jobq__cli_usage(cli, "the kind of flow must be chain, batch or graph, got \"%s\"",
-                               jobq__cli_sanitize(cli, kind_name));
-    if ((code = jobq__cli_open(cli)) != 0)
-        return code;
-    if (!(in.message = jobq_message_new()) ||
-        jobq_flow_new(cli->queue, kind, cli->conf, &in.flow) < 0)
-        code = jobq__cli_fail(cli);
-    code = code ? code : read_members(cli, &in);
-    if (code == 0 && jobq_flow_commit(in.flow) < 0)
-        code = jobq__cli_fail(cli);
-    if (code == 0)
-        print_id(cli, jobq_flow_id(in.flow));
-    jobq_flow_free(in.flow);
-    jobq_message_free(in.message);
-    jobq__buf_free(&in.line);
-    jobq__arena_free(&in.fields.arena);
-    return code;
-}
 
 /* ---- flows ----------------------------------------------------------------------------------- */
 

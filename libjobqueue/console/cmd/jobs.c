@@ -13,14 +13,14 @@
 
 /* ---- jobs, dead ------------------------------------------------------------------------------ */
 
-static void print_list_json(jobq__cli *cli, const jobq_list *list)
+static void print_list_json(const jobq_list *list)
 {
     jobq__json j = jobq__json_begin(stdout);
 
     jobq__json_open(&j, "jobs", '[');
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         jobq__json_open(&j, NULL, '{');
-        jobq__job_json(cli, &j, jobq_list_get(list, i));
+        jobq__job_json(&j, jobq_list_get(list, i));
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
@@ -98,7 +98,7 @@ static size_t print_page(jobq__cli *cli, jobq_list *list,
     const size_t count = jobq_list_count(list);
 
     if (jobq__cli_prints_json(cli))
-        print_list_json(cli, list);
+        print_list_json(list);
     if (jobq__cli_prints_text(cli) && count) {
         print_table(cli, list);
         if (jobq_list_next(list))

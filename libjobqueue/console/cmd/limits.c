@@ -10,7 +10,7 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "core/config/settings.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 static size_t length_of(const char *string)
 {

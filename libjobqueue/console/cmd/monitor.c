@@ -7,7 +7,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 #include "util/str.h"
 
 typedef struct {

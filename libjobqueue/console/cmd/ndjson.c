@@ -10,7 +10,6 @@
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
-#include "console/cmd/push_guard.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -26,7 +25,6 @@ typedef struct {
     char *raw; /* encoded body, or NULL */
     size_t raw_n;
     int format;
-    jobq__flow_fields *flow; /* NULL unless the line is for a flow */
 } line_parser;
 
 static int malformed(const char *reason)
@@ -218,7 +216,8 @@ static int read_guard(line_parser *parser, const jobq_token *source)
     parser->has_guard = true;
     return token_equals(source, "null")
                ? 0
-               : jobq__guard_from_json(source->as.text.p, source->as.text.n, parser->m);
+               : jobq_message_set_encoded_guard(parser->m, JOBQ_FORMAT_JSON, source->as.text.p,
+                                                source->as.text.n);
 }
 
 /* Reads a list option such as [10, 60]. Only tags are strings, and only their list may be empty. */
@@ -273,44 +272,6 @@ static int read_option(line_parser *parser, const char *name, const jobq_token *
     return rc < 0 ? rc : jobq_conf_set(conf, name, decoded.as.text.p, decoded.as.text.n);
 }
 
-/* ---- the fields of a job in a flow ----------------------------------------------------------- */
-
-static int read_flow_string(line_parser *parser, const char *name, const jobq_token *source,
-                            const char **out)
-{
-    jobq_token token;
-
-    if (read_string(parser->reader, source, &token) < 0 ||
-        (token.as.text.n > 0 && memchr(token.as.text.p, '\0', token.as.text.n)))
-        return jobq__error_set(JOBQ_EPAYLOAD, "\"%s\": expected a string without NUL", name);
-    *out = jobq__arena_copy(&parser->flow->arena, token.as.text.p, token.as.text.n);
-    return *out ? 0 : jobq__error_nomem();
-}
-
-static int read_after(line_parser *parser, const jobq_token *source)
-{
-    jobq__flow_fields *flow = parser->flow;
-    cursor c = {source->as.text.p, source->as.text.p + source->as.text.n};
-    jobq_token element;
-    int rc = 0;
-
-    /* Each string takes at least two characters. */
-    flow->after = jobq__arena_alloc(&flow->arena, (source->as.text.n / 2 + 1) * sizeof(char *));
-    flow->after_count = 0;
-    if (!flow->after)
-        return jobq__error_nomem();
-    if (!consume_char(&c, '['))
-        return malformed("\"after\" must be a list of keys");
-    if (consume_char(&c, ']'))
-        return 0;
-    do {
-        if (!skip_value(&c, &element))
-            return malformed("unterminated list");
-        rc = read_flow_string(parser, "after", &element, &flow->after[flow->after_count++]);
-    } while (rc == 0 && consume_char(&c, ','));
-    return rc < 0 || consume_char(&c, ']') ? rc : malformed("\"after\" must be a list of keys");
-}
-
 /* ---- members --------------------------------------------------------------------------------- */
 
 static const struct {
@@ -335,12 +296,6 @@ static int read_member(line_parser *parser, const char *name, const jobq_token *
     for (size_t i = 0; i < MEMBER_COUNT; i++)
         if (strcmp(members[i].name, name) == 0)
             return members[i].read(parser, value);
-    if (parser->flow && strcmp(name, "key") == 0)
-        return read_flow_string(parser, name, value, &parser->flow->key);
-    if (parser->flow && strcmp(name, "callback") == 0)
-        return read_flow_string(parser, name, value, &parser->flow->callback);
-    if (parser->flow && strcmp(name, "after") == 0)
-        return read_after(parser, value);
     rc = read_option(parser, name, value);
     nearest = rc == JOBQ_ECONF ? jobq__str_nearest(name, next_name, NULL) : NULL;
     return nearest ? jobq__error_set(JOBQ_ECONF, "unknown option \"%s\", did you mean \"%s\"?",
@@ -391,30 +346,19 @@ static int read_object(line_parser *parser, cursor *c)
                : 0;
 }
 
-static int parse_line(line_parser *parser, const char *p, size_t n)
-{
-    cursor c = {p, p + n};
-    int rc;
-
-    parser->reader = jobq_reader_new();
-    if (!parser->reader)
-        return jobq__error_nomem();
-    rc = read_object(parser, &c);
-    jobq_reader_free(parser->reader);
-    jobq__free(parser->raw);
-    return rc;
-}
-
 int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *m)
 {
-    const int rc = defaults ? jobq_conf_merge(jobq_message_options(m), defaults) : 0;
+    line_parser parser = {.m = m};
+    cursor c = {p, p + n};
+    int rc = defaults ? jobq_conf_merge(jobq_message_options(m), defaults) : 0;
 
-    return rc < 0 ? rc : parse_line(&(line_parser){.m = m}, p, n);
-}
-
-int jobq__ndjson_parse_member(const char *p, size_t n, jobq_message *m, jobq__flow_fields *fields)
-{
-    jobq__arena_reset(&fields->arena);
-    *fields = (jobq__flow_fields){.arena = fields->arena};
-    return parse_line(&(line_parser){.m = m, .flow = fields}, p, n);
+    if (rc < 0)
+        return rc;
+    parser.reader = jobq_reader_new();
+    if (!parser.reader)
+        return jobq__error_nomem();
+    rc = read_object(&parser, &c);
+    jobq_reader_free(parser.reader);
+    jobq__free(parser.raw);
+    return rc;
 }

@@ -7,12 +7,11 @@
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
-#include "console/cmd/push_guard.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "core/config/settings.h"
+#include "payload/json_writer.h"
 #include "util/error.h"
-#include "util/json_writer.h"
 
 static int add_contexts(jobq__cli *cli, jobq_message *m)
 {
@@ -67,11 +66,6 @@ static int build_message(jobq__cli *cli, jobq_message *m)
             0 ||
         jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
         return -1;
-    /* A guard is a query that must be true for the job to be stored. */
-    if (cli->parsed.guard &&
-        jobq__guard_from_args(cli->parsed.guard, cli->parsed.guard_params.items,
-                              cli->parsed.guard_params.count, &cli->arena, m) < 0)
-        return -1;
     return cli->parsed.raw ? read_body(m) : 0;
 }
 
@@ -123,8 +117,6 @@ int jobq__cmd_push(jobq__cli *cli)
         return jobq__cli_usage(cli, "push needs NAME [JSON], - or --raw");
     if (cli->parsed.args.count == 0 || strcmp(cli->parsed.args.items[0], "-") == 0)
         return jobq__cmd_push_stdin(cli);
-    if (cli->parsed.guard_params.count && !cli->parsed.guard)
-        return jobq__cli_usage(cli, "--guard-param requires --guard");
     if (cli->parsed.raw && cli->parsed.args.count > 1)
         return jobq__cli_usage(
             cli, "push --raw reads the payload from standard input; unexpected argument \"%s\"",

@@ -13,7 +13,7 @@
 #include "console/cmd/ndjson.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 enum { READ_SIZE = 65536 };
 #define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */
@@ -225,10 +225,6 @@ static int validate_and_open(jobq__cli *cli)
                                "push - does not accept a payload argument; each line has its own");
     if (cli->parsed.raw && cli->parsed.args.count)
         return jobq__cli_usage(cli, "push - does not accept --raw; use \"raw\" in each line");
-    if (cli->parsed.guard || cli->parsed.guard_params.count)
-        return jobq__cli_usage(
-            cli, "%s does not accept --guard; in each line, use \"guard\": [\"SELECT ...\", [...]]",
-            form);
     if (cli->parsed.contexts.count)
         return jobq__cli_usage(
             cli, "%s does not accept --context; in each line, use \"context\": {...}", form);

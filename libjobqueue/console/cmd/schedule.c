@@ -12,8 +12,8 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "core/config/settings.h"
+#include "payload/json_writer.h"
 #include "util/clock.h"
-#include "util/json_writer.h"
 
 enum { DEFAULT_RUNS = 5 };
 

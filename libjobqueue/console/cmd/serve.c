@@ -6,8 +6,8 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "payload/json_writer.h"
 #include "util/clock.h"
-#include "util/json_writer.h"
 
 static void print_json_event(jobq_server_event event, const char *text)
 {

@@ -9,7 +9,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 typedef struct {
     const char *queue;

@@ -5,7 +5,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 static void begin_store_json(const jobq__cli *cli, jobq__json *j)
 {

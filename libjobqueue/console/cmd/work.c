@@ -9,9 +9,40 @@
 
 #include "console/format/print.h"
 #include "console/options.h"
-#include "console/reload/reload.h"
 #include "core/config/settings.h"
+#include "worker/pools/supervisor.h"
 #include "worker/worker.h"
+
+static bool reloads; /* a supervisor watches the files that this process loads */
+
+bool jobq_console_reloads(void)
+{
+    return reloads;
+}
+
+void jobq_console_loaded(const char *path, size_t n)
+{
+    if (reloads || jobq__channel_open()) /* the application may fail before it runs the command */
+        jobq__channel_send("file", path, n);
+}
+
+/* --reload: this process becomes the supervisor before it loads the application. The entry files
+ * are watched from the start, because a worker that cannot load them reports nothing. */
+static int supervise_with_reload(jobq__cli *cli)
+{
+    jobq__watch_list files = {0};
+    const jobq__supervisor_params params = {.pools = JOBQ__UNNAMED_POOL, .files = &files};
+    int code = 0, rc;
+
+    if (cli->program_file)
+        jobq__watch_list_add(&files, cli->program_file);
+    if (cli->parsed.source)
+        jobq__watch_list_add(&files, cli->parsed.source);
+    fflush(NULL);
+    rc = jobq__supervisor_run(&params, &code);
+    jobq__watch_list_free(&files);
+    return rc < 0 ? jobq__cli_fail(cli) : code;
+}
 
 /* The connection is either an argument ("work redis", "work sqlite:queue.db") or --dsn. */
 static int select_connection(jobq__cli *cli, const char **dsn_out)
@@ -87,14 +118,68 @@ static int apply_limits_per_child(jobq_conf *conf, const jobq_worker *worker)
     return 0;
 }
 
-int jobq__cmd_work(jobq__cli *cli)
+/* Reads the restart mark first, so that a restart requested during loading is not missed. The
+ * schema is not created here, and the worker reports a store that is unavailable. */
+static int load_application(jobq__cli *cli, const char *dsn)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
+    jobq_queue *store = NULL;
+    jobq_worker *worker = NULL;
+    jobq_restart_mark mark = {-1, -1};
+    int code = conf ? jobq_conf_set_bool(conf, "migrate", false) : JOBQ_ENOMEM;
+
+    code = code < 0 ? code : jobq_queue_new(dsn, conf, &store);
+    jobq_conf_free(conf);
+    if (code < 0 && dsn)
+        return code;
+    if (store) {
+        mark = jobq_queue_restart_mark(store);
+        jobq_queue_disconnect(store);
+    }
+    code = cli->binding.load(cli->binding.user_data, cli->parsed.source, dsn, &worker);
+    if (code == 0 && store && strcmp(jobq_queue_dsn(store), jobq_queue_dsn(worker->queue)) == 0) {
+        if (mark.generation >= 0)
+            jobq_worker_set_restart_mark(worker, mark);
+    } else if (code == 0 && dsn) {
+        code = jobq__cli_usage(cli, "work: the worker from --%s uses a different connection, %s",
+                               cli->binding.source_option, jobq_queue_dsn(worker->queue));
+    }
+    jobq_queue_free(store);
+    return code;
+}
+
+static int run_worker(jobq__cli *cli, const char *dsn)
 {
     const jobq_console *binding = &cli->binding;
+    const jobq__cli_args *parsed = &cli->parsed;
+    int code = 0;
+
+    /* HUP must stop the command, because it is what a closed terminal sends. */
+    if (parsed->reload && jobq_conf_set_bool(cli->conf, "rolling-restart", false) < 0)
+        return jobq__cli_fail(cli);
+    if (binding->limits_per_child && binding->ready_worker &&
+        apply_limits_per_child(cli->conf, binding->ready_worker) < 0)
+        return jobq__cli_fail(cli);
+    cli->conf->is_work_command = true;
+    cli->conf->check_queue_names = parsed->queues.count > 0;
+    fflush(stdout);
+    if (binding->load && !binding->ready_worker)
+        code = load_application(cli, dsn);
+    if (code == 0)
+        code = binding->work(binding->user_data, parsed->source, dsn, parsed->queues.items,
+                             parsed->queues.count, cli->conf);
+    if (code == JOBQ_ECALLBACK)
+        return JOBQ__EXIT_FAILED; /* the binding reports its own error */
+    return code < 0 ? jobq__cli_fail(cli) : code;
+}
+
+int jobq__cmd_work(jobq__cli *cli)
+{
     const jobq__cli_args *parsed = &cli->parsed;
     const char *dsn = NULL;
     int code;
 
-    if (!binding->work)
+    if (!cli->binding.work)
         return jobq__cli_usage(cli, "%s cannot run jobs", cli->program);
     code = check_source(cli);
     if (code == 0)
@@ -103,21 +188,8 @@ int jobq__cmd_work(jobq__cli *cli)
         code = select_output(cli);
     if (code)
         return code;
-    if (parsed->daemon)
-        jobq__cli_notice(cli, "--daemon is ignored: a worker always runs until it is stopped");
-    if (parsed->reload && !jobq__reload_is_child())
-        return jobq__reload_run(cli);
-    /* The watcher restarts the worker, and stops it with SIGHUP too. */
-    if (parsed->reload && jobq_conf_set_bool(cli->conf, "rolling-restart", false) < 0)
-        return jobq__cli_fail(cli);
-    if (binding->limits_per_child && binding->ready_worker &&
-        apply_limits_per_child(cli->conf, binding->ready_worker) < 0)
-        return jobq__cli_fail(cli);
-    cli->conf->check_queue_names = parsed->queues.count > 0;
-    fflush(stdout);
-    code = binding->work(binding->user_data, parsed->source, dsn, parsed->queues.items,
-                         parsed->queues.count, cli->conf);
-    if (code == JOBQ_ECALLBACK)
-        return JOBQ__EXIT_FAILED; /* the binding reports its own error */
-    return code < 0 ? jobq__cli_fail(cli) : code;
+    reloads = parsed->reload && jobq__channel_open();
+    if (parsed->reload && !reloads && !jobq_worker_is_spawned())
+        return supervise_with_reload(cli);
+    return run_worker(cli, dsn);
 }

@@ -10,7 +10,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
 

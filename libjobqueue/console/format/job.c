@@ -58,17 +58,6 @@ jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-/* Writes a payload or result together with its error member, and frees it. */
-static void put_decoded(jobq__json *j, const char *key, const char *error_key, jobq__decoded value)
-{
-    if (value.json)
-        jobq__json_raw(j, key, value.json, value.length);
-    else
-        jobq__json_null(j, key);
-    jobq__json_string(j, error_key, value.error);
-    jobq_text_free(value.json);
-}
-
 static void put_context(jobq__json *j, const jobq_info *info)
 {
     const char *key, *value;
@@ -119,14 +108,12 @@ static const char *cancel_name(const jobq_info *info)
     return cancel >= 0 && cancel < 3 ? names[cancel] : NULL;
 }
 
-void jobq__job_json(jobq__cli *cli, jobq__json *j, const jobq_info *info)
+void jobq__job_json(jobq__json *j, const jobq_info *info)
 {
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
-    put_decoded(j, "payload", "payload_error", decode_payload(cli, info));
-    put_context(j, info);
+    jobq_info_data_fields(info, /* payload_error */ NULL, JOBQ__JSON_FIELDS(j));
     jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
     jobq__json_string(j, "cancel", cancel_name(info));
-    put_decoded(j, "result", "result_error", jobq__job_result(cli, info));
 }
 
 /* ---- export ---------------------------------------------------------------------------------- */
@@ -388,7 +375,7 @@ void jobq__job_print(jobq__cli *cli, const jobq_info *info)
     if (jobq__cli_prints_json(cli)) {
         jobq__json j = jobq__json_begin(stdout);
 
-        jobq__job_json(cli, &j, info);
+        jobq__job_json(&j, info);
         jobq__steps_json(cli, &j, info);
         jobq__json_close(&j, '}');
     } else if (jobq__cli_prints_text(cli)) {

@@ -6,7 +6,7 @@
 #define JOBQ_CONSOLE_FORMAT_JOB_H
 
 #include "console/cli.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 /* A payload or result, converted to JSON. Both pointers are NULL if the job has no result. */
 typedef struct {
@@ -22,7 +22,7 @@ const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_te
 const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);
 
 /* Writes the job's members into an open JSON object. */
-void jobq__job_json(jobq__cli *cli, jobq__json *j, const jobq_info *info);
+void jobq__job_json(jobq__json *j, const jobq_info *info);
 /* Prints the job in the format selected by --json and --quiet. */
 void jobq__job_print(jobq__cli *cli, const jobq_info *info);
 /* Prints a line of JSON from which "push -" recreates the job. The body is copied byte for byte, so

@@ -53,50 +53,17 @@ static int64_t duration_ms(const jobq_step_info *info)
     return info->ended_at_ms > info->started_at_ms ? info->ended_at_ms - info->started_at_ms : 0;
 }
 
-/* Returns NULL if there is no value, or sets *error_out. Free the text with jobq_text_free. */
-static char *value_to_json(jobq_step_value value, size_t *n_out, const char **error_out)
-{
-    char *json = NULL;
-
-    if (value.body && jobq_payload_to_json(value.format, value.body, value.n, &json, n_out) < 0)
-        *error_out = jobq_error_message(jobq_error_last());
-    return json;
-}
-
 /* ---- JSON ------------------------------------------------------------------------------------ */
-
-static void put_identity(jobq__json *j, const jobq_step_info *info)
-{
-    jobq__json_string(j, "name", info->name);
-    jobq__json_string(j, "kind", jobq_step_kind_name(info->kind));
-    jobq__json_time(j, "due_at", info->due_at_ms);
-    jobq__json_string(j, "flow_id", info->flow_id);
-}
 
 static void put_step(const jobq_step_info *info, void *user_data)
 {
     printer *p = user_data;
     jobq__json *j = p->json;
-    const char *error = NULL;
-    size_t n = 0;
-    char *value = value_to_json(info->step.value, &n, &error);
 
     jobq__json_open(j, NULL, '{');
-    put_identity(j, info);
-    jobq__json_int(j, "occurrence", info->occurrence);
-    jobq__json_string(j, "state", jobq_step_state_name(info->step.state));
-    jobq__json_time(j, "started_at", info->started_at_ms);
-    jobq__json_time(j, "ended_at", info->ended_at_ms);
+    jobq_step_fields(info, "value_error", JOBQ__JSON_FIELDS(j));
     jobq__json_seconds(j, "duration", duration_ms(info));
-    if (value)
-        jobq__json_raw(j, "value", value, n);
-    else
-        jobq__json_null(j, "value");
-    jobq__json_string(j, "value_error", error);
-    jobq__json_string(j, "error_class", info->step.error_class);
-    jobq__json_string(j, "error_message", info->step.error_message);
     jobq__json_close(j, '}');
-    jobq_text_free(value);
     note_waiting(p, info);
 }
 
@@ -112,7 +79,10 @@ void jobq__steps_json(jobq__cli *cli, jobq__json *j, const jobq_info *job)
         return;
     }
     jobq__json_open(j, "waiting_for", '{');
-    put_identity(j, &p.waiting);
+    jobq__json_string(j, "name", p.waiting.name);
+    jobq__json_string(j, "kind", jobq_step_kind_name(p.waiting.kind));
+    jobq__json_time(j, "due_at", p.waiting.due_at_ms);
+    jobq__json_string(j, "flow_id", p.waiting.flow_id);
     jobq__json_close(j, '}');
 }
 
@@ -121,18 +91,19 @@ void jobq__steps_json(jobq__cli *cli, jobq__json *j, const jobq_info *job)
 static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
 {
     const jobq_step *step = &info->step;
-    const char *error = NULL, *text;
+    const jobq_step_value value = step->value;
+    const char *text;
     size_t n = 0, shown;
     char *json;
 
     if (step->error_class)
         return jobq__cli_format(cli, "%s: %s", jobq__cli_sanitize(cli, step->error_class),
                                 jobq__cli_sanitize(cli, step->error_message));
-    if (step->state == JOBQ_STEP_SUSPENDED)
+    if (step->state == JOBQ_STEP_SUSPENDED || !value.body)
         return "";
-    if (!(json = value_to_json(step->value, &n, &error)))
-        return error ? jobq__cli_format(cli, "unavailable: %s", jobq__cli_sanitize(cli, error))
-                     : "";
+    if (jobq_payload_to_json(value.format, value.body, value.n, &json, &n) < 0)
+        return jobq__cli_format(cli, "unavailable: %s",
+                                jobq__cli_sanitize(cli, jobq_error_message(jobq_error_last())));
     shown = n < MAX_VALUE_BYTES ? n : MAX_VALUE_BYTES;
     while (shown > 0 && (json[shown] & 0xc0) == 0x80) /* inside a UTF-8 sequence */
         shown--;

@@ -6,7 +6,7 @@
 #define JOBQ_CONSOLE_FORMAT_STEPS_H
 
 #include "console/cli.h"
-#include "util/json_writer.h"
+#include "payload/json_writer.h"
 
 /* These read the steps from the store, and report an error on stderr. The first writes the members
  * `steps` and `waiting_for` into an open object. The second prints nothing without steps. */

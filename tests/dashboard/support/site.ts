@@ -11,13 +11,14 @@ import { expect } from "@playwright/test";
 const PROGRAM = process.env.JOBQUEUE_BIN ?? "jobqueue";
 const PYTHON = process.env.PYTHON ?? "/usr/bin/python3";
 const WORKER = fileURLToPath(new URL("worker.py", import.meta.url));
+const CREATE_FLOW = fileURLToPath(new URL("create_flow.py", import.meta.url));
 const DJANGO_PYTHON = join(process.env.JOBQ_SRCDIR ?? "../..", "build/frameworks/bin/python");
 const DJANGO_SITE = fileURLToPath(new URL("django_site.py", import.meta.url));
 const ASSETS = join(process.env.JOBQ_SRCDIR ?? "../..", "dashboard/dist");
 
 export const TOKEN = "token+of/the=browser-tests";
 
-/** A line for `jobqueue push -` or `jobqueue flow`. worker.py describes the payload. */
+/** A line for `jobqueue push -`, or a flow's member. worker.py describes the payload. */
 export type Job = { name: string; payload?: object; [option: string]: unknown };
 
 type Fields = Record<string, unknown>;
@@ -54,7 +55,8 @@ export class Site {
 
     /** Returns the flow's id. */
     flow(kind: "chain" | "batch" | "graph", ...members: Job[]): string {
-        return this.run(["flow", kind], members);
+        const options = { env: this.env, input: JSON.stringify(members) };
+        return execFileSync(PYTHON, [CREATE_FLOW, kind], options).toString().trim();
     }
 
     repair() {
