@@ -84,17 +84,15 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/as_job.c classes/as_job_build.c classes/as_job_flatten.c classes/as_job_types.c \
     classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
     classes/job.c classes/job_info.c classes/next.c classes/step.c \
-    classes/pools.c classes/queue.c classes/queue_control.c \
-    classes/queue_dead.c classes/queue_health.c classes/queue_push.c classes/queue_push_many.c \
-    classes/queue_limits.c classes/queue_view.c \
+    classes/pools.c classes/queue.c classes/queue_admin.c \
+    classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
     classes/queue_schedules.c \
     classes/flow_info.c classes/queue_flows.c \
-    classes/state.c classes/stats.c classes/transactions.c classes/value_types.c classes/worker.c \
+    classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
-    worker/attempt.c worker/callback.c worker/cwd.c worker/events.c worker/failure_hook.c \
-    worker/database.c worker/database_list.c \
+    worker/attempt.c worker/callback.c worker/events.c worker/failure_hook.c \
     worker/handler.c worker/job_error.c worker/output.c worker/process.c worker/reload.c \
-    worker/run.c worker/sentry.c worker/signals.c worker/transaction.c"
+    worker/run.c worker/signals.c worker/transaction.c"
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"
 
   if test "$PHP_LIBJOBQUEUE" != "no"; then

@@ -35,7 +35,7 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
 {
     int code = jobq_error_code(err);
     *subject_out = NULL;
-    if (code == JOBQ_EINVAL) { /* includes errors found by the store, such as invalid guard SQL */
+    if (code == JOBQ_EINVAL) { /* includes errors found by the store, such as a bad guard script */
         return zend_ce_value_error;
     }
     if (code == JOBQ_ECONF) {
@@ -101,26 +101,6 @@ zend_result php_jobq_throw_last(void)
     return FAILURE;
 }
 
-void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info)
-{
-    zval exception, value;
-    php_jobq_error_make(&exception, NULL);
-    if (rc == JOBQ_EDEAD && info) {
-        const char *reason = jobq_info_text(info, JOBQ_INFO_REASON, NULL);
-        zend_update_property_string(php_jobq_ce_job_dead, Z_OBJ(exception), ZEND_STRL("reason"),
-                                    reason ? reason : "");
-        php_jobq_job_info_make(&value, info, /* with_payload */ true);
-        zend_update_property(php_jobq_ce_job_dead, Z_OBJ(exception), ZEND_STRL("info"), &value);
-        zval_ptr_dtor(&value);
-    } else if (rc == JOBQ_ENOTFOUND) {
-        array_init(&value);
-        add_next_index_string(&value, id);
-        zend_update_property(php_jobq_ce_not_found, Z_OBJ(exception), ZEND_STRL("ids"), &value);
-        zval_ptr_dtor(&value);
-    }
-    zend_throw_exception_object(&exception);
-}
-
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv)
 {
     return zend_read_property_ex(zend_get_exception_base(exception), exception, ZSTR_KNOWN(name),
@@ -159,11 +139,6 @@ zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
     return FAILURE;
 }
 
-void php_jobq_throw_unsupported(const char *fmt, ...)
-{
-    THROW(php_jobq_ce_queue_exception, jobq_error_name(JOBQ_EUNSUPPORTED));
-}
-
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
 {
     THROW(php_jobq_ce_payload_error, jobq_error_name(JOBQ_EPAYLOAD));
@@ -172,35 +147,47 @@ void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
     zend_update_property(php_jobq_ce_payload_error, EG(exception), ZEND_STRL("path"), &value);
 }
 
-void php_jobq_throw_not_found(zval *ids, const char *fmt, ...)
-{
-    THROW(php_jobq_ce_not_found, jobq_error_name(JOBQ_ENOTFOUND));
-    zend_update_property(php_jobq_ce_not_found, EG(exception), ZEND_STRL("ids"), ids);
-}
-
-static void throw_with_code(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
+zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
 {
     THROW(ce, error_code);
+    return FAILURE;
 }
 
 void php_jobq_throw_interrupt(int kind, jobq_job *job)
 {
     if (kind == JOBQ_INTERRUPT_TIMEOUT) {
-        throw_with_code(php_jobq_ce_job_timeout, "timed_out",
-                        "the job exceeded its timeout of %H s",
-                        (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
+        php_jobq_throw_coded(php_jobq_ce_job_timeout, "timed_out",
+                             "the job exceeded its timeout of %.14g s",
+                             (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
     } else if (kind == JOBQ_INTERRUPT_STOP && jobq_job_is_cancelled(job)) {
-        throw_with_code(php_jobq_ce_job_stop, "cancelled", "the job was cancelled");
+        php_jobq_throw_coded(php_jobq_ce_job_stop, "cancelled", "the job was cancelled");
     } else if (kind == JOBQ_INTERRUPT_STOP) {
-        throw_with_code(php_jobq_ce_job_stop, "stopped",
-                        "the worker is stopping and cannot wait for the job");
+        php_jobq_throw_coded(php_jobq_ce_job_stop, "stopped",
+                             "the worker is stopping and cannot wait for the job");
     }
 }
 
 void php_jobq_throw_lease_lost(void)
 {
-    throw_with_code(php_jobq_ce_lease_lost, jobq_error_name(JOBQ_ELEASE),
-                    "the job's lease was lost, so its outcome cannot be stored");
+    php_jobq_throw_coded(php_jobq_ce_lease_lost, jobq_error_name(JOBQ_ELEASE),
+                         "the job's lease was lost, so its outcome cannot be stored");
+}
+
+zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject)
+{
+    zval rv, message;
+    zend_object *thrown = EG(exception);
+    const zval *cause = instanceof_function(thrown->ce, zend_ce_throwable)
+                            ? php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv)
+                            : NULL; /* exit() in an autoloader */
+    if (cause && Z_TYPE_P(cause) == IS_STRING) {
+        ZVAL_STR(&message,
+                 strpprintf(0, "%s \"%s\": %s", prefix, ZSTR_VAL(subject), Z_STRVAL_P(cause)));
+        zend_update_property_ex(zend_get_exception_base(thrown), thrown,
+                                ZSTR_KNOWN(ZEND_STR_MESSAGE), &message);
+        zval_ptr_dtor(&message);
+    }
+    return FAILURE;
 }
 
 void php_jobq_error_take(zval *out)

@@ -9,6 +9,7 @@
 
 #include <dlfcn.h>
 #include <ext/standard/info.h>
+#include <jobqueue/sys/console.h>
 
 ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
@@ -37,29 +38,6 @@ static void interrupt_vm(zend_execute_data *execute_data)
         zend_exception_set_previous(EG(exception), thrown);
     } else {
         EG(exception) = thrown;
-    }
-}
-
-static zend_internal_function *built_in_function(const char *name)
-{
-    zend_function *f = zend_hash_str_find_ptr(CG(function_table), name, strlen(name));
-    return f && f->type == ZEND_INTERNAL_FUNCTION ? &f->internal_function : NULL;
-}
-
-void php_jobq_wrap_function(const char *name, zif_handler wrapper, zif_handler *original_out)
-{
-    zend_internal_function *f = built_in_function(name);
-    if (f) {
-        *original_out = f->handler;
-        f->handler = wrapper;
-    }
-}
-
-void php_jobq_unwrap_function(const char *name, zif_handler wrapper, zif_handler original)
-{
-    zend_internal_function *f = built_in_function(name);
-    if (f && f->handler == wrapper) {
-        f->handler = original;
     }
 }
 
@@ -105,12 +83,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_worker();
     php_jobq_register_pools();
     php_jobq_register_console();
-    php_jobq_register_transactions();
     php_jobq_register_dashboard();
-    php_jobq_databases_startup();
-    php_jobq_fork_startup();
-    php_jobq_cwd_startup();
-    php_jobq_signals_startup();
     previous_interrupt = zend_interrupt_function;
     zend_interrupt_function = interrupt_vm;
     return SUCCESS;
@@ -118,9 +91,6 @@ static PHP_MINIT_FUNCTION(jobqueue)
 
 static PHP_MSHUTDOWN_FUNCTION(jobqueue)
 {
-    php_jobq_cwd_shutdown();
-    php_jobq_signals_shutdown();
-    php_jobq_databases_shutdown();
     if (zend_interrupt_function == interrupt_vm) {
         zend_interrupt_function = previous_interrupt;
     }
@@ -133,9 +103,6 @@ static PHP_GINIT_FUNCTION(jobqueue)
     ZEND_TSRMLS_CACHE_UPDATE();
 #endif
     memset(jobqueue_globals, 0, sizeof(*jobqueue_globals));
-    /* Persistent, because another extension may connect after this one's RSHUTDOWN. */
-    zend_hash_init(&jobqueue_globals->database_handles, 0, NULL, NULL, /* persistent */ true);
-    zend_hash_real_init_mixed(&jobqueue_globals->database_handles);
     if (JOBQ_LIBRARY_IS_COMPATIBLE()) { /* otherwise MINIT fails next */
         jobqueue_globals->connections = jobq_connection_cache_new();
     }
@@ -143,7 +110,6 @@ static PHP_GINIT_FUNCTION(jobqueue)
 
 static PHP_GSHUTDOWN_FUNCTION(jobqueue)
 {
-    zend_hash_destroy(&jobqueue_globals->database_handles);
     if (jobqueue_globals->connections) {
         jobq_connection_cache_free(jobqueue_globals->connections);
     }
@@ -156,23 +122,21 @@ static PHP_RINIT_FUNCTION(jobqueue)
 #endif
     JQG(attempt) = NULL;
     JQG(queues) = NULL;
+    ZVAL_UNDEF(&JQG(as_jobs));
     JQG(worker_running) = false;
-    JQG(saves_signals) = false;
-    JQG(saved_signals) = NULL;
-    zend_hash_clean(&JQG(database_handles));
     return SUCCESS;
 }
 
 static PHP_RSHUTDOWN_FUNCTION(jobqueue)
 {
+    if (PG(last_error_file)) { /* `work --reload` waits for a change of the file that failed */
+        jobq_console_loaded(ZSTR_VAL(PG(last_error_file)), ZSTR_LEN(PG(last_error_file)));
+    }
     JQG(attempt) = NULL;
     jobq_reader_free(JQG(reader));
     JQG(reader) = NULL;
-    if (JQG(as_jobs)) {
-        zend_hash_destroy(JQG(as_jobs));
-        FREE_HASHTABLE(JQG(as_jobs));
-        JQG(as_jobs) = NULL;
-    }
+    zval_ptr_dtor(&JQG(as_jobs));
+    ZVAL_UNDEF(&JQG(as_jobs));
     return SUCCESS;
 }
 
@@ -192,22 +156,11 @@ static PHP_MINFO_FUNCTION(jobqueue)
     php_info_print_table_end();
 }
 
-/* The optional extensions must start first, because their classes and functions are wrapped. */
 /* clang-format off */
 static const zend_module_dep dependencies[] = {
     ZEND_MOD_REQUIRED("date")
     ZEND_MOD_REQUIRED("standard")
-    ZEND_MOD_OPTIONAL("mysqli")
-    ZEND_MOD_OPTIONAL("pcntl")
-    ZEND_MOD_OPTIONAL("pdo")
-    ZEND_MOD_OPTIONAL("pdo_dblib")
-    ZEND_MOD_OPTIONAL("pdo_firebird")
-    ZEND_MOD_OPTIONAL("pdo_mysql")
-    ZEND_MOD_OPTIONAL("pdo_odbc")
-    ZEND_MOD_OPTIONAL("pdo_pgsql")
-    ZEND_MOD_OPTIONAL("pdo_sqlite")
-    ZEND_MOD_OPTIONAL("pgsql")
-    ZEND_MOD_OPTIONAL("sqlite3")
+    ZEND_MOD_OPTIONAL("pcntl") /* starts first, so that interrupt_vm() calls its hook */
     ZEND_MOD_END
 };
 /* clang-format on */

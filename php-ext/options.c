@@ -1,177 +1,83 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts named arguments and option arrays to library options. This file only checks value types;
- * the library's option table defines ranges, defaults and scopes.
+ * Converts named arguments and option arrays to library options. The library's option table
+ * defines their types, ranges, defaults and scopes.
  */
 #include "php_jobqueue.h"
 
 #include <ext/date/php_date.h>
+#include <ext/spl/spl_iterators.h>
+#include <ext/standard/php_string.h>
 #include <zend_smart_str.h>
 
-static zend_result add_list_item(jobq_conf *conf, const char *name, zval *value)
-{
-    smart_str item = {0};
-    switch (Z_TYPE_P(value)) {
-    case IS_STRING:
-        return php_jobq_check(jobq_conf_add(conf, name, Z_STRVAL_P(value), Z_STRLEN_P(value)));
-    case IS_LONG:
-        smart_str_append_long(&item, Z_LVAL_P(value));
-        break;
-    case IS_DOUBLE:
-        smart_str_append_double(&item, Z_DVAL_P(value), 17, false);
-        break;
-    default:
-        return php_jobq_throw_type(
-            "%s: expected a list of strings or numbers, got an element of type %s", name,
-            zend_zval_type_name(value));
-    }
-    smart_str_0(&item);
-    int rc = jobq_conf_add(conf, name, ZSTR_VAL(item.s), ZSTR_LEN(item.s));
-    smart_str_free(&item);
-    return php_jobq_check(rc);
-}
-
-/* Checks that the option accepts this type, so that "no" is not taken as a bool. Numeric options
- * also accept strings, which often come from the environment. The setter rejects unknown names. */
-static zend_result check_kind(jobq_conf *conf, const char *name, int kind, zval *value)
-{
-    const char *expected =
-        jobq_conf_expects(conf, name, kind, kind == JOBQ_VALUE_TEXT ? Z_STRVAL_P(value) : NULL);
-    if (!expected ||
-        (kind == JOBQ_VALUE_TEXT && !jobq_conf_expects(conf, name, JOBQ_VALUE_NUMBER, NULL))) {
-        return SUCCESS;
-    }
-    return php_jobq_throw_type("%s: expected %s, got %s", name, expected,
-                               zend_zval_type_name(value));
-}
-
-static int kind_of(const zval *value)
-{
-    switch (Z_TYPE_P(value)) {
-    case IS_FALSE:
-    case IS_TRUE:
-        return JOBQ_VALUE_BOOL;
-    case IS_LONG:
-    case IS_DOUBLE:
-        return JOBQ_VALUE_NUMBER;
-    case IS_STRING:
-        return JOBQ_VALUE_TEXT;
-    case IS_ARRAY:
-        return JOBQ_VALUE_LIST;
-    default:
-        return JOBQ_VALUE_TIME;
-    }
-}
-
-/* Validates only the name, for values that may never reach a setter. */
-static zend_result check_option(jobq_conf *conf, const char *name)
-{
-    return php_jobq_check(jobq_conf_check(conf, name));
-}
-
-static zend_result set_list(jobq_conf *conf, const char *name, HashTable *list)
-{
-    zval *item;
-    if (check_option(conf, name) == FAILURE) {
-        return FAILURE;
-    }
-    if (zend_hash_num_elements(list) == 0 && strcmp(name, "tags") != 0) {
-        return php_jobq_throw_usage("%s: the list is empty; omit the option to use its default",
-                                    name);
-    }
-    ZEND_HASH_FOREACH_VAL (list, item) {
-        ZVAL_DEREF(item);
-        if (add_list_item(conf, name, item) == FAILURE) {
-            return FAILURE;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
-}
-
-/* Passes a time as RFC 3339 in UTC with milliseconds. Earlier times are clamped to 1970. */
-static zend_result set_time(jobq_conf *conf, const char *name, zval *value)
+static jobq_token token_of(zval *value)
 {
     int64_t seconds;
     uint32_t microseconds;
-    if (check_option(conf, name) == FAILURE) {
-        return FAILURE;
+    switch (Z_TYPE_P(value)) {
+    case IS_NULL:
+        return (jobq_token){.kind = JOBQ_NIL};
+    case IS_FALSE:
+    case IS_TRUE:
+        return (jobq_token){.kind = JOBQ_BOOL, .as.boolean = Z_TYPE_P(value) == IS_TRUE};
+    case IS_LONG:
+        return (jobq_token){.kind = JOBQ_INT, .as.integer = Z_LVAL_P(value)};
+    case IS_DOUBLE:
+        return (jobq_token){.kind = JOBQ_DOUBLE, .as.number = Z_DVAL_P(value)};
+    case IS_STRING:
+        return (jobq_token){.kind = JOBQ_STR, .as.text = {Z_STRVAL_P(value), Z_STRLEN_P(value)}};
+    case IS_ARRAY:
+        return (jobq_token){.kind = JOBQ_LIST, .as.count = zend_array_count(Z_ARRVAL_P(value))};
     }
-    if (!instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce()) ||
-        !php_jobq_time_read(value, &seconds, &microseconds)) {
-        return php_jobq_throw_type("%s: an object of class %s cannot be used here", name,
-                                   ZSTR_VAL(Z_OBJCE_P(value)->name));
+    if (Z_TYPE_P(value) == IS_OBJECT &&
+        instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce()) &&
+        php_jobq_time_read(value, &seconds, &microseconds)) {
+        return (jobq_token){.kind = JOBQ_TIME, .as.time = {seconds, microseconds * 1000}};
     }
-    char date[64];
-    struct tm tm;
-    time_t when = (time_t)MAX(seconds, 0);
-    if (!php_gmtime_r(&when, &tm) || tm.tm_year > 9999 - 1900) {
-        return php_jobq_throw_usage("%s: the year must be 9999 or earlier", name);
-    }
-    size_t n = strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
-    n += (size_t)snprintf(date + n, sizeof(date) - n, ".%03uZ", microseconds / 1000);
-    return php_jobq_check(jobq_conf_set(conf, name, date, n));
+    return (jobq_token){.kind = JOBQ_MAP}; /* which no option accepts */
 }
 
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
 {
-    int rc = 0;
+    const char *expected;
     ZVAL_DEREF(value);
-    if (Z_TYPE_P(value) > IS_NULL && Z_TYPE_P(value) <= IS_ARRAY &&
-        check_kind(conf, name, kind_of(value), value) == FAILURE) {
-        return FAILURE;
-    }
-    switch (Z_TYPE_P(value)) {
-    case IS_NULL:
-        /* null keeps the default, but the name must still be valid. */
-        return check_option(conf, name);
-    case IS_FALSE:
-    case IS_TRUE:
-        rc = jobq_conf_set_bool(conf, name, Z_TYPE_P(value) == IS_TRUE);
-        break;
-    case IS_LONG:
-        rc = jobq_conf_set_int(conf, name, Z_LVAL_P(value));
-        break;
-    case IS_DOUBLE:
-        rc = jobq_conf_set_double(conf, name, Z_DVAL_P(value));
-        break;
-    case IS_STRING:
-        rc = jobq_conf_set(conf, name, Z_STRVAL_P(value), Z_STRLEN_P(value));
-        break;
-    case IS_ARRAY:
-        return set_list(conf, name, Z_ARRVAL_P(value));
-    case IS_OBJECT:
-        return set_time(conf, name, value);
-    default:
-        if (check_option(conf, name) == SUCCESS) {
-            php_jobq_throw_type("%s: a %s cannot be used here", name, zend_zval_type_name(value));
+    jobq_token token = token_of(value);
+    /* Numbers often come from the environment, as strings. */
+    int rc = jobq_conf_set_value(conf, name, &token, /* numeric_strings */ true, &expected);
+    if (rc == 0 && token.kind == JOBQ_LIST) {
+        HashTable *list = Z_ARRVAL_P(value);
+        ZEND_HASH_FOREACH_VAL (list, value) {
+            ZVAL_DEREF(value);
+            token = token_of(value);
+            if ((rc = jobq_conf_add_value(conf, name, &token, &expected)) < 0) {
+                break;
+            }
         }
-        return FAILURE;
+        ZEND_HASH_FOREACH_END();
     }
-    return php_jobq_check(rc);
+    return expected ? php_jobq_throw_type("%s: expected %s, got %s", name, expected,
+                                          zend_zval_type_name(value))
+                    : php_jobq_check(rc);
 }
 
-zend_result php_jobq_conf_named(jobq_conf *conf, zend_string *name, zval *value)
+const char *php_jobq_option_name(const zend_string *name)
 {
-    if (strlen(ZSTR_VAL(name)) != ZSTR_LEN(name)) {
-        return php_jobq_throw_usage("an option name must not contain a NUL byte");
+    if (name && strlen(ZSTR_VAL(name)) == ZSTR_LEN(name)) {
+        return ZSTR_VAL(name);
     }
-    return php_jobq_conf_set(conf, ZSTR_VAL(name), value);
+    php_jobq_throw_usage(name ? "an option name must not contain a NUL byte"
+                              : "options must be passed by name, not by position");
+    return NULL;
 }
 
 static zend_result set_all(jobq_conf *conf, HashTable *options, const char *except)
 {
-    zend_string *name;
+    zend_string *key;
     zval *value;
-    if (!options) {
-        return SUCCESS;
-    }
-    ZEND_HASH_FOREACH_STR_KEY_VAL (options, name, value) {
-        if (!name) {
-            return php_jobq_throw_usage("options must be passed by name, not by position");
-        }
-        bool skip = except && zend_string_equals_cstr(name, except, strlen(except));
-        if (!skip && php_jobq_conf_named(conf, name, value) == FAILURE) {
+    ZEND_HASH_FOREACH_STR_KEY_VAL (options, key, value) {
+        const char *name = php_jobq_option_name(key);
+        if (!name || (!(except && strcmp(name, except) == 0) &&
+                      php_jobq_conf_set(conf, name, value) == FAILURE)) {
             return FAILURE;
         }
     }
@@ -184,7 +90,7 @@ jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
     jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
     if (!conf) {
         php_jobq_throw_last();
-    } else if (set_all(conf, options, except) == FAILURE) {
+    } else if (options && set_all(conf, options, except) == FAILURE) {
         jobq_conf_free(conf);
         conf = NULL;
     }
@@ -203,62 +109,44 @@ zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out)
     return SUCCESS;
 }
 
-/* Splits "high, default" at the commas and trims spaces. */
-static void split_names(zval *out, zend_string *comma_list)
+zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const char *argument)
 {
-    const char *p = ZSTR_VAL(comma_list), *end = p + ZSTR_LEN(comma_list);
-    while (p <= end) {
-        const char *comma = memchr(p, ',', (size_t)(end - p));
-        const char *stop = comma ? comma : end;
-        while (p < stop && *p == ' ') {
-            p++;
+    zval *item;
+    *names = (php_jobq_names){.names = ecalloc(zend_hash_num_elements(list) + 1, sizeof(char *))};
+    array_init(&names->list);
+    ZEND_HASH_FOREACH_VAL (list, item) {
+        ZVAL_DEREF(item);
+        if (Z_TYPE_P(item) != IS_STRING || strlen(Z_STRVAL_P(item)) != Z_STRLEN_P(item)) {
+            php_jobq_throw_type(
+                "%s: expected a list of strings without NUL bytes, got an element of type %s",
+                argument, zend_zval_type_name(item));
+            php_jobq_names_free(names);
+            return FAILURE;
         }
-        const char *last = stop;
-        while (last > p && last[-1] == ' ') {
-            last--;
-        }
-        add_next_index_stringl(out, p, (size_t)(last - p));
-        p = stop + 1;
+        names->names[names->count++] = Z_STRVAL_P(item);
+        php_jobq_append(&names->list, item);
     }
-}
-
-static zend_result check_name(zval *name)
-{
-    if (Z_TYPE_P(name) != IS_STRING) {
-        return php_jobq_throw_type("queues: expected a list of strings, got an element of type %s",
-                                   zend_zval_type_name(name));
-    }
-    if (Z_STRLEN_P(name) == 0 || strlen(Z_STRVAL_P(name)) != Z_STRLEN_P(name)) {
-        return php_jobq_throw_usage(
-            "queues: a queue name must be 1 to 128 bytes without control characters");
-    }
+    ZEND_HASH_FOREACH_END();
     return SUCCESS;
 }
 
 zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *comma_list)
 {
-    zval *item;
-    memset(names, 0, sizeof(*names));
-    array_init(&names->list);
+    zval parts, *part;
+    array_init(&parts);
     if (comma_list) {
-        split_names(&names->list, comma_list);
-        list = Z_ARRVAL(names->list);
+        php_explode(ZSTR_CHAR(','), comma_list, &parts, ZEND_LONG_MAX);
+        list = Z_ARRVAL(parts);
     }
-    names->names = safe_emalloc(zend_hash_num_elements(list) + 1, sizeof(char *), 0);
-    ZEND_HASH_FOREACH_VAL (list, item) {
-        ZVAL_DEREF(item);
-        if (check_name(item) == FAILURE) {
-            php_jobq_names_free(names);
-            return FAILURE;
-        }
-        names->names[names->count++] = Z_STRVAL_P(item);
-        if (!comma_list) {
-            Z_TRY_ADDREF_P(item);
-            add_next_index_zval(&names->list, item);
-        }
+    ZEND_HASH_FOREACH_VAL (Z_ARRVAL(parts), part) {
+        zend_string *trimmed = php_trim(Z_STR_P(part), " ", 1, /* both ends */ 3);
+        zval_ptr_dtor(part);
+        ZVAL_STR(part, trimmed);
     }
     ZEND_HASH_FOREACH_END();
-    return SUCCESS;
+    const zend_result result = php_jobq_strings_read(names, list, "queues");
+    zval_ptr_dtor(&parts);
+    return result;
 }
 
 void php_jobq_names_free(php_jobq_names *names)
@@ -268,6 +156,50 @@ void php_jobq_names_free(php_jobq_names *names)
     }
     zval_ptr_dtor(&names->list);
     memset(names, 0, sizeof(*names));
+}
+
+typedef struct {
+    php_jobq_visitor visit;
+    void *state;
+} traversal;
+
+static int visit_current(zend_object_iterator *iterator, void *argument)
+{
+    const traversal *t = argument;
+    zval key, *item = iterator->funcs->get_current_data(iterator);
+    ZVAL_LONG(&key, (zend_long)iterator->index);
+    if (!EG(exception) && item && iterator->funcs->get_current_key) {
+        iterator->funcs->get_current_key(iterator, &key);
+    }
+    if (!EG(exception) && item) {
+        ZVAL_DEREF(item);
+        t->visit(t->state, &key, item);
+    }
+    zval_ptr_dtor(&key);
+    return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
+}
+
+void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state)
+{
+    zend_string *name;
+    zend_ulong index;
+    zval key, *item;
+    if (Z_TYPE_P(iterable) == IS_OBJECT) {
+        spl_iterator_apply(iterable, visit_current, &(traversal){visit, state});
+        return;
+    }
+    ZEND_HASH_FOREACH_KEY_VAL (Z_ARRVAL_P(iterable), index, name, item) {
+        ZVAL_LONG(&key, (zend_long)index);
+        if (name) {
+            ZVAL_STR(&key, name);
+        }
+        ZVAL_DEREF(item);
+        visit(state, &key, item);
+        if (EG(exception)) {
+            return;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
 }
 
 size_t php_jobq_camel(const char *snake, char *out, size_t size)

@@ -15,7 +15,7 @@
 #include <zend_interfaces.h>
 
 #include <jobqueue/jobqueue.h>
-#include <jobqueue/sys/fields.h>
+#include <jobqueue/sys/admin.h>
 #include <jobqueue/sys/persistent.h>
 #include <jobqueue/sys/worker.h>
 
@@ -34,7 +34,7 @@ typedef struct php_jobq_attempt php_jobq_attempt;
 /* The path to a value in a payload: a linked list on the stack, formatted only for errors. */
 typedef struct php_jobq_path {
     const struct php_jobq_path *parent;
-    zend_string *key; /* NULL if `index` applies */
+    zend_string *key; /* NULL if `index` applies; at the top, NULL means "payload" */
     zend_long index;
     unsigned depth;
 } php_jobq_path;
@@ -45,21 +45,17 @@ jobq_reader *reader;       /* shared, because decoding is never re-entered */
 struct php_jobq_queue *queues;
 jobq_connection_cache *connections; /* persistent connections; outlives the request */
 bool worker_running;                /* only one worker may run per process */
-HashTable *as_jobs;                 /* cache: class name -> parsed #[AsJob] */
+zval as_jobs;                       /* cache: class name -> its AsJob object */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
-HashTable database_handles;         /* object handles; see worker/database_list.c */
-bool saves_signals;                 /* a job or event is being processed */
-HashTable *saved_signals;           /* what it has replaced, or NULL; see worker/signals.c */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
 #define JQG(v) ZEND_MODULE_GLOBALS_ACCESSOR(jobqueue, v)
 
 /* ---- classes --------------------------------------------------------------------------------- */
 
-extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_next,
-    *php_jobq_ce_job, *php_jobq_ce_job_info, *php_jobq_ce_stats, *php_jobq_ce_event,
-    *php_jobq_ce_console, *php_jobq_ce_bigint, *php_jobq_ce_bytes, *php_jobq_ce_as_job,
-    *php_jobq_ce_state;
+extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_job,
+    *php_jobq_ce_job_info, *php_jobq_ce_stats, *php_jobq_ce_bigint, *php_jobq_ce_bytes,
+    *php_jobq_ce_state, *php_jobq_ce_flow_info;
 extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_queue_exception, *php_jobq_ce_store_error, *php_jobq_ce_outcome_unknown,
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
@@ -85,7 +81,6 @@ void php_jobq_register_value_types(void);
 void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
-void php_jobq_register_transactions(void);
 void php_jobq_register_dashboard(void);
 /* Initialize an UncommittedTransaction, or return its message. */
 void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
@@ -95,12 +90,14 @@ typedef struct php_jobq_queue {
     jobq_queue *queue;
     struct php_jobq_queue *next, **link; /* list of all Queue objects in the request */
     jobq_message *message;               /* reused by every push */
-    jobq_conf *extras; /* additional camelCase push options; allocated on first use */
-    zval listeners;    /* event name -> list of callables, or undefined */
-    /* Set in the result of using(), whose `queue` is a view: the original Queue, and the PDO or
-     * callable. */
-    zval parent, connection;
+    zval listeners;                      /* event name -> list of callables, or undefined */
+    /* Set in the result of using(), whose `queue` is a view: the original Queue, and the
+     * arguments of using(). */
+    zval parent, connection, in_transaction;
     bool is_executing; /* the connection is running a statement of this view */
+    /* In the original Queue: a WeakReference to the last argument of using(), and its number. */
+    zval last_connection;
+    uint64_t last_connection_id;
     zend_object std;
 } php_jobq_queue;
 
@@ -126,10 +123,8 @@ typedef struct {
     int exit_status; /* status that user code passed to exit() in inline mode */
     bool child;      /* this process is a child of the master */
     bool started;    /* an inline run has fired child.started */
-    /* The set of connections that have not been idle since the run began, or NULL. */
-    HashTable *foreign_databases;
-    /* The set of MySQL connections that had autocommit on at the last check, or NULL. */
-    HashTable *autocommit_databases;
+    bool runs_jobs;  /* this process is a child, or is in an inline run */
+    struct php_jobq_connection *connections; /* from addConnection(); see worker/transaction.c */
     zend_object std;
 } php_jobq_worker;
 
@@ -144,12 +139,11 @@ typedef struct {
     bool lost;    /* RESERVED: the lease was lost */
     jobq_outcome decision;
     int64_t delay_ms;
-    zval on_interrupt;            /* the callback of Job::onInterrupt(), or undefined */
-    zval defers;                  /* list of callables, or undefined */
-    zval queue;                   /* RESERVED: the Queue object it came from */
-    zval step_guard;              /* the callback of Job::guardSteps(), or undefined */
-    const char *running_step;     /* the name of the step whose function is running, or NULL */
-    HashTable *foreign_databases; /* RESERVED: from php_jobq_transactions_snapshot() */
+    zval on_interrupt;        /* the callback of Job::onInterrupt(), or undefined */
+    zval defers;              /* list of callables, or undefined */
+    zval queue;               /* RESERVED: the Queue object it came from */
+    zval step_guard;          /* the callback of Job::guardSteps(), or undefined */
+    const char *running_step; /* the name of the step whose function is running, or NULL */
     zend_object std;
 } php_jobq_job;
 
@@ -170,21 +164,48 @@ static inline void php_jobq_handlers_init(zend_object_handlers *handlers, int of
     handlers->clone_obj = NULL;
 }
 
+/* Creates an object of such a class. */
+static inline zend_object *php_jobq_object_new(zend_class_entry *ce,
+                                               const zend_object_handlers *handlers)
+{
+    char *memory = zend_object_alloc((size_t)handlers->offset + sizeof(zend_object), ce);
+    zend_object *object = (zend_object *)(memory + handlers->offset);
+    zend_object_std_init(object, ce);
+    object_properties_init(object, ce);
+    object->handlers = handlers;
+    return object;
+}
+
+/* Replaces *slot by a copy of `value`. The old value's destructor sees the new one. */
+static inline void php_jobq_assign(zval *slot, zval *value)
+{
+    zval previous = *slot;
+    ZVAL_COPY(slot, value);
+    zval_ptr_dtor(&previous);
+}
+
+/* Appends a copy of `value` to *list, which may be undefined or null at first. */
+static inline void php_jobq_append(zval *list, zval *value)
+{
+    if (Z_TYPE_P(list) != IS_ARRAY) {
+        array_init(list);
+    }
+    Z_TRY_ADDREF_P(value);
+    add_next_index_zval(list, value);
+}
+
 /* Returns the named arguments collected by a variadic parameter, or NULL. */
 static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_data)
 {
     return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
 }
 
-static inline const char *php_jobq_connection_name(const php_jobq_worker *worker)
-{
-    return jobq_queue_connection(php_jobq_queue_from(Z_OBJ(worker->queue))->queue);
-}
-
 /* Return the native part of the object. Throw and return NULL if its constructor was not called. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
 /* The same for the push methods, which use a view instead of its parent. */
 php_jobq_queue *php_jobq_queue_get_pusher(zval *object);
+/* Tells a view whether its connection is in a transaction. Returns false after an exception. */
+bool php_jobq_view_check_transaction(php_jobq_queue *view);
 /* Returns the parent of a view, and otherwise `queue`. */
 static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
 {
@@ -198,30 +219,13 @@ void php_jobq_queues_disconnect(void);
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void php_jobq_job_detach(php_jobq_job *job);
-/* Returns the Queue that the job came from. Throws and returns NULL if its handler has ended. */
-php_jobq_queue *php_jobq_job_queue(php_jobq_job *job);
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_make(zval *out, const jobq_info *info);
-/* `minutes` may be NULL if minute_count is 0. */
-void php_jobq_stats_make(zval *out, const char *name, size_t n, const int64_t *values,
-                         const jobq_metrics *minutes, size_t minute_count);
 /* `job` and `data` are borrowed and may be NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
-                         const char *connection, zval *data);
+                         const php_jobq_queue *connection, zval *data);
 void php_jobq_state_make(zval *out, jobq_state state);
-bool php_jobq_state_value(zend_object *state, jobq_state *out);
-/* Sets the i-th declared property of a new object and takes ownership of the value. */
-static inline void php_jobq_init_property(zend_object *object, uint32_t i, zval *value)
-{
-    ZVAL_COPY_VALUE(OBJ_PROP_NUM(object, i), value);
-}
-
-/* ---- jobqueue.c ------------------------------------------------------------------------------ */
-
-/* Replace and restore the implementation of a built-in function, if it exists. */
-void php_jobq_wrap_function(const char *name, zif_handler wrapper, zif_handler *original_out);
-void php_jobq_unwrap_function(const char *name, zif_handler wrapper, zif_handler original);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
@@ -242,16 +246,16 @@ zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
 #define php_jobq_throw_type(...) php_jobq_throw(zend_ce_type_error, __VA_ARGS__)
 #define php_jobq_throw_logic(...) php_jobq_throw(spl_ce_LogicException, __VA_ARGS__)
 /* These throw a QueueException or one of its subclasses. */
-void php_jobq_throw_unsupported(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
+zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
+    ZEND_ATTRIBUTE_FORMAT(printf, 3, 4);
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
-void php_jobq_throw_not_found(zval *ids, const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
 void php_jobq_throw_interrupt(int kind, jobq_job *job);
 void php_jobq_throw_lease_lost(void);
+/* Puts `prefix` and `subject` before the message of the pending exception. Returns FAILURE. */
+zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject);
 /* Moves the pending exception into `out` and clears it. */
 void php_jobq_error_take(zval *out);
-/* Throws the exception for an error code returned by jobq_queue_wait(). */
-void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info);
 void php_jobq_set_error_code(zend_object *exception, const char *error_code);
 /* Reads a built-in property, such as ZEND_STR_MESSAGE, of any Throwable. Runs no user code. */
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv);
@@ -259,9 +263,10 @@ zend_object *php_jobq_exception_previous(zend_object *exception); /* or NULL */
 
 /* ---- options.c ------------------------------------------------------------------------------- */
 
-/* Set options, and fail on an invalid name or value. A null value keeps the default. */
+/* Sets an option, and fails on an invalid name or value. A null value keeps the default. */
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value);
-zend_result php_jobq_conf_named(jobq_conf *conf, zend_string *name, zval *value);
+/* Returns the name of an option as a C string, or NULL after throwing. `name` may be NULL. */
+const char *php_jobq_option_name(const zend_string *name);
 /* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
  * handles itself. Returns NULL after throwing. */
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
@@ -288,35 +293,37 @@ typedef struct {
     zval list; /* owns the strings */
     size_t count;
 } php_jobq_names;
+/* Reads a list of C strings, which then ends with NULL. `argument` is the name used in errors. */
+zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const char *argument);
 /* Reads queue names from a comma-separated string or a list of strings. */
 zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *comma_list);
 void php_jobq_names_free(php_jobq_names *names);
+/* Calls `visit` for each element of an array or Traversable, until an exception is pending. */
+typedef void (*php_jobq_visitor)(void *state, zval *key, zval *item);
+void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state);
 
 /* ---- classes/queue_push.c -------------------------------------------------------------------- */
 
 /* Fills a message from a name and payload, or from a job object. */
 zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload);
-/* Fills a message from an item like those of pushMany() (classes/queue_push_many.c). */
-zend_result php_jobq_message_fill_item(php_jobq_queue *queue, jobq_message *m, zval *item);
-/* Sets a named push option, including context and guard. Call php_jobq_extras_begin() first. */
-zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend_string *name,
-                                    zval *value);
-/* begin resets queue->extras, and end merges the options collected there into the message. */
-zend_result php_jobq_extras_begin(php_jobq_queue *queue);
-zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m);
+/* Throws and returns false unless the item has a form that pushMany() accepts. */
+bool php_jobq_check_item(zval *item);
+/* Fills a message from such an item. */
+zend_result php_jobq_message_fill_item(jobq_message *m, zval *item);
+/* Sets a push option, including context and guard. */
+zend_result php_jobq_message_option(jobq_message *m, const char *name, zval *value);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job);
 /* Fires job.pushed for the members that the flow has stored since the last call. */
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
 
 /* ---- classes/queue_flows.c, flow_info.c ------------------------------------------------------ */
 
-void php_jobq_flow_info_make(zval *out, const jobq_flow_status *status);
 /* Converts a string or int to the key of a flow's member, which the caller must release. */
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out);
 /* Decodes the result, or throws the library's error if `rc` is negative. */
 void php_jobq_return_flow_result(int rc, const jobq_flow_result *result, zval *return_value);
 /* Returns a NULL-terminated array with a message for each item, or NULL after throwing. */
-jobq_message **php_jobq_messages_new(php_jobq_queue *queue, HashTable *items);
+jobq_message **php_jobq_messages_new(HashTable *items);
 void php_jobq_messages_free(jobq_message **messages);
 
 /* ---- classes/as_job.c, as_job_flatten.c, as_job_build.c -------------------------------------- */
@@ -341,24 +348,25 @@ enum {
     PHP_JOBQ_AS_FIELDS
 };
 
-typedef struct {
-    zval fields[PHP_JOBQ_AS_FIELDS]; /* undefined = not given */
-} php_jobq_as_job;
+/* An AsJob object. The constants above are the indexes of its properties. */
+typedef zend_object php_jobq_as_job;
+#define PHP_JOBQ_AS(entry, field) OBJ_PROP_NUM(entry, PHP_JOBQ_AS_##field)
 
-/* Returns the class's #[AsJob] arguments, cached per request. Throws if the attribute is
- * missing. */
-const php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
+/* Returns the class's #[AsJob], cached per request. Throws if the attribute is missing. */
+php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
 zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object);
 /* Returns whether the class (may be NULL) has the attribute #[AsJob]. */
 bool php_jobq_is_job_class(const zend_class_entry *ce);
-zend_long php_jobq_as_job_version(const php_jobq_as_job *entry);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
-jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry);
+jobq_conf *php_jobq_as_job_options(php_jobq_as_job *entry);
 /* Declares the schedule of a job class with the worker, if its attribute has one. */
 zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
-                                    const php_jobq_as_job *entry);
+                                    php_jobq_as_job *entry);
 /* Converts a job object to its payload. May run user code. On failure, there is nothing to free. */
 zend_result php_jobq_as_job_flatten(zend_object *object, zval *out);
+/* Constructs an object. The keys of `arguments` (may be NULL) are positions or names. The caller
+ * frees `out` even after a failure. */
+zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out);
 /* Constructs a job object from its payload. On failure, *mismatch_out is true if the payload does
  * not match the constructor's parameters, and false if user code threw. */
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
@@ -416,6 +424,8 @@ static inline zval *php_jobq_add_null(zval *array, zend_string *key, zend_ulong 
 
 /* Serializes a value. Throws PayloadException with the path of an unsupported value. */
 zend_result php_jobq_encode(jobq_writer *w, zval *value);
+/* The same, into a string, or NULL after throwing. The path starts with `root`. */
+zend_string *php_jobq_encode_string(zval *value, const char *root);
 /* Throws a PayloadException whose message starts with the path, and returns FAILURE. */
 zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
@@ -423,12 +433,12 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
 zend_result php_jobq_result_set(jobq_job *job, zval *result);
 /* Like php_jobq_result_set(), but records an error with the job instead of throwing. */
 void php_jobq_result_set_or_report(jobq_job *job, zval *result);
-bool php_jobq_is_utf8(const char *p, size_t n);
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
-/* Returns 0 or a negative library error code. Never throws. */
+/* These return 0 or a negative library error code, and never throw. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
+int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);
 void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds);
 void php_jobq_time_from_ms(zval *out, int64_t ms);
 /* Creates a BigInt or Bytes object and takes ownership of `string`. */
@@ -436,15 +446,6 @@ void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *stri
 
 /* ---- codec/statement.c ----------------------------------------------------------------------- */
 
-typedef struct {
-    jobq_statement statement; /* borrows its strings from the zval */
-    jobq_param *params;
-} php_jobq_statement;
-/* Reads [SQL] or [SQL, [parameter, ...]], or a plain string if allow_string is set. `argument` is
- * the name used in errors. There is nothing to free after a failure. */
-zend_result php_jobq_statement_read(const char *argument, bool allow_string, zval *value,
-                                    php_jobq_statement *out);
-void php_jobq_statement_free(php_jobq_statement *statement);
 void php_jobq_statement_make(zval *out, const jobq_statement *statement);
 void php_jobq_param_make(zval *out, const jobq_param *param);
 /* Converts the `placeholders` argument to JOBQ_PLACEHOLDER_*. */
@@ -452,36 +453,18 @@ zend_result php_jobq_placeholders(zend_string *style, int *out);
 
 /* ---- codec/fields.c -------------------------------------------------------------------------- */
 
-/* Collects the fields of a library record (see jobqueue/sys/fields.h) in `array`. */
-typedef struct {
-    zval array;
-    HashTable *arrays[JOBQ_FIELD_MAX_DEPTH + 1]; /* `array` and the open arrays nested in it */
-    int depth;
-    jobq_field_visitor visitor;
-} php_jobq_record;
-
-/* Creates the array and returns a visitor that fills it. The caller owns the array. */
-const jobq_field_visitor *php_jobq_record_begin(php_jobq_record *record);
-/* Creates an object with the record's fields as properties, and frees the array. */
-void php_jobq_record_to_object(php_jobq_record *record, zend_class_entry *ce, zval *out);
+/* Converts a document to a PHP value, and frees it. If a value in it cannot be decoded, this throws
+ * but still sets `out`. */
+void php_jobq_document_read(zval *out, jobq_document *document);
 
 /* Returns the i-th counter and sets *name. Leaves *name unchanged if i is out of range. */
 typedef int64_t (*php_jobq_counter)(const void *source, size_t i, const char **name);
 void php_jobq_counters(zval *out, php_jobq_counter get, const void *source);
 
-typedef struct {
-    const char *key, *value;
-    size_t key_n, value_n;
-} php_jobq_pair;
-
-/* Builds a context array. `get` returns false after the last pair. */
-void php_jobq_context(zval *out, bool (*get)(const void *source, size_t i, php_jobq_pair *pair),
-                      const void *source);
-
 /* ---- worker/callback.c: protected calls ------------------------------------------------------ */
 
 /* A protected call runs user code and catches exit() and fatal errors. This is how it ended. After
- * THREW, EG(exception) is pending. After EXITED, *status_out holds the argument of exit(). After
+ * THREW, EG(exception) is pending. After EXITED, EG(exit_status) is the argument of exit(). After
  * FATAL, the process must end. */
 typedef enum {
     PHP_JOBQ_RETURNED,
@@ -490,11 +473,11 @@ typedef enum {
     PHP_JOBQ_FATAL
 } php_jobq_call_status;
 
-/* Must be called once before the first protected call. */
-void php_jobq_fork_startup(void);
 /* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
-php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument,
-                                             int *status_out);
+php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument);
+/* The same, but calls php_jobq_fatal() instead of returning FATAL. */
+php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *argument),
+                                          void *argument);
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
 /* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
@@ -514,26 +497,21 @@ void php_jobq_end_output(void);
 
 /* Adds a listener, and fails on an unknown event. `producer` is true for a Queue's events. */
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer);
-static inline zval *php_jobq_listeners(zval *listeners, const char *name, size_t n)
+static inline zval *php_jobq_listeners(zval *listeners, const char *name)
 {
-    return Z_TYPE_P(listeners) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(listeners), name, n)
-                                           : NULL;
+    return Z_TYPE_P(listeners) == IS_ARRAY
+               ? zend_hash_str_find(Z_ARRVAL_P(listeners), name, strlen(name))
+               : NULL;
 }
 /* Calls an event's listeners in order, and rolls back the transactions that each has left open.
- * With stop_on_error, the first exception ends the calls and stays pending. Otherwise exceptions
- * are logged. */
+ * Their exceptions are logged, except that one from job.processing ends the calls and stays
+ * pending. `job`, `queue` and `data` may be NULL. Releases `data`, and does not return FATAL. */
 php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
-                                   const char *queue, size_t queue_n, zval *data,
-                                   bool stop_on_error, int *status_out);
-/* Calls the listeners of `looping`, and sets *vetoed_out if one returned false. */
-php_jobq_call_status php_jobq_fire_looping(php_jobq_worker *worker, bool *vetoed_out,
-                                           int *status_out);
-/* Calls the listeners of a Queue's event, and logs their exceptions. */
-php_jobq_call_status php_jobq_fire_producer(php_jobq_queue *producer, const char *name,
-                                            const char *queue, size_t queue_n, zval *data,
-                                            int *status_out);
+                                   const char *queue, size_t queue_n, zval *data);
+/* Calls the listeners of job.pushed, and logs their exceptions. Releases `data`. */
+void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *data);
 
-/* ---- worker/handler.c, attempt.c, failure_hook.c, job_error.c, cwd.c ------------------------- */
+/* ---- worker/handler.c, attempt.c, failure_hook.c, job_error.c -------------------------------- */
 
 struct php_jobq_attempt {
     php_jobq_worker *worker;
@@ -554,7 +532,6 @@ struct php_jobq_attempt {
     zval exception; /* thrown by the handler; passed to listeners */
     int output_level;
     zend_long time_limit; /* max_execution_time before the job */
-    char *saved_cwd;      /* directory before the job's first chdir(), or NULL */
     php_jobq_attempt *outer;
 };
 
@@ -573,8 +550,7 @@ void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval 
 /* Runs one attempt of a job and settles it. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
 /* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
-bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
-                                   int status);
+bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
 bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument);
 /* Calls php_jobq_handler_find() as a protected call. Returns whether a handler may run. */
@@ -594,50 +570,37 @@ void php_jobq_attempt_interrupt(php_jobq_attempt *a);
 void php_jobq_record_exception(jobq_job *job, zend_object *exception);
 void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n);
 void php_jobq_record_payload_error(jobq_job *job); /* from the library's last error */
-/* Wrap chdir(), so that the working directory can be restored after each job. */
-void php_jobq_cwd_startup(void);
-void php_jobq_cwd_shutdown(void);
-void php_jobq_cwd_restore(php_jobq_attempt *a);
-
-/* ---- worker/database_list.c ------------------------------------------------------------------ */
-
-/* Start and stop recording the application's database connections. */
-void php_jobq_databases_startup(void);
-void php_jobq_databases_shutdown(void);
 
 /* ---- worker/transaction.c -------------------------------------------------------------------- */
 
-/* Returns the set of connections that are not idle, which the caller frees, or NULL if empty. */
-HashTable *php_jobq_transactions_snapshot(void);
-/* Returns the name of a connection that is in a transaction and not in the snapshot, or NULL. */
-zend_string *php_jobq_transactions_find_open(const HashTable *snapshot);
-/* Notes the transactions that are open already, such as a test's. They are never rolled back. */
+/* Adds a connection to those that the functions below check. They all may run user code. */
+zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db);
+void php_jobq_connections_free(php_jobq_worker *worker);
+/* Sets worker->runs_jobs, and notes the transactions that are open already, such as a test's. They
+ * are never rolled back. */
 void php_jobq_transactions_begin_run(php_jobq_worker *worker);
+/* Returns the name of a connection in any other explicit transaction, or NULL. May throw. */
+const char *php_jobq_transactions_find_open(const php_jobq_worker *worker);
 /* Rolls back all other transactions, and gives up the process if that fails. Returns the name of a
- * connection that has lost writes, or NULL. Sets *unusable_out if a connection without a
- * transaction is lost or busy. It is NULL after a listener, which, unlike a job, may turn off
- * autocommit without ending the child. Runs no user code. */
-zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool *unusable_out);
-/* Logs and releases the result of the function above. The line starts with `source` and `name`. */
-void php_jobq_transactions_report(zend_string *connection, const char *source, const char *name);
+ * connection whose transaction was explicit or could not be rolled back, or NULL. `after_job` is
+ * false after a listener, which may turn off autocommit without ending the child. */
+zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job);
+/* Logs and releases the result of the function above. The line starts with `source` and `id`. */
+void php_jobq_transactions_report(zend_string *name, const char *source, const char *id);
 
-/* ---- worker/signals.c, sentry.c -------------------------------------------------------------- */
+/* ---- worker/signals.c ------------------------------------------------------------------------ */
 
-void php_jobq_signals_startup(void);
-void php_jobq_signals_shutdown(void);
-/* restore undoes the calls of pcntl_signal() and pcntl_async_signals() since save. It may run user
- * code. */
-void php_jobq_signals_save(void);
-void php_jobq_signals_restore(jobq_worker *worker);
-
+/* The state of pcntl. Set `worker` and zero the rest before saving. */
 typedef struct {
-    zval hub;       /* undefined if no scope was pushed */
-    uint32_t depth; /* the hub's number of scopes before */
-} php_jobq_sentry_scope;
+    jobq_worker *worker;
+    zend_function *async_signals, *get_handler, *set_handler;
+    zval values[32]; /* the asynchronous mode, then the handler of each standard signal */
+} php_jobq_signals;
 
-/* Both run user code. The scope must be zeroed before the push. */
-void php_jobq_sentry_push(php_jobq_sentry_scope *scope);
-void php_jobq_sentry_pop(php_jobq_sentry_scope *scope);
+/* Bodies of protected calls that take a php_jobq_signals. They may run user code. */
+void php_jobq_signals_save(void *signals);
+void php_jobq_signals_restore(void *signals);
+void php_jobq_signals_free(php_jobq_signals *saved);
 
 /* ---- worker/output.c ------------------------------------------------------------------------- */
 
@@ -681,14 +644,16 @@ void php_jobq_reload_report_exception(void);
 /* Called before the fork. If a PDO, mysqli or pgsql connection is open, writes the name of that
  * extension to `client`. */
 void php_jobq_process_find_connection(void *user_data, char *client, size_t size);
-/* In a forked child: prevents inherited shutdown functions, destructors and buffered log records
- * from running or being written a second time. */
+/* In a forked child: prevents inherited shutdown functions and destructors from running. */
 void php_jobq_process_disown_inherited(void);
-/* Before a child exits: runs its shutdown functions and destructors, and flushes its logs. */
+/* Before a child exits: runs its shutdown functions and destructors. */
 void php_jobq_process_shut_down(bool interrupted);
 /* Before a child exits after a fatal error: runs the shutdown functions inherited from the master,
  * because frameworks report fatal errors there, and then the child's own. */
 void php_jobq_process_shut_down_after_fatal(void);
+/* restore returns to the working directory that save has noted, if the job has left it. */
+void php_jobq_process_save_cwd(void);
+void php_jobq_process_restore_cwd(const jobq_job *job);
 /* Gives the constants STDOUT and STDERR a new stream if a job has closed theirs. */
 void php_jobq_process_reopen_stdio(void);
 

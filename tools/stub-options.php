@@ -8,7 +8,7 @@
  */
 
 /* Not in the option table, because a guard (a condition that the store checks with a push) is not a scalar. */
-const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a statement, or [statement, [parameter, ...]]: the job is stored only if it is true'];
+const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a Lua script, or [script, [parameter, ...]]: the job is stored only if it is true (Redis only)'];
 /* method => [section of configuration.md, parameters that are not library options, options that do not apply] */
 const METHODS = [
     'Worker::__construct' => ['Worker', []],
@@ -18,7 +18,6 @@ const METHODS = [
     'Queue::push' => ['Push', ['guard' => GUARD]],
     'Job::call' => ['Push', ['context' => ['array', 'array<string, string>', 'string metadata stored with the child', '[]']], ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor']],
     'Queue::limit' => ['Limit', []],
-    'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],
 ];
 /* Options that accept additional types in PHP. */
 const WIDER = ['tags' => ['array|string|null', 'list<string>|string|null'], 'output' => ['mixed', 'string|resource|(callable(string): mixed)|null']];
@@ -66,6 +65,8 @@ function options(string $file, string $section): array
             $analysed = "'" . implode("'|'", preg_split('/, | or /', $allowed)) . "'|null";
         } elseif ($kind === 'integer' && str_starts_with($allowed, 'auto')) {
             [$type, $analysed] = ['int|string|null', "int|'auto'|null"];
+        } elseif ($kind === 'boolean' && str_starts_with($allowed, 'auto')) {
+            [$type, $analysed] = ['bool|string|null', "bool|'auto'|null"];
         }
         $options[camel($name)] = [$type, $analysed, str_replace('\|', '|', $description) . ($default === '' ? '' : " (default $default)")];
     }

@@ -8,9 +8,9 @@
 #include <jobqueue/sys/array.h>
 #include <zend_attributes.h>
 
-#include "as_job_arginfo.h"
+#include "arginfo/as_job_arginfo.h"
 
-zend_class_entry *php_jobq_ce_as_job;
+static zend_class_entry *as_job_ce;
 
 static const char *const field_names[PHP_JOBQ_AS_FIELDS] = {
     "name",    "queue",  "tries", "timeout", "backoff", "priority", "delay",  "expires",
@@ -36,65 +36,28 @@ ZEND_METHOD(JobQueue_AsJob, __construct)
             ZVAL_LONG(&missing, 1);
         }
         zval *value = i < n ? arguments + i : &missing;
-        zend_update_property(php_jobq_ce_as_job, Z_OBJ_P(ZEND_THIS), field_names[i],
-                             strlen(field_names[i]), value);
+        zend_update_property(as_job_ce, Z_OBJ_P(ZEND_THIS), field_names[i], strlen(field_names[i]),
+                             value);
     }
 }
 
 /* ---- the attribute of a class ---------------------------------------------------------------- */
 
-static void free_entry(zval *value)
+/* Does what ReflectionAttribute::newInstance() does. */
+static zend_result instantiate(zend_class_entry *ce, zend_attribute *attribute, zval *out)
 {
-    php_jobq_as_job *entry = Z_PTR_P(value);
-    for (int i = 0; i < PHP_JOBQ_AS_FIELDS; i++) {
-        zval_ptr_dtor(&entry->fields[i]);
+    zval arguments, value;
+    array_init(&arguments);
+    for (uint32_t i = 0;
+         i < attribute->argc && zend_get_attribute_value(&value, attribute, i, ce) == SUCCESS;
+         i++) {
+        ZVAL_COPY_VALUE(php_jobq_add_null(&arguments, attribute->args[i].name, i), &value);
     }
-    efree(entry);
-}
-
-static int field_of(const zend_attribute_arg *argument, uint32_t position)
-{
-    if (!argument->name) {
-        return position < PHP_JOBQ_AS_FIELDS ? (int)position : -1;
+    if (!EG(exception)) {
+        php_jobq_construct(as_job_ce, Z_ARRVAL(arguments), out);
     }
-    for (int i = 0; i < PHP_JOBQ_AS_FIELDS; i++) {
-        if (zend_string_equals_cstr(argument->name, field_names[i], strlen(field_names[i]))) {
-            return i;
-        }
-    }
-    return -1;
-}
-
-static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribute,
-                                  php_jobq_as_job *entry)
-{
-    for (uint32_t i = 0; i < attribute->argc; i++) {
-        int field = field_of(&attribute->args[i], i);
-        if (field < 0) {
-            return php_jobq_throw_usage(
-                "#[AsJob] of class %s: unknown argument %s", ZSTR_VAL(ce->name),
-                attribute->args[i].name ? ZSTR_VAL(attribute->args[i].name) : "at the end");
-        }
-        if (zend_get_attribute_value(&entry->fields[field], attribute, i, ce) == FAILURE) {
-            ZVAL_UNDEF(&entry->fields[field]);
-            return FAILURE;
-        }
-    }
-    if (Z_TYPE(entry->fields[PHP_JOBQ_AS_NAME]) != IS_STRING) {
-        return php_jobq_throw_usage("#[AsJob] of class %s: the name is required",
-                                    ZSTR_VAL(ce->name));
-    }
-    zval *version = &entry->fields[PHP_JOBQ_AS_VERSION],
-         *unique = &entry->fields[PHP_JOBQ_AS_UNIQUE], *group = &entry->fields[PHP_JOBQ_AS_GROUP];
-    if ((Z_TYPE_P(version) != IS_UNDEF && Z_TYPE_P(version) != IS_LONG) ||
-        (Z_TYPE_P(unique) > IS_NULL && Z_TYPE_P(unique) != IS_STRING) ||
-        (Z_TYPE_P(group) > IS_NULL && Z_TYPE_P(group) != IS_STRING)) {
-        return php_jobq_throw_usage(
-            "#[AsJob] of class %s: version must be an int, and unique and group must name a "
-            "constructor parameter",
-            ZSTR_VAL(ce->name));
-    }
-    return SUCCESS;
+    zval_ptr_dtor(&arguments);
+    return EG(exception) ? php_jobq_error_prefix("#[AsJob] of class", ce->name) : SUCCESS;
 }
 
 static zend_attribute *find_attribute(const zend_class_entry *ce)
@@ -107,56 +70,45 @@ bool php_jobq_is_job_class(const zend_class_entry *ce)
     return ce && find_attribute(ce);
 }
 
-const php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
+php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
 {
-    php_jobq_as_job *entry = JQG(as_jobs) ? zend_hash_find_ptr(JQG(as_jobs), ce->name) : NULL;
-    if (entry) {
-        return entry;
+    zval object, *cached;
+    if (Z_ISUNDEF(JQG(as_jobs))) {
+        array_init(&JQG(as_jobs));
     }
-    zend_attribute *attribute = find_attribute(ce);
-    if (!attribute) {
+    if ((cached = zend_hash_find(Z_ARRVAL(JQG(as_jobs)), ce->name))) {
+        return Z_OBJ_P(cached);
+    }
+    if (!find_attribute(ce)) {
         php_jobq_throw_usage(
             "class %s is not a job class: it lacks the attribute #[JobQueue\\AsJob]",
             ZSTR_VAL(ce->name));
         return NULL;
     }
-    zval pointer;
-    entry = ecalloc(1, sizeof(*entry));
-    ZVAL_PTR(&pointer, entry);
-    if (read_attribute(ce, attribute, entry) == FAILURE) {
-        free_entry(&pointer);
+    ZVAL_UNDEF(&object);
+    if (instantiate(ce, find_attribute(ce), &object) == FAILURE) {
+        zval_ptr_dtor(&object);
         return NULL;
     }
-    if (!JQG(as_jobs)) {
-        ALLOC_HASHTABLE(JQG(as_jobs));
-        zend_hash_init(JQG(as_jobs), 8, NULL, free_entry, 0);
-    }
-    zend_hash_update(JQG(as_jobs), ce->name, &pointer);
-    return entry;
-}
-
-zend_long php_jobq_as_job_version(const php_jobq_as_job *entry)
-{
-    const zval *version = &entry->fields[PHP_JOBQ_AS_VERSION];
-    return Z_TYPE_P(version) == IS_LONG ? Z_LVAL_P(version) : 1;
+    return Z_OBJ_P(zend_hash_update(Z_ARRVAL(JQG(as_jobs)), ce->name, &object));
 }
 
 /* Copies the attribute's arguments listed in `fields`, if they are set, to `conf`. */
-static zend_result set_options(jobq_conf *conf, const php_jobq_as_job *entry, const int *fields,
+static zend_result set_options(jobq_conf *conf, php_jobq_as_job *entry, const int *fields,
                                size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        zval value;
-        ZVAL_COPY_VALUE(&value, &entry->fields[fields[i]]);
-        if (Z_TYPE(value) > IS_NULL &&
-            php_jobq_conf_set(conf, field_names[fields[i]], &value) == FAILURE) {
+        zval *value = OBJ_PROP_NUM(entry, fields[i]);
+        const bool is_default =
+            fields[i] == PHP_JOBQ_AS_VERSION ? Z_LVAL_P(value) == 1 : Z_TYPE_P(value) == IS_NULL;
+        if (!is_default && php_jobq_conf_set(conf, field_names[fields[i]], value) == FAILURE) {
             return FAILURE;
         }
     }
     return SUCCESS;
 }
 
-jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
+jobq_conf *php_jobq_as_job_options(php_jobq_as_job *entry)
 {
     static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL);
@@ -173,10 +125,10 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
  * "NAME:VALUE", so that equal values of different job types do not collide. A group is
  * "PARAMETER:VALUE", so that different job types of one tenant share it. */
 static zend_result set_from_argument(jobq_message *m, const zend_class_entry *ce,
-                                     const php_jobq_as_job *entry, int field, const zval *payload)
+                                     php_jobq_as_job *entry, int field, const zval *payload)
 {
-    const zval *parameter = &entry->fields[field];
-    const zval *name = field == PHP_JOBQ_AS_GROUP ? parameter : &entry->fields[PHP_JOBQ_AS_NAME];
+    const zval *parameter = OBJ_PROP_NUM(entry, field);
+    const zval *name = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(entry, NAME);
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
@@ -199,10 +151,10 @@ static zend_result set_from_argument(jobq_message *m, const zend_class_entry *ce
     return php_jobq_check(rc);
 }
 
-static zend_result fill_message(jobq_message *m, const zend_class_entry *ce,
-                                const php_jobq_as_job *entry, zval *payload)
+static zend_result fill_message(jobq_message *m, const zend_class_entry *ce, php_jobq_as_job *entry,
+                                zval *payload)
 {
-    const zval *name = &entry->fields[PHP_JOBQ_AS_NAME];
+    const zval *name = PHP_JOBQ_AS(entry, NAME);
     if (jobq_message_set_name(m, Z_STRVAL_P(name), Z_STRLEN_P(name)) < 0) {
         return php_jobq_throw_last();
     }
@@ -218,7 +170,7 @@ static zend_result fill_message(jobq_message *m, const zend_class_entry *ce,
 zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
 {
     zval payload;
-    const php_jobq_as_job *entry = php_jobq_as_job_of(object->ce);
+    php_jobq_as_job *entry = php_jobq_as_job_of(object->ce);
     if (!entry || php_jobq_as_job_flatten(object, &payload) == FAILURE) {
         return FAILURE;
     }
@@ -234,10 +186,10 @@ static const int schedule_fields[] = {PHP_JOBQ_AS_CRON, PHP_JOBQ_AS_EVERY, PHP_J
                                       PHP_JOBQ_AS_MISSED, PHP_JOBQ_AS_OVERLAP};
 enum { SCHEDULE_FIELD_COUNT = JOBQ_ARRAY_LENGTH(schedule_fields) };
 
-static bool has_schedule(const php_jobq_as_job *entry)
+static bool has_schedule(php_jobq_as_job *entry)
 {
     for (int i = 0; i < SCHEDULE_FIELD_COUNT; i++) {
-        if (Z_TYPE(entry->fields[schedule_fields[i]]) > IS_NULL) {
+        if (Z_TYPE_P(OBJ_PROP_NUM(entry, schedule_fields[i])) > IS_NULL) {
             return true;
         }
     }
@@ -246,12 +198,12 @@ static bool has_schedule(const php_jobq_as_job *entry)
 
 /* The payload is empty, so that the constructor's defaults are evaluated for each job. */
 static zend_result fill_scheduled_message(jobq_message *m, const zend_class_entry *ce,
-                                          const php_jobq_as_job *entry)
+                                          php_jobq_as_job *entry)
 {
     zval payload;
     if ((ce->constructor && ce->constructor->common.required_num_args > 0) ||
-        Z_TYPE(entry->fields[PHP_JOBQ_AS_UNIQUE]) > IS_NULL ||
-        Z_TYPE(entry->fields[PHP_JOBQ_AS_GROUP]) > IS_NULL) {
+        Z_TYPE_P(PHP_JOBQ_AS(entry, UNIQUE)) > IS_NULL ||
+        Z_TYPE_P(PHP_JOBQ_AS(entry, GROUP)) > IS_NULL) {
         return php_jobq_throw_usage(
             "#[AsJob] of class %s: a declared schedule passes no arguments, so the class cannot "
             "have required constructor parameters, unique or group; use Queue::schedule() instead",
@@ -264,7 +216,7 @@ static zend_result fill_scheduled_message(jobq_message *m, const zend_class_entr
 }
 
 zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
-                                    const php_jobq_as_job *entry)
+                                    php_jobq_as_job *entry)
 {
     if (!has_schedule(entry)) {
         return SUCCESS;
@@ -285,7 +237,7 @@ zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry 
 
 void php_jobq_register_as_job(void)
 {
-    php_jobq_ce_as_job = register_class_JobQueue_AsJob();
+    as_job_ce = register_class_JobQueue_AsJob();
     /* Stubs for PHP 8.2 cannot declare #[Attribute(Attribute::TARGET_CLASS)]. */
-    zend_internal_attribute_register(php_jobq_ce_as_job, ZEND_ATTRIBUTE_TARGET_CLASS);
+    zend_internal_attribute_register(as_job_ce, ZEND_ATTRIBUTE_TARGET_CLASS);
 }

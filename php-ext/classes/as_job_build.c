@@ -141,7 +141,7 @@ static zend_result build_argument(const zend_class_entry *ce, uint32_t i, HashTa
                : build_value(&declared, value, &location, out, mismatch_out);
 }
 
-static zend_result construct(zend_class_entry *ce, HashTable *arguments, zval *out)
+zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out)
 {
     if (object_init_ex(out, ce) == FAILURE) {
         return FAILURE;
@@ -170,7 +170,7 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
         result = build_argument(ce, i, map, location, &arguments, mismatch_out);
     }
     if (result == SUCCESS) {
-        result = construct(ce, Z_ARRVAL(arguments), out);
+        result = php_jobq_construct(ce, Z_ARRVAL(arguments), out);
     }
     zval_ptr_dtor(&arguments);
     return result;

@@ -12,8 +12,8 @@
 #include <zend_attributes.h>
 #include <zend_enum.h>
 
-#include "array_of_arginfo.h"
-#include "payload_value_arginfo.h"
+#include "arginfo/array_of_arginfo.h"
+#include "arginfo/payload_value_arginfo.h"
 
 static zend_class_entry *ce_payload_value, *ce_array_of;
 

@@ -6,7 +6,7 @@
 
 #include <jobqueue/sys/dashboard.h>
 
-#include "dashboard_arginfo.h"
+#include "arginfo/dashboard_arginfo.h"
 
 static zend_class_entry *dashboard_class;
 

@@ -4,9 +4,9 @@
  */
 #include "php_jobqueue.h"
 
-#include "event_arginfo.h"
+#include "arginfo/event_arginfo.h"
 
-zend_class_entry *php_jobq_ce_event;
+static zend_class_entry *event_ce;
 
 /* Property indexes, in the order of the stub. */
 enum { P_NAME, P_JOB, P_QUEUE, P_CONNECTION, P_DATA };
@@ -17,35 +17,24 @@ ZEND_METHOD(JobQueue_Event, __construct)
 }
 
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
-                         const char *connection, zval *data)
+                         const php_jobq_queue *connection, zval *data)
 {
-    zval value;
-    object_init_ex(out, php_jobq_ce_event);
-    ZVAL_STRING(&value, name);
-    php_jobq_init_property(Z_OBJ_P(out), P_NAME, &value);
-    if (job && Z_TYPE_P(job) == IS_OBJECT) {
-        ZVAL_COPY(&value, job);
-    } else {
-        ZVAL_NULL(&value);
-    }
-    php_jobq_init_property(Z_OBJ_P(out), P_JOB, &value);
+    object_init_ex(out, event_ce);
+    zval *properties = Z_OBJ_P(out)->properties_table;
+    ZVAL_STRING(&properties[P_NAME], name);
+    ZVAL_COPY(&properties[P_JOB], job && !Z_ISUNDEF_P(job) ? job : &EG(uninitialized_zval));
+    ZVAL_NULL(&properties[P_QUEUE]);
     if (queue) {
-        ZVAL_STRINGL(&value, queue, queue_n);
-    } else {
-        ZVAL_NULL(&value);
+        ZVAL_STRINGL(&properties[P_QUEUE], queue, queue_n);
     }
-    php_jobq_init_property(Z_OBJ_P(out), P_QUEUE, &value);
-    ZVAL_STRING(&value, connection);
-    php_jobq_init_property(Z_OBJ_P(out), P_CONNECTION, &value);
+    ZVAL_STRING(&properties[P_CONNECTION], jobq_queue_connection(connection->queue));
+    ZVAL_EMPTY_ARRAY(&properties[P_DATA]);
     if (data) {
-        ZVAL_COPY(&value, data);
-    } else {
-        ZVAL_EMPTY_ARRAY(&value);
+        ZVAL_COPY(&properties[P_DATA], data);
     }
-    php_jobq_init_property(Z_OBJ_P(out), P_DATA, &value);
 }
 
 void php_jobq_register_event(void)
 {
-    php_jobq_ce_event = register_class_JobQueue_Event();
+    event_ce = register_class_JobQueue_Event();
 }

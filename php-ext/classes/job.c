@@ -8,7 +8,7 @@
 
 #include <jobqueue/sys/array.h>
 
-#include "job_arginfo.h"
+#include "arginfo/job_arginfo.h"
 
 zend_class_entry *php_jobq_ce_job;
 static zend_object_handlers handlers;
@@ -40,11 +40,7 @@ static const jobq_job_number integer_fields[] = {
 
 static zend_object *create_job(zend_class_entry *ce)
 {
-    php_jobq_job *job = zend_object_alloc(sizeof(*job), ce);
-    zend_object_std_init(&job->std, ce);
-    object_properties_init(&job->std, ce);
-    job->std.handlers = &handlers;
-    return &job->std;
+    return php_jobq_object_new(ce, &handlers);
 }
 
 void php_jobq_job_detach(php_jobq_job *job)
@@ -63,9 +59,6 @@ static void free_job(zend_object *object)
     zval_ptr_dtor(&job->defers);
     zval_ptr_dtor(&job->queue);
     zval_ptr_dtor(&job->step_guard);
-    if (job->foreign_databases) {
-        zend_array_destroy(job->foreign_databases);
-    }
     zend_object_std_dtor(object);
 }
 
@@ -84,50 +77,40 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
-static void init_strings(zend_object *object, const jobq_job *job)
+static void make_context(zval *out, const jobq_job *job)
 {
-    zval value;
-    size_t n;
-    ZVAL_STRING(&value, jobq_job_id(job));
-    php_jobq_init_property(object, P_ID, &value);
-    const char *string = jobq_job_name(job, &n);
-    ZVAL_STRINGL(&value, string, n);
-    php_jobq_init_property(object, P_NAME, &value);
-    string = jobq_job_queue(job, &n);
-    ZVAL_STRINGL(&value, string, n);
-    php_jobq_init_property(object, P_QUEUE, &value);
-    ZVAL_NULL(&value);
-    if ((string = jobq_job_flow_id(job))) {
-        ZVAL_STRING(&value, string);
+    const char *key, *value;
+    size_t key_n, value_n;
+    ZVAL_EMPTY_ARRAY(out);
+    for (size_t i = 0; jobq_job_context(job, i, &key, &key_n, &value, &value_n); i++) {
+        if (i == 0) {
+            array_init(out);
+        }
+        add_assoc_stringl_ex(out, key, key_n, value, value_n);
     }
-    php_jobq_init_property(object, P_FLOW_ID, &value);
-}
-
-static bool context_pair(const void *job, size_t i, php_jobq_pair *pair)
-{
-    return jobq_job_context(job, i, &pair->key, &pair->key_n, &pair->value, &pair->value_n);
 }
 
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
 {
-    zval value;
     object_init_ex(out, php_jobq_ce_job);
-    zend_object *object = Z_OBJ_P(out);
-    php_jobq_job *self = php_jobq_job_from(object);
+    php_jobq_job *self = php_jobq_job_from(Z_OBJ_P(out));
+    zval *properties = OBJ_PROP_NUM(&self->std, 0);
     self->job = job;
     self->kind = kind;
     self->delay_ms = PHP_JOBQ_NO_DELAY;
-    self->foreign_databases = kind == PHP_JOBQ_RESERVED ? php_jobq_transactions_snapshot() : NULL;
-    init_strings(object, job);
+    ZVAL_STRING(&properties[P_ID], jobq_job_id(job));
+    ZVAL_STRING(&properties[P_NAME], jobq_job_name(job, NULL));
+    ZVAL_STRING(&properties[P_QUEUE], jobq_job_queue(job, NULL));
     for (uint32_t i = 0; i < JOBQ_ARRAY_LENGTH(integer_fields); i++) {
-        ZVAL_LONG(&value, (zend_long)jobq_job_get(job, integer_fields[i]));
-        php_jobq_init_property(object, P_VERSION + i, &value);
+        ZVAL_LONG(&properties[P_VERSION + i], (zend_long)jobq_job_get(job, integer_fields[i]));
     }
-    php_jobq_init_property(object, P_PAYLOAD, payload);
-    php_jobq_context(&value, context_pair, job);
-    php_jobq_init_property(object, P_CONTEXT, &value);
-    php_jobq_time_from_ms(&value, jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));
-    php_jobq_init_property(object, P_ENQUEUED_AT, &value);
+    ZVAL_COPY_VALUE(&properties[P_PAYLOAD], payload);
+    make_context(&properties[P_CONTEXT], job);
+    php_jobq_time_from_ms(&properties[P_ENQUEUED_AT], jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));
+    ZVAL_NULL(&properties[P_FLOW_ID]);
+    if (jobq_job_flow_id(job)) {
+        ZVAL_STRING(&properties[P_FLOW_ID], jobq_job_flow_id(job));
+    }
 }
 
 ZEND_METHOD(JobQueue_Job, __construct)
@@ -147,31 +130,40 @@ static php_jobq_job *this_job(zval *self)
     return job;
 }
 
-/* Returns the job if its outcome can still be set. Otherwise throws and returns NULL. */
-static php_jobq_job *require_undecided(zval *self, const char *method)
+/* Returns NULL after throwing if the attempt has ended or the job belongs to an event. */
+static php_jobq_job *require_active(zval *self)
 {
     php_jobq_job *job = this_job(self);
-    if (!job) {
-        return NULL;
+    if (job && job->kind == PHP_JOBQ_EVENT) {
+        php_jobq_throw_logic("%s(): the job of this event is read-only",
+                             get_active_function_name());
     }
-    if (job->kind == PHP_JOBQ_EVENT) {
-        php_jobq_throw_logic("%s(): the job of this event is read-only", method);
-        return NULL;
-    }
-    if (job->lost) {
-        php_jobq_throw_lease_lost();
-        return NULL;
-    }
-    if (job->decided) {
-        php_jobq_throw_logic("%s(): the job's outcome is already set (%s)", method,
-                             jobq_outcome_name(job->decision));
-        return NULL;
-    }
-    return job;
+    return EG(exception) ? NULL : job;
 }
 
-static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+/* Returns the job if its outcome can still be set. Otherwise throws and returns NULL. */
+static php_jobq_job *require_undecided(zval *self)
 {
+    php_jobq_job *job = require_active(self);
+    if (job && job->lost) {
+        php_jobq_throw_lease_lost();
+    } else if (job && job->decided) {
+        php_jobq_throw_logic("%s(): the job's outcome is already set (%s)",
+                             get_active_function_name(), jobq_outcome_name(job->decision));
+    }
+    return EG(exception) ? NULL : job;
+}
+
+/* Does nothing if `job` is NULL. `error` may be NULL. */
+static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms,
+                        zend_object *error)
+{
+    if (!job) {
+        return;
+    }
+    if (error) {
+        php_jobq_record_exception(job->job, error);
+    }
     if (job->kind == PHP_JOBQ_RESERVED && jobq_job_settle(job->job, outcome, delay_ms) < 0) {
         job->lost = jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
         php_jobq_throw_last();
@@ -195,17 +187,10 @@ ZEND_METHOD(JobQueue_Job, release)
         Z_PARAM_DOUBLE(delay)
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
-        RETURN_THROWS();
+    if (php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
+        set_outcome(require_undecided(ZEND_THIS),
+                    error ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms, error);
     }
-    php_jobq_job *job = require_undecided(ZEND_THIS, "release");
-    if (!job) {
-        RETURN_THROWS();
-    }
-    if (error) {
-        php_jobq_record_exception(job->job, error);
-    }
-    set_outcome(job, error ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms);
 }
 
 ZEND_METHOD(JobQueue_Job, fail)
@@ -215,16 +200,11 @@ ZEND_METHOD(JobQueue_Job, fail)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJ_OF_CLASS_OR_STR(exception, zend_ce_throwable, reason)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_undecided(ZEND_THIS, "fail");
-    if (!job) {
-        RETURN_THROWS();
-    }
-    if (exception) {
-        php_jobq_record_exception(job->job, exception);
-    } else {
+    php_jobq_job *job = require_undecided(ZEND_THIS);
+    if (job && !exception) {
         php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY);
+    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, exception);
 }
 
 ZEND_METHOD(JobQueue_Job, delete)
@@ -234,27 +214,19 @@ ZEND_METHOD(JobQueue_Job, delete)
         Z_PARAM_OPTIONAL
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_undecided(ZEND_THIS, "delete");
-    if (!job) {
-        RETURN_THROWS();
-    }
-    if (error) {
-        php_jobq_record_exception(job->job, error);
-    }
-    set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
+    set_outcome(require_undecided(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
-static php_jobq_job *require_reserved(zval *self, const char *method)
+static php_jobq_job *require_reserved(zval *self)
 {
-    php_jobq_job *job = require_undecided(self, method);
+    php_jobq_job *job = require_undecided(self);
     if (job && job->kind != PHP_JOBQ_RESERVED) {
         php_jobq_throw_logic(
             "%s() can only be called on a job from Queue::reserve(); a handler should "
             "return, throw, or call release(), fail() or delete()",
-            method);
-        return NULL;
+            get_active_function_name());
     }
-    return job;
+    return EG(exception) ? NULL : job;
 }
 
 ZEND_METHOD(JobQueue_Job, done)
@@ -264,9 +236,9 @@ ZEND_METHOD(JobQueue_Job, done)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(result)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_reserved(ZEND_THIS, "done");
+    php_jobq_job *job = require_reserved(ZEND_THIS);
     if (job && (!result || php_jobq_result_set(job->job, result) == SUCCESS)) {
-        set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
+        set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, NULL);
     }
 }
 
@@ -274,69 +246,49 @@ ZEND_METHOD(JobQueue_Job, retry)
 {
     double delay = 0;
     bool delay_is_null = true;
-    zval *error = NULL;
+    zend_object *error = NULL;
     int64_t ms = PHP_JOBQ_NO_DELAY;
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE_OR_NULL(delay, delay_is_null)
-        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(error, zend_ce_throwable)
+        Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (!delay_is_null && php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
-        RETURN_THROWS();
+    if (delay_is_null || php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
+        set_outcome(require_reserved(ZEND_THIS), JOBQ_OUTCOME_FAILED, ms, error);
     }
-    php_jobq_job *job = require_reserved(ZEND_THIS, "retry");
-    if (!job) {
-        RETURN_THROWS();
-    }
-    if (error) {
-        php_jobq_record_exception(job->job, Z_OBJ_P(error));
-    }
-    set_outcome(job, JOBQ_OUTCOME_FAILED, ms);
 }
 
 /* ---- while it runs --------------------------------------------------------------------------- */
 
+/* Reads the only argument of defer() or onInterrupt(). Returns NULL after throwing. */
+static php_jobq_job *read_handler_callback(zend_execute_data *execute_data, zend_fcall_info *fci)
+{
+    zend_fcall_info_cache fcc;
+    php_jobq_job *job = zend_parse_parameters(ZEND_NUM_ARGS(), "f", fci, &fcc) == SUCCESS
+                            ? this_job(ZEND_THIS)
+                            : NULL;
+    if (job && job->kind != PHP_JOBQ_HANDLER) {
+        php_jobq_throw_logic("%s() can only be called in a handler", get_active_function_name());
+    }
+    return EG(exception) ? NULL : job;
+}
+
 ZEND_METHOD(JobQueue_Job, defer)
 {
     zend_fcall_info fci;
-    zend_fcall_info_cache fcc;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_FUNC(fci, fcc)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = this_job(ZEND_THIS);
-    if (!job) {
-        RETURN_THROWS();
+    php_jobq_job *job = read_handler_callback(execute_data, &fci);
+    if (job) {
+        php_jobq_append(&job->defers, &fci.function_name);
     }
-    if (job->kind != PHP_JOBQ_HANDLER) {
-        php_jobq_throw_logic("defer() can only be called in a handler");
-        RETURN_THROWS();
-    }
-    if (Z_TYPE(job->defers) != IS_ARRAY) {
-        array_init(&job->defers);
-    }
-    Z_TRY_ADDREF(fci.function_name);
-    add_next_index_zval(&job->defers, &fci.function_name);
 }
 
 ZEND_METHOD(JobQueue_Job, onInterrupt)
 {
     zend_fcall_info fci;
-    zend_fcall_info_cache fcc;
-    zval previous;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_FUNC(fci, fcc)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = this_job(ZEND_THIS);
-    if (!job) {
-        RETURN_THROWS();
+    php_jobq_job *job = read_handler_callback(execute_data, &fci);
+    if (job) {
+        php_jobq_assign(&job->on_interrupt, &fci.function_name);
     }
-    if (job->kind != PHP_JOBQ_HANDLER) {
-        php_jobq_throw_logic("onInterrupt() can only be called in a handler");
-        RETURN_THROWS();
-    }
-    ZVAL_COPY_VALUE(&previous, &job->on_interrupt);
-    ZVAL_COPY(&job->on_interrupt, &fci.function_name);
-    zval_ptr_dtor(&previous);
 }
 
 ZEND_METHOD(JobQueue_Job, extend)
@@ -414,18 +366,6 @@ ZEND_METHOD(JobQueue_Job, remaining)
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-/* Returns NULL after throwing if the attempt has ended or the job belongs to an event. */
-static php_jobq_job *require_active(zval *self, const char *method)
-{
-    php_jobq_job *job = this_job(self);
-    if (job && job->kind == PHP_JOBQ_EVENT) {
-        php_jobq_throw_logic(
-            "%s() can only be called in a handler or on a job from Queue::reserve()", method);
-        return NULL;
-    }
-    return job;
-}
-
 ZEND_METHOD(JobQueue_Job, fingerprint)
 {
     ZEND_PARSE_PARAMETERS_NONE();
@@ -444,7 +384,7 @@ ZEND_METHOD(JobQueue_Job, progress)
         Z_PARAM_OPTIONAL
         Z_PARAM_STR_OR_NULL(note)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS, "progress");
+    php_jobq_job *job = require_active(ZEND_THIS);
     if (job && jobq_job_progress(job->job, percent, note ? ZSTR_VAL(note) : NULL,
                                  note ? ZSTR_LEN(note) : 0) < 0) {
         php_jobq_throw_last();
@@ -454,23 +394,18 @@ ZEND_METHOD(JobQueue_Job, progress)
 ZEND_METHOD(JobQueue_Job, executeFenced)
 {
     zval *array;
-    php_jobq_statement statement;
     jobq_param value = {0};
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY(array)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS, "executeFenced");
-    if (!job || php_jobq_statement_read("executeFenced", /* allow_string */ false, array,
-                                        &statement) == FAILURE) {
-        RETURN_THROWS();
+    php_jobq_job *job = require_active(ZEND_THIS);
+    zend_string *statement = job ? php_jobq_encode_string(array, "statement") : NULL;
+    if (statement &&
+        php_jobq_check(jobq_job_execute_encoded(job->job, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(statement),
+                                                ZSTR_LEN(statement), &value)) == SUCCESS) {
+        php_jobq_param_make(return_value, &value);
     }
-    int rc = jobq_job_execute_fenced(job->job, &statement.statement, &value);
-    php_jobq_statement_free(&statement);
-    if (rc < 0) {
-        php_jobq_throw_last();
-        RETURN_THROWS();
-    }
-    php_jobq_param_make(return_value, &value);
+    zend_tmp_string_release(statement);
 }
 
 ZEND_METHOD(JobQueue_Job, doneStatement)
@@ -484,7 +419,7 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         Z_PARAM_STR(style)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS, "doneStatement");
+    php_jobq_job *job = require_active(ZEND_THIS);
     if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE) ||
         (result && php_jobq_result_set(job->job, result) == FAILURE) ||
         php_jobq_check(jobq_job_done_statement(job->job, placeholders, &statement)) == FAILURE) {
@@ -504,7 +439,7 @@ ZEND_METHOD(JobQueue_Job, resultOf)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL_OR_NULL(key_value)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS, "resultOf");
+    php_jobq_job *job = require_active(ZEND_THIS);
     if (!job || (key_value && php_jobq_member_key(key_value, "key", &key) == FAILURE)) {
         RETURN_THROWS();
     }
@@ -513,25 +448,14 @@ ZEND_METHOD(JobQueue_Job, resultOf)
     zend_tmp_string_release(key);
 }
 
-php_jobq_queue *php_jobq_job_queue(php_jobq_job *job)
-{
-    if (job->kind != PHP_JOBQ_RESERVED && !JQG(attempt)) {
-        php_jobq_throw_logic("a job cannot add other jobs after its handler has ended");
-        return NULL;
-    }
-    zval *queue = job->kind == PHP_JOBQ_RESERVED ? &job->queue : &JQG(attempt)->worker->queue;
-    return php_jobq_queue_from(Z_OBJ_P(queue));
-}
-
 ZEND_METHOD(JobQueue_Job, addMembers)
 {
     HashTable *items;
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY_HT(items)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS, "addMembers");
-    php_jobq_queue *queue = job ? php_jobq_job_queue(job) : NULL;
-    jobq_message **messages = queue ? php_jobq_messages_new(queue, items) : NULL;
+    php_jobq_job *job = require_active(ZEND_THIS);
+    jobq_message **messages = job ? php_jobq_messages_new(items) : NULL;
     if (messages) {
         php_jobq_check(jobq_job_add_members(job->job, messages, zend_hash_num_elements(items)));
         php_jobq_messages_free(messages);

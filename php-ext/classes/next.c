@@ -6,9 +6,9 @@
 
 #include <zend_closures.h>
 
-#include "next_arginfo.h"
+#include "arginfo/next_arginfo.h"
 
-zend_class_entry *php_jobq_ce_next;
+static zend_class_entry *next_ce;
 static zend_object_handlers handlers;
 
 typedef struct {
@@ -20,11 +20,7 @@ typedef struct {
 
 static zend_object *create_next(zend_class_entry *ce)
 {
-    next_object *next = zend_object_alloc(sizeof(*next), ce);
-    zend_object_std_init(&next->std, ce);
-    object_properties_init(&next->std, ce);
-    next->std.handlers = &handlers;
-    return &next->std;
+    return php_jobq_object_new(ce, &handlers);
 }
 
 static void free_next(zend_object *object)
@@ -48,15 +44,14 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
 void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval *payload)
 {
     zval self;
-    object_init_ex(&self, php_jobq_ce_next);
+    object_init_ex(&self, next_ce);
     next_object *next = PHP_JOBQ_FROM(next_object, Z_OBJ(self));
     next->attempt = a;
     next->position = position;
     ZVAL_COPY(&next->payload, payload);
     ZVAL_COPY(&next->job, &a->object);
-    zend_function *invoke =
-        zend_hash_str_find_ptr(&php_jobq_ce_next->function_table, ZEND_STRL("__invoke"));
-    zend_create_fake_closure(out, invoke, php_jobq_ce_next, php_jobq_ce_next, &self);
+    zend_function *invoke = zend_hash_str_find_ptr(&next_ce->function_table, ZEND_STRL("__invoke"));
+    zend_create_fake_closure(out, invoke, next_ce, next_ce, &self);
     zval_ptr_dtor(&self);
 }
 
@@ -84,7 +79,7 @@ ZEND_METHOD(JobQueue_Next, __invoke)
 
 void php_jobq_register_next(void)
 {
-    php_jobq_ce_next = register_class_JobQueue_Next();
-    php_jobq_ce_next->create_object = create_next;
+    next_ce = register_class_JobQueue_Next();
+    next_ce->create_object = create_next;
     php_jobq_handlers_init(&handlers, offsetof(next_object, std), free_next, get_gc);
 }

@@ -7,9 +7,9 @@
 
 #include <jobqueue/sys/pools.h>
 
-#include "pools_arginfo.h"
+#include "arginfo/pools_arginfo.h"
 
-enum { POOL_NAME, POOL_QUEUES, POOL_OPTIONS, POOL_PARTS };
+enum { POOL_NAME, POOL_QUEUES, POOL_OPTIONS };
 
 static zval *part_of(zval *pool, zend_ulong part)
 {
@@ -18,39 +18,28 @@ static zval *part_of(zval *pool, zend_ulong part)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-/* The option is set in the style of its key, so that an error spells it as the user did. */
-static zend_result read_option(jobq_conf *conf, zval *options, zend_string *key, zval *value)
-{
-    const int style = strchr(ZSTR_VAL(key), '_') ? JOBQ_STYLE_SNAKE : JOBQ_STYLE_CAMEL;
-    jobq_conf *one = jobq_conf_new(JOBQ_SCOPE_WORKER, style);
-    char camel[64];
-    const bool ok = (one || php_jobq_throw_last() == SUCCESS) &&
-                    php_jobq_conf_named(one, key, value) == SUCCESS &&
-                    php_jobq_check(jobq_conf_merge(conf, one)) == SUCCESS;
-    jobq_conf_free(one);
-    if (ok && Z_TYPE_P(value) != IS_NULL) {
-        Z_TRY_ADDREF_P(value);
-        add_assoc_zval_ex(options, camel, php_jobq_camel(ZSTR_VAL(key), camel, sizeof(camel)),
-                          value);
-    }
-    return ok ? SUCCESS : FAILURE;
-}
-
+/* Each option is set in the style of its key, so that an error spells it as the user did. */
 static zend_result read_options(jobq_conf *conf, zval *options, HashTable *given)
 {
     zend_string *key;
     zval *value;
     ZEND_HASH_FOREACH_STR_KEY_VAL (given, key, value) {
+        const char *name = php_jobq_option_name(key);
+        char camel[64];
         ZVAL_DEREF(value);
-        if (!key) {
-            return php_jobq_throw_usage("options need names, as in ['queues' => ['mail']]");
-        }
-        if (zend_string_equals_literal(key, "queue")) {
+        if (name && strcmp(name, "queue") == 0) {
             return php_jobq_throw_usage("unknown option \"queue\", did you mean \"queues\"?");
         }
-        if (!zend_string_equals_literal(key, "queues") &&
-            read_option(conf, options, key, value) == FAILURE) {
+        if (name && strcmp(name, "queues") == 0) {
+            continue;
+        }
+        jobq_conf_set_style(conf, name && strchr(name, '_') ? JOBQ_STYLE_SNAKE : JOBQ_STYLE_CAMEL);
+        if (!name || php_jobq_conf_set(conf, name, value) == FAILURE) {
             return FAILURE;
+        }
+        if (Z_TYPE_P(value) != IS_NULL) {
+            Z_TRY_ADDREF_P(value);
+            add_assoc_zval_ex(options, camel, php_jobq_camel(name, camel, sizeof(camel)), value);
         }
     }
     ZEND_HASH_FOREACH_END();
@@ -91,24 +80,12 @@ static zend_result read_pool(zval *checked, zend_string *name, zval *given)
     }
     array_init(&pool);
     add_next_index_str(&pool, zend_string_copy(name));
-    Z_TRY_ADDREF(names.list);
-    add_next_index_zval(&pool, &names.list);
+    php_jobq_append(&pool, &names.list);
     add_next_index_zval(&pool, &options);
     add_next_index_zval(checked, &pool);
     jobq_conf_free(conf);
     php_jobq_names_free(&names);
     return EG(exception) ? FAILURE : SUCCESS;
-}
-
-static void name_pool_in_exception(zend_string *name)
-{
-    zval rv, message;
-    zend_object *thrown = EG(exception);
-    const zval *cause = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
-    ZVAL_STR(&message, zend_strpprintf(0, "pool \"%s\": %s", ZSTR_VAL(name), Z_STRVAL_P(cause)));
-    zend_update_property_ex(zend_get_exception_base(thrown), thrown, ZSTR_KNOWN(ZEND_STR_MESSAGE),
-                            &message);
-    zval_ptr_dtor(&message);
 }
 
 zend_result php_jobq_pools_read(HashTable *pools, zval *checked)
@@ -123,8 +100,7 @@ zend_result php_jobq_pools_read(HashTable *pools, zval *checked)
                 "pools: each key must be a pool's name, as in ['mail' => ['queues' => ['mail']]]");
         }
         if (read_pool(checked, name, given) == FAILURE) {
-            name_pool_in_exception(name);
-            return FAILURE;
+            return php_jobq_error_prefix("pool", name);
         }
     }
     ZEND_HASH_FOREACH_END();
@@ -176,16 +152,9 @@ int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval
     return code;
 }
 
-static void call_run(zend_fcall_info *fci, zend_fcall_info_cache *fcc, zval *pool, zval *result)
+static void call_run(zval *run, zval *pool, zval *result)
 {
-    zval arguments[POOL_PARTS];
-    for (zend_ulong i = 0; i < POOL_PARTS; i++) {
-        ZVAL_COPY_VALUE(&arguments[i], part_of(pool, i));
-    }
-    fci->params = arguments;
-    fci->param_count = POOL_PARTS;
-    fci->retval = result;
-    zend_call_function(fci, fcc);
+    call_user_function_named(NULL, NULL, run, result, 0, NULL, Z_ARRVAL_P(pool));
     if (!EG(exception) && Z_TYPE_P(result) != IS_LONG) {
         php_jobq_throw_type("run: expected it to return an exit code, got %s",
                             zend_zval_type_name(result));
@@ -212,7 +181,7 @@ ZEND_METHOD(JobQueue_Pools, run)
         pool = start(Z_ARRVAL(checked), &code);
     }
     if (pool) {
-        call_run(&fci, &fcc, pool, return_value);
+        call_run(&fci.function_name, pool, return_value);
     } else {
         RETVAL_LONG(code);
     }

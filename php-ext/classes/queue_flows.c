@@ -5,7 +5,6 @@
  */
 #include "php_jobqueue.h"
 
-#include <ext/spl/spl_iterators.h>
 #include <jobqueue/sys/array.h>
 
 typedef struct {
@@ -18,116 +17,59 @@ typedef struct {
 /* ---- members --------------------------------------------------------------------------------- */
 
 /* Appends the key to a list of strings. */
-static zend_result collect_key(zval *keys, zval *value, const char *argument)
+static void collect_key(zval *keys, zval *value, const char *argument)
 {
     zend_string *key = NULL;
-    if (php_jobq_member_key(value, argument, &key) == FAILURE) {
-        return FAILURE;
+    if (php_jobq_member_key(value, argument, &key) == SUCCESS) {
+        add_next_index_str(keys, key);
     }
-    add_next_index_str(keys, key);
-    return SUCCESS;
 }
 
-/* `after` is one key or a list of keys. */
-static zend_result collect_dependencies(zval *keys, zval *after)
+static void collect_dependency(void *keys, zval *position, zval *value)
 {
-    zval *value;
-    ZVAL_DEREF(after);
-    if (Z_TYPE_P(after) != IS_ARRAY) {
-        return collect_key(keys, after, "after");
-    }
-    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(after), value) {
-        if (collect_key(keys, value, "after") == FAILURE) {
-            return FAILURE;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
-}
-
-/* `keys` has the member's own key, followed by those of its dependencies. */
-static void add_with_keys(builder *b, HashTable *keys)
-{
-    const uint32_t count = zend_hash_num_elements(keys);
-    const char **strings = ecalloc(count + 1, sizeof(*strings));
-    size_t i = 0;
-    zval *key;
-    ZEND_HASH_FOREACH_VAL (keys, key) {
-        strings[i++] = Z_STRVAL_P(key);
-    }
-    ZEND_HASH_FOREACH_END();
-    php_jobq_check(jobq_flow_add(b->flow, b->message, strings[0], strings + 1, count - 1));
-    efree(strings);
+    (void)position;
+    collect_key(keys, value, "after");
 }
 
 static void add_graph_member(builder *b, zval *key, zval *item)
 {
-    zval keys, job;
+    zval keys, job; /* `keys` has the member's own key, followed by those of its dependencies */
+    php_jobq_names strings;
     zval *after = Z_TYPE_P(item) == IS_ARRAY
-                      ? zend_hash_str_find(Z_ARRVAL_P(item), ZEND_STRL("after"))
+                      ? zend_hash_str_find_deref(Z_ARRVAL_P(item), ZEND_STRL("after"))
                       : NULL;
     array_init(&keys);
     ZVAL_COPY(&job, item);
-    if (after) { /* it is not a push option */
+    collect_key(&keys, key, "jobs");
+    if (after && !EG(exception)) {
         SEPARATE_ARRAY(&job);
-        zend_hash_str_del(Z_ARRVAL(job), ZEND_STRL("after"));
+        zend_hash_str_del(Z_ARRVAL(job), ZEND_STRL("after")); /* it is not a push option */
+        if (Z_TYPE_P(after) == IS_ARRAY) {
+            php_jobq_each(after, collect_dependency, &keys);
+        } else {
+            collect_key(&keys, after, "after");
+        }
     }
-    if (collect_key(&keys, key, "jobs") == SUCCESS &&
-        (!after || collect_dependencies(&keys, after) == SUCCESS) &&
-        php_jobq_message_fill_item(b->queue, b->message, &job) == SUCCESS) {
-        add_with_keys(b, Z_ARRVAL(keys));
+    if (!EG(exception) && php_jobq_message_fill_item(b->message, &job) == SUCCESS &&
+        php_jobq_strings_read(&strings, Z_ARRVAL(keys), "after") == SUCCESS) {
+        php_jobq_check(jobq_flow_add(b->flow, b->message, strings.names[0], strings.names + 1,
+                                     strings.count - 1));
+        php_jobq_names_free(&strings);
     }
     zval_ptr_dtor(&job);
     zval_ptr_dtor(&keys);
 }
 
-static void add_member(builder *b, zval *key, zval *item)
+static void add_member(void *state, zval *key, zval *item)
 {
-    ZVAL_DEREF(item);
+    builder *b = state;
     jobq_message_reset(b->message);
     if (b->kind == JOBQ_FLOW_GRAPH) {
         add_graph_member(b, key, item);
-    } else if (php_jobq_message_fill_item(b->queue, b->message, item) == SUCCESS) {
+    } else if (php_jobq_message_fill_item(b->message, item) == SUCCESS) {
         php_jobq_check(jobq_flow_add(b->flow, b->message, NULL, NULL, 0));
     }
     php_jobq_fire_stored_members(b->queue, b->flow);
-}
-
-static int apply_member(zend_object_iterator *iterator, void *argument)
-{
-    zval key;
-    zval *item = iterator->funcs->get_current_data(iterator);
-    ZVAL_LONG(&key, (zend_long)iterator->index);
-    if (!EG(exception) && item && iterator->funcs->get_current_key) {
-        iterator->funcs->get_current_key(iterator, &key);
-    }
-    if (!EG(exception) && item) {
-        add_member(argument, &key, item);
-    }
-    zval_ptr_dtor(&key);
-    return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
-}
-
-static void add_members(builder *b, zval *jobs)
-{
-    zend_string *name;
-    zend_ulong index;
-    zval *item, key;
-    if (Z_TYPE_P(jobs) == IS_OBJECT) {
-        spl_iterator_apply(jobs, apply_member, b);
-        return;
-    }
-    ZEND_HASH_FOREACH_KEY_VAL (Z_ARRVAL_P(jobs), index, name, item) {
-        ZVAL_LONG(&key, (zend_long)index);
-        if (name) {
-            ZVAL_STR(&key, name);
-        }
-        add_member(b, &key, item);
-        if (EG(exception)) {
-            return;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
 }
 
 /* ---- the methods ----------------------------------------------------------------------------- */
@@ -168,11 +110,8 @@ static zend_result set_callbacks(builder *b, zval *const *callbacks)
             continue;
         }
         jobq_message *m = jobq_flow_callback(b->flow, (jobq_flow_callback_kind)which);
-        if (!m) {
+        if (!m || php_jobq_message_fill_item(m, callbacks[which]) == FAILURE) {
             return php_jobq_throw_last();
-        }
-        if (php_jobq_message_fill_item(b->queue, m, callbacks[which]) == FAILURE) {
-            return FAILURE;
         }
     }
     return SUCCESS;
@@ -194,7 +133,7 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
     }
     builder b = {.queue = php_jobq_queue_get_pusher(ZEND_THIS), .kind = kind};
     if (b.queue && begin_flow(&b, options) == SUCCESS && set_callbacks(&b, callbacks) == SUCCESS) {
-        add_members(&b, jobs);
+        php_jobq_each(jobs, add_member, &b);
     }
     if (!EG(exception) && php_jobq_check(jobq_flow_commit(b.flow)) == SUCCESS) {
         RETVAL_STRING(jobq_flow_id(b.flow));
@@ -221,7 +160,7 @@ ZEND_METHOD(JobQueue_Queue, graph)
 
 /* ---- for Job::addMembers() and callAll() ----------------------------------------------------- */
 
-jobq_message **php_jobq_messages_new(php_jobq_queue *queue, HashTable *items)
+jobq_message **php_jobq_messages_new(HashTable *items)
 {
     jobq_message **messages = ecalloc(zend_hash_num_elements(items) + 1, sizeof(jobq_message *));
     size_t count = 0;
@@ -229,7 +168,7 @@ jobq_message **php_jobq_messages_new(php_jobq_queue *queue, HashTable *items)
     ZEND_HASH_FOREACH_VAL (items, item) {
         ZVAL_DEREF(item);
         jobq_message *m = messages[count++] = jobq_message_new();
-        if ((m ? php_jobq_message_fill_item(queue, m, item) : php_jobq_throw_last()) == FAILURE) {
+        if ((m ? php_jobq_message_fill_item(m, item) : php_jobq_throw_last()) == FAILURE) {
             php_jobq_messages_free(messages);
             return NULL;
         }

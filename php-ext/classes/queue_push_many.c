@@ -5,7 +5,6 @@
  */
 #include "php_jobqueue.h"
 
-#include <ext/spl/spl_iterators.h>
 #include <jobqueue/sys/bulk.h>
 
 typedef struct {
@@ -80,66 +79,12 @@ static void flush(bulk *b)
 
 /* ---- one item -------------------------------------------------------------------------------- */
 
-/* Reads an item of the form ['name', payload, 'queue' => ..., 'context' => ...] */
-static zend_result fill_from_array(php_jobq_queue *queue, jobq_message *m, HashTable *item)
+static void add_item(void *state, zval *key, zval *item)
 {
-    zval *name = zend_hash_index_find(item, 0), *payload = zend_hash_index_find(item, 1), *value;
-    zend_string *key;
-    zend_ulong index;
-    if (php_jobq_message_fill(m, name, payload) == FAILURE ||
-        php_jobq_extras_begin(queue) == FAILURE) {
-        return FAILURE;
-    }
-    ZEND_HASH_FOREACH_KEY_VAL (item, index, key, value) {
-        ZVAL_DEREF(value);
-        if (key ? php_jobq_message_option(queue, m, key, value) == FAILURE : index > 1) {
-            if (!EG(exception)) {
-                php_jobq_throw_usage(
-                    "jobs: expected [name, payload, option => value, ...], got an extra "
-                    "element at index " ZEND_LONG_FMT,
-                    (zend_long)index);
-            }
-            return FAILURE;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-    return php_jobq_extras_end(queue, m);
-}
-
-static zend_result fill_item(php_jobq_queue *queue, jobq_message *m, zval *item)
-{
-    if (Z_TYPE_P(item) == IS_ARRAY) {
-        return fill_from_array(queue, m, Z_ARRVAL_P(item));
-    }
-    return php_jobq_message_fill(m, item, NULL);
-}
-
-/* An item that is not a job is a programming error and fails the whole call. */
-static bool is_job(zval *item)
-{
-    if (Z_TYPE_P(item) == IS_OBJECT) {
-        return php_jobq_as_job_of(Z_OBJCE_P(item)) != NULL;
-    }
-    if (Z_TYPE_P(item) == IS_STRING ||
-        (Z_TYPE_P(item) == IS_ARRAY && zend_hash_index_find(Z_ARRVAL_P(item), 0))) {
-        return true;
-    }
-    php_jobq_throw_type(
-        "jobs: expected [name, payload, option => value, ...] or a job object, got %s",
-        Z_TYPE_P(item) == IS_ARRAY ? "an array without a name" : zend_zval_type_name(item));
-    return false;
-}
-
-zend_result php_jobq_message_fill_item(php_jobq_queue *queue, jobq_message *m, zval *item)
-{
-    return is_job(item) ? fill_item(queue, m, item) : FAILURE;
-}
-
-static void add_item(bulk *b, zval *item)
-{
+    bulk *b = state;
     bool full = false;
-    ZVAL_DEREF(item);
-    if (!is_job(item)) {
+    (void)key;
+    if (!php_jobq_check_item(item)) { /* a programming error, which fails the whole call */
         return;
     }
     jobq_message *m = jobq_bulk_next(b->chunk);
@@ -147,7 +92,7 @@ static void add_item(bulk *b, zval *item)
         php_jobq_throw_last();
         return;
     }
-    if (fill_item(b->queue, m, item) == FAILURE) {
+    if (php_jobq_message_fill_item(m, item) == FAILURE) {
         if (zend_is_unwind_exit(EG(exception))) {
             return;
         }
@@ -162,33 +107,7 @@ static void add_item(bulk *b, zval *item)
     }
 }
 
-/* ---- iteration ------------------------------------------------------------------------------- */
-
-static int apply_item(zend_object_iterator *iterator, void *argument)
-{
-    zval *item = iterator->funcs->get_current_data(iterator);
-    if (EG(exception) || !item) {
-        return ZEND_HASH_APPLY_STOP;
-    }
-    add_item(argument, item);
-    return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
-}
-
-static void add_all(bulk *b, zval *jobs)
-{
-    if (Z_TYPE_P(jobs) == IS_OBJECT) {
-        spl_iterator_apply(jobs, apply_item, b);
-        return;
-    }
-    zval *item;
-    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(jobs), item) {
-        add_item(b, item);
-        if (EG(exception)) {
-            return;
-        }
-    }
-    ZEND_HASH_FOREACH_END();
-}
+/* ---- the method ------------------------------------------------------------------------------ */
 
 static void finish(bulk *b, zval *out)
 {
@@ -197,9 +116,9 @@ static void finish(bulk *b, zval *out)
     if (!unwinding) {
         EG(exception) = NULL;
         flush(b);
-        if (pending && EG(exception)) {
+        if (EG(exception)) {
             zend_exception_set_previous(EG(exception), pending);
-        } else if (pending) {
+        } else {
             EG(exception) = pending;
         }
     }
@@ -232,6 +151,6 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
     }
     b->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
     array_init(&b->results);
-    add_all(b, jobs);
+    php_jobq_each(jobs, add_item, b);
     finish(b, return_value);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The methods of Queue that create, control, list and preview schedules (periodic jobs).
+ * The methods of Queue that create and preview schedules (periodic jobs).
  */
 #include "php_jobqueue.h"
 
@@ -23,7 +23,7 @@ static zend_result fill_message(php_jobq_queue *queue, zval *job, zval *payload,
     }
     ZEND_HASH_FOREACH_STR_KEY_VAL (options, name, value) {
         if (name && zend_string_equals_literal(name, "context")) {
-            return php_jobq_message_option(queue, queue->message, name, value);
+            return php_jobq_message_option(queue->message, "context", value);
         }
     }
     ZEND_HASH_FOREACH_END();
@@ -56,78 +56,6 @@ ZEND_METHOD(JobQueue_Queue, schedule)
     RETURN_BOOL(rc != JOBQ_SCHEDULE_UNCHANGED);
 }
 
-/* Calls `function` with the method's only argument, a schedule's name. Returns its result, or
- * JOBQ_EINVAL after throwing. */
-static int call_with_name(zend_execute_data *execute_data,
-                          int (*function)(jobq_queue *, const char *, size_t))
-{
-    zend_string *name;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_STR(name)
-        ZEND_PARSE_PARAMETERS_END_EX(return JOBQ_EINVAL);
-        php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-        return queue ? function(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name)) : JOBQ_EINVAL;
-}
-
-ZEND_METHOD(JobQueue_Queue, pauseSchedule)
-{
-    php_jobq_check(call_with_name(execute_data, jobq_queue_pause_schedule));
-}
-
-ZEND_METHOD(JobQueue_Queue, resumeSchedule)
-{
-    php_jobq_check(call_with_name(execute_data, jobq_queue_resume_schedule));
-}
-
-ZEND_METHOD(JobQueue_Queue, removeSchedule)
-{
-    int rc = call_with_name(execute_data, jobq_queue_remove_schedule);
-    if (rc == JOBQ_ENOTFOUND) {
-        RETURN_FALSE;
-    }
-    php_jobq_check(rc);
-    RETURN_TRUE;
-}
-
-ZEND_METHOD(JobQueue_Queue, runSchedule)
-{
-    zend_string *name;
-    char id[JOBQ_ID_SIZE];
-    ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_STR(name)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || php_jobq_check(jobq_queue_run_schedule(queue->queue, ZSTR_VAL(name),
-                                                         ZSTR_LEN(name), id)) == FAILURE) {
-        RETURN_THROWS();
-    }
-    RETURN_STRING(id);
-}
-
-ZEND_METHOD(JobQueue_Queue, schedules)
-{
-    zend_string *name = NULL;
-    jobq_schedules *schedules = NULL;
-    const jobq_schedule_info *schedule;
-    ZEND_PARSE_PARAMETERS_START(0, 1)
-        Z_PARAM_OPTIONAL
-        Z_PARAM_STR_OR_NULL(name)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue ||
-        php_jobq_check(jobq_queue_schedules(queue->queue, name ? ZSTR_VAL(name) : NULL,
-                                            name ? ZSTR_LEN(name) : 0, &schedules)) == FAILURE) {
-        RETURN_THROWS();
-    }
-    array_init(return_value);
-    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
-        php_jobq_record record;
-        jobq_schedule_fields(schedule, php_jobq_record_begin(&record));
-        add_next_index_zval(return_value, &record.array);
-    }
-    jobq_schedules_free(schedules);
-}
-
 /* Returns the runs as dates, or throws if `count` is an error code. */
 static void return_runs(zval *return_value, const int64_t *runs, int count)
 {
@@ -140,24 +68,6 @@ static void return_runs(zval *return_value, const int64_t *runs, int count)
         php_jobq_time_from_ms(&run, runs[i]);
         add_next_index_zval(return_value, &run);
     }
-}
-
-ZEND_METHOD(JobQueue_Queue, nextRuns)
-{
-    zend_string *name;
-    zend_long count = DEFAULT_RUNS;
-    int64_t runs[JOBQ_SCHEDULE_MAX_RUNS];
-    ZEND_PARSE_PARAMETERS_START(1, 2)
-        Z_PARAM_STR(name)
-        Z_PARAM_OPTIONAL
-        Z_PARAM_LONG(count)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue) {
-        RETURN_THROWS();
-    }
-    return_runs(return_value, runs,
-                jobq_queue_next_runs(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name), count, runs));
 }
 
 /* Reads a date as Unix time, or the current time if `date` is NULL. Returns -1, which the library

@@ -6,8 +6,14 @@
 
 #include <jobqueue/sys/view.h>
 #include <zend_interfaces.h>
+#include <zend_weakrefs.h>
 
-enum { PDO_FETCH_NUM = 3 };
+enum {
+    PDO_FETCH_NUM = 3,
+    PDO_ATTR_AUTOCOMMIT = 0,
+    PDO_ATTR_DRIVER_NAME = 16,
+    PDO_PGSQL_ATTR_DISABLE_PREPARES = 1000
+};
 
 /* The extension does not depend on PDO, so the class may not exist. */
 static bool is_pdo(zval *value)
@@ -17,11 +23,11 @@ static bool is_pdo(zval *value)
 }
 
 /* Calls a method of a PDO or PDOStatement, and throws if it fails in the silent error mode. */
-static bool call_pdo(zval *object, const char *method, zval *argument, zval *result)
+static bool call_pdo(zval *object, const char *method, zval *first, zval *second, zval *result)
 {
     zval info;
     zend_call_method(Z_OBJ_P(object), Z_OBJCE_P(object), NULL, method, strlen(method), result,
-                     argument ? 1 : 0, argument, NULL);
+                     second ? 2 : 1, first, second);
     if (!EG(exception) && Z_TYPE_P(result) == IS_FALSE) {
         zend_call_method_with_0_params(Z_OBJ_P(object), Z_OBJCE_P(object), NULL, "errorinfo",
                                        &info);
@@ -34,16 +40,22 @@ static bool call_pdo(zval *object, const char *method, zval *argument, zval *res
 }
 
 /* Freeing the statement also discards the second result of a CALL. */
-static void query_pdo(zval *pdo, zval *sql, zval *params, zval *rows)
+static void query_pdo(php_jobq_queue *view, zval *sql, zval *params, zval *rows)
 {
-    zval statement, executed, mode;
+    zval statement, executed, mode, options;
+    array_init(&options);
+    if (strcmp(jobq_queue_driver(view->queue), "postgresql") == 0) { /* one round trip, not three */
+        add_index_bool(&options, PDO_PGSQL_ATTR_DISABLE_PREPARES, true);
+    }
     ZVAL_UNDEF(&statement);
     ZVAL_UNDEF(&executed);
     ZVAL_LONG(&mode, PDO_FETCH_NUM);
-    if (call_pdo(pdo, "prepare", sql, &statement) && Z_TYPE(statement) == IS_OBJECT &&
-        call_pdo(&statement, "execute", params, &executed)) {
-        call_pdo(&statement, "fetchall", &mode, rows);
+    if (call_pdo(&view->connection, "prepare", sql, &options, &statement) &&
+        Z_TYPE(statement) == IS_OBJECT &&
+        call_pdo(&statement, "execute", params, NULL, &executed)) {
+        call_pdo(&statement, "fetchall", &mode, NULL, rows);
     }
+    zval_ptr_dtor(&options);
     zval_ptr_dtor(&executed);
     zval_ptr_dtor(&statement);
 }
@@ -89,6 +101,10 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     if (pending && zend_is_unwind_exit(pending)) {
         return false;
     }
+    if (!statement) {
+        zend_clear_exception();
+        return true;
+    }
     zend_execute_data *frame = EG(current_execute_data);
     const zend_op *before = EG(opline_before_exception), *opline = frame ? frame->opline : NULL;
     EG(exception) = NULL;
@@ -98,7 +114,7 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     ZVAL_UNDEF(&rows);
     view->is_executing = true;
     if (is_pdo(&view->connection)) {
-        query_pdo(&view->connection, &arguments[0], &arguments[1], &rows);
+        query_pdo(view, &arguments[0], &arguments[1], &rows);
     } else {
         php_jobq_call(&view->connection, 2, arguments, &rows);
     }
@@ -120,11 +136,72 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     return ok;
 }
 
+/* Throws if the PDO is for another kind of database, where the library's statements would fail. */
+static void check_pdo_driver(zval *pdo, const jobq_queue *queue)
+{
+    const char *driver = jobq_queue_driver(queue);
+    zval attribute, name;
+    ZVAL_LONG(&attribute, PDO_ATTR_DRIVER_NAME);
+    ZVAL_UNDEF(&name);
+    if (call_pdo(pdo, "getattribute", &attribute, NULL, &name) && Z_TYPE(name) == IS_STRING &&
+        strcmp(Z_STRVAL(name), strcmp(driver, "postgresql") == 0 ? "pgsql" : driver) != 0) {
+        zend_value_error("using(): expected a connection to the store's database, %s, got a %s "
+                         "connection",
+                         jobq_queue_dsn(queue), Z_STRVAL(name));
+    }
+    zval_ptr_dtor(&name);
+}
+
+/* Returns the same number as long as using() gets the same object. PHP reuses an object's handle
+ * and address, but it has only one WeakReference to an object at a time. */
+static uint64_t connection_id(php_jobq_queue *parent, zval *connection)
+{
+    zval reference;
+    if (Z_TYPE_P(connection) != IS_OBJECT) {
+        return 0;
+    }
+    zend_call_method_with_1_params(NULL, zend_ce_weakref, NULL, "create", &reference, connection);
+    parent->last_connection_id += !zend_is_identical(&reference, &parent->last_connection);
+    zval_ptr_dtor(&parent->last_connection);
+    ZVAL_COPY_VALUE(&parent->last_connection, &reference);
+    return parent->last_connection_id;
+}
+
+bool php_jobq_view_check_transaction(php_jobq_queue *view)
+{
+    zval *pdo = &view->connection, attribute, is_open, autocommits;
+    ZVAL_TRUE(&is_open);
+    ZVAL_TRUE(&autocommits);
+    ZVAL_LONG(&attribute, PDO_ATTR_AUTOCOMMIT);
+    view->is_executing = true;
+    if (!Z_ISUNDEF(view->in_transaction)) {
+        php_jobq_call(&view->in_transaction, 0, NULL, &is_open);
+    } else if (is_pdo(pdo)) {
+        zend_call_method_with_0_params(Z_OBJ_P(pdo), Z_OBJCE_P(pdo), NULL, "intransaction",
+                                       &is_open);
+        /* Only this driver can turn autocommit off. Any statement then begins a transaction. */
+        if (!EG(exception) && strcmp(jobq_queue_driver(view->queue), "mysql") == 0) {
+            zend_call_method_with_1_params(Z_OBJ_P(pdo), Z_OBJCE_P(pdo), NULL, "getattribute",
+                                           &autocommits, &attribute);
+        }
+    }
+    view->is_executing = false;
+    jobq_view_set_in_transaction(view->queue,
+                                 Z_TYPE(is_open) != IS_FALSE || !zend_is_true(&autocommits));
+    zval_ptr_dtor(&autocommits);
+    zval_ptr_dtor(&is_open);
+    return !EG(exception);
+}
+
 ZEND_METHOD(JobQueue_Queue, using)
 {
     zval *connection;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    zend_fcall_info in_transaction = empty_fcall_info;
+    zend_fcall_info_cache unused;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_ZVAL(connection)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_FUNC_OR_NULL(in_transaction, unused)
     ZEND_PARSE_PARAMETERS_END();
     if (!is_pdo(connection) && !zend_is_callable(connection, 0, NULL)) {
         zend_argument_type_error(1, "must be of type PDO|callable, %s given",
@@ -139,9 +216,15 @@ ZEND_METHOD(JobQueue_Queue, using)
     php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(return_value));
     ZVAL_OBJ_COPY(&view->parent, &parent->std);
     ZVAL_COPY(&view->connection, connection);
+    if (ZEND_FCI_INITIALIZED(in_transaction)) {
+        ZVAL_COPY(&view->in_transaction, &in_transaction.function_name);
+    }
     if (!(view->message = jobq_message_new()) ||
-        jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view, &view->queue) < 0) {
+        jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
+                      connection_id(parent, connection), &view->queue) < 0) {
         php_jobq_throw_last();
+    } else if (is_pdo(connection)) {
+        check_pdo_driver(connection, parent->queue);
     }
 }
 

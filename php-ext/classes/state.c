@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between the enum State and the library's job states.
+ * Converts the library's job states to the enum State.
  */
 #include "php_jobqueue.h"
 
 #include <zend_enum.h>
 
-#include "state_arginfo.h"
+#include "arginfo/state_arginfo.h"
 
 zend_class_entry *php_jobq_ce_state;
 
@@ -18,11 +18,6 @@ void php_jobq_state_make(zval *out, jobq_state state)
     zend_object *enum_case = zend_enum_get_case_cstr(
         php_jobq_ce_state, case_names[state < JOBQ_STATES ? state : JOBQ_DEAD]);
     ZVAL_OBJ_COPY(out, enum_case);
-}
-
-bool php_jobq_state_value(zend_object *state, jobq_state *out)
-{
-    return jobq_state_parse(Z_STRVAL_P(zend_enum_fetch_case_value(state)), out) >= 0;
 }
 
 void php_jobq_register_state(void)

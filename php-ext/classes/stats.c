@@ -7,7 +7,7 @@
 #include <ext/date/php_date.h>
 #include <ext/json/php_json.h>
 
-#include "stats_arginfo.h"
+#include "arginfo/stats_arginfo.h"
 
 zend_class_entry *php_jobq_ce_stats;
 
@@ -55,16 +55,6 @@ ZEND_METHOD(JobQueue_Stats, jsonSerialize)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     array_to_json(return_value, Z_OBJPROP_P(ZEND_THIS));
-}
-
-void php_jobq_stats_make(zval *out, const char *name, size_t n, const int64_t *values,
-                         const jobq_metrics *minutes, size_t minute_count)
-{
-    php_jobq_record record;
-    const jobq_field_visitor *visitor = php_jobq_record_begin(&record);
-    jobq_stats_fields(name, n, values, visitor);
-    jobq_metrics_fields(minutes, minute_count, visitor);
-    php_jobq_record_to_object(&record, php_jobq_ce_stats, out);
 }
 
 void php_jobq_register_stats(void)

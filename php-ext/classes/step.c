@@ -5,9 +5,7 @@
  */
 #include "php_jobqueue.h"
 
-#include <ext/spl/spl_iterators.h>
-
-#include "step_arginfo.h"
+#include "arginfo/step_arginfo.h"
 
 enum { P_NAME, P_CURSOR }; /* property indexes, in the order of the stub */
 
@@ -28,19 +26,11 @@ static php_jobq_attempt *attempt_of(const php_jobq_job *job)
     return JQG(attempt) && JQG(attempt)->job == job->job ? JQG(attempt) : NULL;
 }
 
-/* Returns the writer that owns the encoded value, or NULL after throwing. */
-static jobq_writer *encode(zval *value, jobq_step_value *out)
+/* `encoded` may be NULL, which is no value. */
+static jobq_step_value value_of(const zend_string *encoded)
 {
-    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
-    out->format = JOBQ_FORMAT_MSGPACK;
-    if (!w) {
-        php_jobq_throw_last();
-    } else if (php_jobq_encode(w, value) == FAILURE ||
-               php_jobq_check(jobq_writer_finish(w, &out->body, &out->n)) == FAILURE) {
-        jobq_writer_free(w);
-        return NULL;
-    }
-    return w;
+    return (jobq_step_value){encoded ? ZSTR_VAL(encoded) : NULL, encoded ? ZSTR_LEN(encoded) : 0,
+                             JOBQ_FORMAT_MSGPACK};
 }
 
 /* `job`, whose `maps` option applies, may be NULL. */
@@ -147,16 +137,14 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
             jobq_outcome_name(job->decision));
     }
     const php_jobq_attempt *a = attempt_of(job);
-    zend_string *connection =
-        php_jobq_transactions_find_open(a ? a->worker->foreign_databases : job->foreign_databases);
+    const char *connection = a ? php_jobq_transactions_find_open(a->worker) : NULL;
     if (!connection) {
-        return SUCCESS;
+        return EG(exception) ? FAILURE : SUCCESS;
     }
     php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
                          "rollback would not undo the stored step; begin and commit the "
                          "transaction inside the step, between its checkpoints",
-                         name, ZSTR_VAL(connection));
-    zend_string_release(connection);
+                         name, connection);
     return FAILURE;
 }
 
@@ -186,14 +174,10 @@ ZEND_METHOD(JobQueue_Job, guardSteps)
 {
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
-    zval previous;
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
-    ZVAL_COPY_VALUE(&previous, &job->step_guard);
-    ZVAL_COPY(&job->step_guard, &fci.function_name);
-    zval_ptr_dtor(&previous);
+    php_jobq_assign(&php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->step_guard, &fci.function_name);
 }
 
 /* ---- step() and checkpoint() ----------------------------------------------------------------- */
@@ -216,47 +200,32 @@ static zend_result store(step_object *self, zval *value,
                          int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
 {
     php_jobq_job *job = self->job;
-    jobq_step_value encoded;
     if (check_can_store(job, job->running_step) == FAILURE) {
         return FAILURE;
     }
-    jobq_writer *w = encode(value, &encoded);
-    if (!w) {
-        reject_value(job->running_step);
-        return FAILURE;
-    }
-    const int rc = write(job->job, &self->step, encoded);
-    if (check(job, job->running_step, rc, &self->step) == SUCCESS) {
-        decode(job, encoded, out);
+    zend_string *encoded = php_jobq_encode_string(value, "payload");
+    if (encoded && check(job, job->running_step, write(job->job, &self->step, value_of(encoded)),
+                         &self->step) == SUCCESS) {
+        decode(job, value_of(encoded), out);
     } else {
         reject_value(job->running_step);
     }
-    jobq_writer_free(w);
+    zend_tmp_string_release(encoded);
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* Encodes {"code": ...} unless the code is 0. It must not throw, because an exception is pending.
- * Returns the writer that owns the value, or NULL. */
-static jobq_writer *encode_properties(zend_object *thrown, jobq_step_value *out)
+/* Encodes {"code": ...}, or returns NULL if the code is 0. */
+static zend_string *encode_properties(zend_object *thrown)
 {
-    zval rv;
-    const zval *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
+    zval rv, properties, *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
     if (!is_code(code) || (Z_TYPE_P(code) == IS_LONG && Z_LVAL_P(code) == 0)) {
         return NULL;
     }
-    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
-    if (!w) {
-        return NULL;
-    }
-    jobq_writer_map(w, 1);
-    jobq_writer_str(w, ZEND_STRL("code"));
-    if (Z_TYPE_P(code) == IS_LONG) {
-        jobq_writer_int(w, Z_LVAL_P(code));
-    } else {
-        jobq_writer_str(w, Z_STRVAL_P(code), Z_STRLEN_P(code));
-    }
-    jobq_writer_finish(w, &out->body, &out->n); /* after an error, there is no value */
-    return w;
+    array_init(&properties);
+    ZVAL_COPY(php_jobq_add_null(&properties, ZSTR_KNOWN(ZEND_STR_CODE), 0), code);
+    zend_string *encoded = php_jobq_encode_string(&properties, "properties");
+    zval_ptr_dtor(&properties);
+    return encoded;
 }
 
 /* exit() and the destruction of a fiber unwind with objects that are not Throwable. */
@@ -267,11 +236,11 @@ static void report_failure(step_object *self)
     jobq_job *job = self->job->job;
     if (job && !jobq_job_is_suspended(job) && instanceof_function(thrown->ce, zend_ce_throwable)) {
         zval *message = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
-        jobq_step_value properties = {.format = JOBQ_FORMAT_MSGPACK};
-        jobq_writer *w = encode_properties(thrown, &properties);
+        zend_string *properties = encode_properties(thrown);
         jobq_job_step_failed(job, &self->step, ZSTR_VAL(thrown->ce->name),
-                             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "", properties);
-        jobq_writer_free(w);
+                             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "",
+                             value_of(properties));
+        zend_tmp_string_release(properties);
     }
 }
 
@@ -338,9 +307,8 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
     if (!self->job) {
         php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
     } else if (store(self, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
-        zval *property = OBJ_PROP_NUM(&self->std, P_CURSOR), previous = *property;
-        ZVAL_COPY_VALUE(property, &stored);
-        zval_ptr_dtor(&previous);
+        php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), &stored);
+        zval_ptr_dtor(&stored);
     }
 }
 
@@ -388,9 +356,8 @@ ZEND_METHOD(JobQueue_Job, waitFor)
         RETURN_THROWS();
     }
     if (step.state == JOBQ_STEP_TIMED_OUT) {
-        php_jobq_throw(php_jobq_ce_signal_timed_out, "the signal \"%s\" did not arrive in time",
-                       name);
-        php_jobq_set_error_code(EG(exception), "signal_timed_out");
+        php_jobq_throw_coded(php_jobq_ce_signal_timed_out, "signal_timed_out",
+                             "the signal \"%s\" did not arrive in time", name);
         RETURN_THROWS();
     }
     decode(job, step.value, return_value);
@@ -402,9 +369,8 @@ static void throw_child_failed(const char *name, const jobq_step *child, zval *r
                                zval *errors)
 {
     zend_class_entry *ce = php_jobq_ce_child_failed;
-    php_jobq_throw(ce, "step \"%s\": child job %s failed (%s): %s", name, child->child_id,
-                   child->error_class, child->error_message);
-    php_jobq_set_error_code(EG(exception), "child_failed");
+    php_jobq_throw_coded(ce, "child_failed", "step \"%s\": child job %s failed (%s): %s", name,
+                         child->child_id, child->error_class, child->error_message);
     zend_update_property_string(ce, EG(exception), ZEND_STRL("id"), child->child_id);
     zend_update_property_string(ce, EG(exception), ZEND_STRL("reason"), child->error_class);
     zend_update_property(ce, EG(exception), ZEND_STRL("results"), results);
@@ -452,8 +418,7 @@ static int compare_keys(Bucket *a, Bucket *b)
 static void call_children(zval *self, const char *name, HashTable *items, zval *results)
 {
     php_jobq_job *job = require_can_begin(self, name);
-    php_jobq_queue *queue = job ? php_jobq_job_queue(job) : NULL;
-    jobq_message **messages = queue ? php_jobq_messages_new(queue, items) : NULL;
+    jobq_message **messages = job ? php_jobq_messages_new(items) : NULL;
     if (!messages) {
         return;
     }
@@ -496,23 +461,15 @@ ZEND_METHOD(JobQueue_Job, call)
 }
 
 /* A repeated key, as `yield from` produces, would silently drop a child. */
-static int collect_item(zend_object_iterator *iterator, void *items)
+static void collect_item(void *items, zval *key, zval *item)
 {
     const uint32_t count = zend_hash_num_elements(items);
-    zval key, *item = iterator->funcs->get_current_data(iterator);
-    ZVAL_LONG(&key, (zend_long)count);
-    if (!EG(exception) && item && iterator->funcs->get_current_key) {
-        iterator->funcs->get_current_key(iterator, &key);
-    }
-    if (!EG(exception) && item && array_set_zval_key(items, &key, item) == SUCCESS &&
-        zend_hash_num_elements(items) == count) {
-        zend_string *text = zval_get_string(&key);
+    if (array_set_zval_key(items, key, item) == SUCCESS && zend_hash_num_elements(items) == count) {
+        zend_string *text = zval_get_string(key);
         php_jobq_throw_usage("jobs: the key \"%s\" occurs twice; each child needs its own key",
                              ZSTR_VAL(text));
         zend_string_release(text);
     }
-    zval_ptr_dtor(&key);
-    return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
 }
 
 ZEND_METHOD(JobQueue_Job, callAll)
@@ -524,12 +481,8 @@ ZEND_METHOD(JobQueue_Job, callAll)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ITERABLE(jobs)
     ZEND_PARSE_PARAMETERS_END();
-    if (Z_TYPE_P(jobs) == IS_ARRAY) {
-        ZVAL_COPY(&items, jobs);
-    } else {
-        array_init(&items);
-        spl_iterator_apply(jobs, collect_item, Z_ARRVAL(items));
-    }
+    array_init(&items);
+    php_jobq_each(jobs, collect_item, Z_ARRVAL(items));
     /* The library matches children by position, and a query may return its rows in any order. */
     HashTable *sorted = zend_array_dup(Z_ARRVAL(items));
     zend_hash_sort(sorted, compare_keys, /* renumber */ false);
@@ -546,84 +499,29 @@ ZEND_METHOD(JobQueue_Job, callAll)
 
 /* ---- Queue ----------------------------------------------------------------------------------- */
 
-static void check_found(int rc, const char *id)
-{
-    if (rc < 0 && !EG(exception)) {
-        php_jobq_throw_wait(rc, id, NULL);
-    }
-}
-
 ZEND_METHOD(JobQueue_Queue, signal)
 {
     char *id, *name;
     size_t id_n, name_n;
     zval *value = &EG(uninitialized_zval);
-    jobq_step_value encoded;
     ZEND_PARSE_PARAMETERS_START(2, 3)
         Z_PARAM_PATH(id, id_n)
         Z_PARAM_PATH(name, name_n)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(value)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    jobq_writer *w = queue ? encode(value, &encoded) : NULL;
-    if (w) {
-        check_found(jobq_queue_signal(queue->queue, id, name, encoded), id);
-        jobq_writer_free(w);
+    php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
+    zend_string *encoded = queue ? php_jobq_encode_string(value, "payload") : NULL;
+    if (encoded) {
+        php_jobq_check(jobq_queue_signal(queue->queue, id, name, value_of(encoded)));
+        zend_string_release(encoded);
     }
-}
-
-static void add_text(zval *array, const char *key, const char *text)
-{
-    if (text) {
-        add_assoc_string(array, key, text);
-    } else {
-        add_assoc_null(array, key);
-    }
-}
-
-static void add_time(zval *array, const char *key, int64_t ms)
-{
-    zval time;
-    ZVAL_NULL(&time);
-    if (ms) {
-        php_jobq_time_from_ms(&time, ms);
-    }
-    add_assoc_zval(array, key, &time);
-}
-
-static void add_step(const jobq_step_info *info, void *list)
-{
-    zval entry, value;
-    if (EG(exception) || decode(NULL, info->step.value, &value) == FAILURE) {
-        return;
-    }
-    array_init(&entry);
-    add_text(&entry, "name", info->name);
-    add_assoc_long(&entry, "occurrence", (zend_long)info->occurrence);
-    add_text(&entry, "kind", jobq_step_kind_name(info->kind));
-    add_text(&entry, "state", jobq_step_state_name(info->step.state));
-    add_assoc_zval(&entry, "value", &value);
-    add_text(&entry, "errorClass", info->step.error_class);
-    add_text(&entry, "errorMessage", info->step.error_message);
-    add_time(&entry, "startedAt", info->started_at_ms);
-    add_time(&entry, "endedAt", info->ended_at_ms);
-    add_time(&entry, "dueAt", info->due_at_ms);
-    add_text(&entry, "flowId", info->flow_id);
-    add_next_index_zval(list, &entry);
-}
-
-ZEND_METHOD(JobQueue_Queue, steps)
-{
-    char *id;
-    size_t n;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_PATH(id, n)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (queue) {
-        array_init(return_value);
-        check_found(jobq_queue_steps(queue->queue, id, add_step, return_value), id);
+    if (EG(exception) && EG(exception)->ce == php_jobq_ce_not_found) {
+        zval ids;
+        array_init(&ids);
+        add_next_index_string(&ids, id);
+        zend_update_property(php_jobq_ce_not_found, EG(exception), ZEND_STRL("ids"), &ids);
+        zval_ptr_dtor(&ids);
     }
 }
 
@@ -631,11 +529,7 @@ ZEND_METHOD(JobQueue_Queue, steps)
 
 static zend_object *create_step(zend_class_entry *ce)
 {
-    step_object *self = zend_object_alloc(sizeof(*self), ce);
-    zend_object_std_init(&self->std, ce);
-    object_properties_init(&self->std, ce);
-    self->std.handlers = &handlers;
-    return &self->std;
+    return php_jobq_object_new(ce, &handlers);
 }
 
 void php_jobq_register_step(void)

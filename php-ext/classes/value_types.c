@@ -4,8 +4,8 @@
  */
 #include "php_jobqueue.h"
 
-#include "bigint_arginfo.h"
-#include "bytes_arginfo.h"
+#include "arginfo/bigint_arginfo.h"
+#include "arginfo/bytes_arginfo.h"
 
 zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 
@@ -24,31 +24,17 @@ bool php_jobq_is_decimal(const char *p, size_t n)
     return true;
 }
 
-static zend_result init_value(zval *self, zend_string *string)
+/* Like any readonly property, it can be set only once. Takes ownership of `string`. */
+static void set_value(zend_object *self, zend_string *string)
 {
-    zval value;
-    if (Z_TYPE_P(OBJ_PROP_NUM(Z_OBJ_P(self), 0)) != IS_UNDEF) {
-        return php_jobq_throw_logic("the object is already constructed");
-    }
-    ZVAL_STR(&value, string);
-    php_jobq_init_property(Z_OBJ_P(self), 0, &value);
-    return SUCCESS;
-}
-
-static void return_value_of(zval *self, zval *out)
-{
-    zval *value = OBJ_PROP_NUM(Z_OBJ_P(self), 0);
-    if (Z_TYPE_P(value) == IS_STRING) {
-        ZVAL_COPY(out, value);
-    } else {
-        ZVAL_EMPTY_STRING(out);
-    }
+    zend_update_property_str(self->ce, self, ZEND_STRL("value"), string);
+    zend_string_release(string);
 }
 
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string)
 {
     object_init_ex(out, ce);
-    init_value(out, string);
+    ZVAL_STR(OBJ_PROP_NUM(Z_OBJ_P(out), 0), string);
 }
 
 ZEND_METHOD(JobQueue_BigInt, __construct)
@@ -62,17 +48,13 @@ ZEND_METHOD(JobQueue_BigInt, __construct)
         php_jobq_throw_usage("a BigInt must be a decimal integer without spaces or leading zeros");
         RETURN_THROWS();
     }
-    string = string ? zend_string_copy(string) : zend_long_to_str(number);
-    if (init_value(ZEND_THIS, string) == FAILURE) {
-        zend_string_release(string);
-        RETURN_THROWS();
-    }
+    set_value(Z_OBJ_P(ZEND_THIS), string ? zend_string_copy(string) : zend_long_to_str(number));
 }
 
 ZEND_METHOD(JobQueue_BigInt, __toString)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    return_value_of(ZEND_THIS, return_value);
+    RETURN_STR(zval_get_string(OBJ_PROP_NUM(Z_OBJ_P(ZEND_THIS), 0)));
 }
 
 ZEND_METHOD(JobQueue_Bytes, __construct)
@@ -81,16 +63,13 @@ ZEND_METHOD(JobQueue_Bytes, __construct)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_STR(string)
     ZEND_PARSE_PARAMETERS_END();
-    if (init_value(ZEND_THIS, zend_string_copy(string)) == FAILURE) {
-        zend_string_release(string);
-        RETURN_THROWS();
-    }
+    set_value(Z_OBJ_P(ZEND_THIS), zend_string_copy(string));
 }
 
 ZEND_METHOD(JobQueue_Bytes, __toString)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    return_value_of(ZEND_THIS, return_value);
+    RETURN_STR(zval_get_string(OBJ_PROP_NUM(Z_OBJ_P(ZEND_THIS), 0)));
 }
 
 void php_jobq_register_value_types(void)

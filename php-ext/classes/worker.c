@@ -6,7 +6,7 @@
  */
 #include "php_jobqueue.h"
 
-#include "worker_arginfo.h"
+#include "arginfo/worker_arginfo.h"
 
 zend_class_entry *php_jobq_ce_worker;
 static zend_object_handlers object_handlers;
@@ -15,11 +15,7 @@ static zend_object_handlers object_handlers;
 
 static zend_object *create_worker(zend_class_entry *ce)
 {
-    php_jobq_worker *worker = zend_object_alloc(sizeof(*worker), ce);
-    zend_object_std_init(&worker->std, ce);
-    object_properties_init(&worker->std, ce);
-    worker->std.handlers = &object_handlers;
-    return &worker->std;
+    return php_jobq_object_new(ce, &object_handlers);
 }
 
 static void free_worker(zend_object *object)
@@ -35,12 +31,7 @@ static void free_worker(zend_object *object)
     if (worker->handlers) {
         efree(worker->handlers);
     }
-    if (worker->foreign_databases) {
-        zend_array_destroy(worker->foreign_databases);
-    }
-    if (worker->autocommit_databases) {
-        zend_array_destroy(worker->autocommit_databases);
-    }
+    php_jobq_connections_free(worker);
     zval_ptr_dtor(&worker->resolver);
     zval_ptr_dtor(&worker->middleware);
     zval_ptr_dtor(&worker->listeners);
@@ -172,14 +163,8 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
                                zval *callable, zend_class_entry *as_job, jobq_conf *conf)
 {
-    int rc = 0;
-    if (version < 1 || version > INT32_MAX) {
-        php_jobq_throw_usage("version must be between 1 and 2147483647, " ZEND_LONG_FMT " given",
-                             version);
-    } else if ((rc = jobq_worker_handle(worker->worker, ZSTR_VAL(name), ZSTR_LEN(name),
-                                        (int)version, conf)) < 0) {
-        php_jobq_throw_last();
-    }
+    php_jobq_check(
+        jobq_worker_handle(worker->worker, ZSTR_VAL(name), ZSTR_LEN(name), version, conf));
     jobq_conf_free(conf);
     if (EG(exception)) {
         return FAILURE;
@@ -239,9 +224,7 @@ ZEND_METHOD(JobQueue_Worker, handle)
     if (!conf || add_handler(worker, name, version, handler, NULL, conf) == FAILURE) {
         RETURN_THROWS();
     }
-    if (Z_TYPE(failed) != IS_UNDEF) {
-        ZVAL_COPY(&worker->handlers[worker->handler_count - 1].failed, &failed);
-    }
+    ZVAL_COPY(&worker->handlers[worker->handler_count - 1].failed, &failed);
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
 
@@ -254,7 +237,7 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
         }
         return FAILURE;
     }
-    const php_jobq_as_job *entry = php_jobq_as_job_of(ce);
+    php_jobq_as_job *entry = php_jobq_as_job_of(ce);
     if (!entry || !check_methods(ce)) {
         return FAILURE;
     }
@@ -267,8 +250,8 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
     }
     zval name;
     ZVAL_STR(&name, ce->name);
-    if (add_handler(worker, Z_STR(entry->fields[PHP_JOBQ_AS_NAME]), php_jobq_as_job_version(entry),
-                    &name, ce, conf) == FAILURE) {
+    if (add_handler(worker, Z_STR_P(PHP_JOBQ_AS(entry, NAME)),
+                    Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)), &name, ce, conf) == FAILURE) {
         return FAILURE;
     }
     return php_jobq_as_job_declare(worker->worker, ce, entry);
@@ -300,10 +283,9 @@ ZEND_METHOD(JobQueue_Worker, storeSchedules)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker) {
-        RETURN_THROWS();
+    if (worker) {
+        php_jobq_check(jobq_worker_store_schedules(worker->worker));
     }
-    php_jobq_check(jobq_worker_store_schedules(worker->worker));
 }
 
 ZEND_METHOD(JobQueue_Worker, resolver)
@@ -325,8 +307,7 @@ ZEND_METHOD(JobQueue_Worker, resolver)
                                  zend_zval_type_name(resolver));
         RETURN_THROWS();
     }
-    zval_ptr_dtor(&worker->resolver);
-    ZVAL_COPY(&worker->resolver, resolver);
+    php_jobq_assign(&worker->resolver, resolver);
     jobq_worker_set_resolver(worker->worker, true);
     jobq_worker_expect_resolved_options(worker->worker);
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
@@ -340,25 +321,13 @@ ZEND_METHOD(JobQueue_Worker, middleware)
         Z_PARAM_VARIADIC('*', list, n)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker) {
-        RETURN_THROWS();
-    }
-    for (uint32_t i = 0; i < n; i++) {
+    for (uint32_t i = 0; i < n && !EG(exception); i++) {
         if (!zend_is_callable(&list[i], 0, NULL)) {
             zend_argument_type_error(i + 1, "must be of type callable, %s given",
                                      zend_zval_type_name(&list[i]));
-            RETURN_THROWS();
+        } else if (php_jobq_reject_generator_callable(&list[i]) == SUCCESS) {
+            php_jobq_append(&worker->middleware, &list[i]);
         }
-        if (php_jobq_reject_generator_callable(&list[i]) == FAILURE) {
-            RETURN_THROWS();
-        }
-    }
-    if (Z_TYPE(worker->middleware) != IS_ARRAY) {
-        array_init(&worker->middleware);
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        Z_TRY_ADDREF(list[i]);
-        add_next_index_zval(&worker->middleware, &list[i]);
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
@@ -369,7 +338,7 @@ ZEND_METHOD(JobQueue_Worker, on)
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
     ZEND_PARSE_PARAMETERS_START(2, 2)
-        Z_PARAM_STR(event)
+        Z_PARAM_PATH_STR(event)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
@@ -377,6 +346,19 @@ ZEND_METHOD(JobQueue_Worker, on)
         php_jobq_listen(&worker->listeners, event, &fci.function_name, /* producer */ false) ==
             FAILURE ||
         php_jobq_check(jobq_worker_listen(worker->worker, ZSTR_VAL(event))) == FAILURE) {
+        RETURN_THROWS();
+    }
+    RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
+}
+
+ZEND_METHOD(JobQueue_Worker, addConnection)
+{
+    zval *connection;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT(connection)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    if (!worker || php_jobq_connections_add(worker, connection) == FAILURE) {
         RETURN_THROWS();
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));

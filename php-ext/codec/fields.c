@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds PHP arrays and objects from the library's records, counters and job contexts. Field and
- * counter names are converted to camelCase.
+ * Builds PHP arrays and objects from the library's documents and counters. Field and counter
+ * names are converted to camelCase.
  */
 #include "php_jobqueue.h"
 
@@ -16,67 +16,120 @@ static void add_camel_case(HashTable *array, const char *name, zval *value)
     }
 }
 
-static void add_field(void *user_data, const jobq_field *field)
+/* Returns 0, or an error code and null. */
+static int decode_value(zval *out, const jobq_field *field)
 {
-    php_jobq_record *record = user_data;
-    HashTable *parent = record->arrays[record->depth];
-    zval value;
-    ZVAL_NULL(&value);
-    switch (field->type) {
-    case JOBQ_FIELD_NULL:
-        break;
-    case JOBQ_FIELD_BOOL:
-        ZVAL_BOOL(&value, field->integer);
-        break;
-    case JOBQ_FIELD_INT:
-    case JOBQ_FIELD_LIMIT:
-        ZVAL_LONG(&value, (zend_long)field->integer);
-        break;
-    case JOBQ_FIELD_TIME:
-        php_jobq_time_from_ms(&value, field->integer);
-        break;
-    case JOBQ_FIELD_REAL:
-        ZVAL_DOUBLE(&value, field->real);
-        break;
-    case JOBQ_FIELD_STRING:
-        ZVAL_STRINGL(&value, field->string, field->length);
-        break;
-    case JOBQ_FIELD_LIST:
-    case JOBQ_FIELD_MAP:
-        array_init(&value);
-        record->arrays[++record->depth] = Z_ARRVAL(value);
-        break;
-    case JOBQ_FIELD_LIST_END:
-    case JOBQ_FIELD_MAP_END:
-        record->depth--;
-        return;
+    const int rc = field->string
+                       ? php_jobq_decode((int)field->integer, field->string, field->length,
+                                         /* maps_as_objects */ false, out)
+                       : 0;
+    if (rc < 0 || !field->string) {
+        ZVAL_NULL(out);
     }
-    add_camel_case(parent, field->name, &value);
+    return rc;
 }
 
-const jobq_field_visitor *php_jobq_record_begin(php_jobq_record *record)
+/* If the field has a second one for its error, an undecodable value is null and does not throw. */
+static void add_value_and_error(HashTable *array, const jobq_field *field)
 {
-    array_init(&record->array);
-    record->arrays[0] = Z_ARRVAL(record->array);
-    record->depth = 0;
-    record->visitor = (jobq_field_visitor){add_field, record};
-    return &record->visitor;
+    zval value;
+    const char *error =
+        decode_value(&value, field) < 0 ? jobq_error_message(jobq_error_last()) : field->error;
+    add_camel_case(array, field->name, &value);
+    ZVAL_NULL(&value);
+    if (error) {
+        ZVAL_STRING(&value, error);
+    }
+    add_camel_case(array, field->error_name, &value);
 }
 
-void php_jobq_record_to_object(php_jobq_record *record, zend_class_entry *ce, zval *out)
+/* Replaces an array with an object that has its elements as properties. */
+static void convert_to_record(zval *array, zend_class_entry *ce)
 {
     zend_string *name;
-    zval *value;
-    object_init_ex(out, ce);
-    ZEND_HASH_FOREACH_STR_KEY_VAL (Z_ARRVAL(record->array), name, value) {
+    zval object, *value;
+    object_init_ex(&object, ce);
+    ZEND_HASH_FOREACH_STR_KEY_VAL (Z_ARRVAL_P(array), name, value) {
         /* A newer library may have fields that the class does not declare. */
         const zend_property_info *property = zend_hash_find_ptr(&ce->properties_info, name);
         if (property) {
-            ZVAL_COPY(OBJ_PROP(Z_OBJ_P(out), property->offset), value);
+            ZVAL_COPY(OBJ_PROP(Z_OBJ(object), property->offset), value);
         }
     }
     ZEND_HASH_FOREACH_END();
-    zval_ptr_dtor(&record->array);
+    zval_ptr_dtor(array);
+    ZVAL_COPY_VALUE(array, &object);
+}
+
+/* These two convert the value that begins with `field`, and return the field after it. */
+static const jobq_field *read_value(zval *out, const jobq_field *field);
+
+static const jobq_field *read_container(zval *out, const jobq_field *field)
+{
+    const jobq_record_kind kind = (jobq_record_kind)field->integer;
+    zend_class_entry *ce = kind == JOBQ_RECORD_JOB     ? php_jobq_ce_job_info
+                           : kind == JOBQ_RECORD_STATS ? php_jobq_ce_stats
+                           : kind == JOBQ_RECORD_FLOW  ? php_jobq_ce_flow_info
+                                                       : NULL;
+    array_init(out);
+    for (field++; field->type != JOBQ_FIELD_LIST_END && field->type != JOBQ_FIELD_MAP_END;) {
+        const char *name = field->name;
+        zval value;
+        if (field->error_name) {
+            add_value_and_error(Z_ARRVAL_P(out), field++);
+            continue;
+        }
+        field = read_value(&value, field);
+        if (kind == JOBQ_RECORD_DATA) {
+            add_assoc_zval(out, name, &value);
+        } else {
+            add_camel_case(Z_ARRVAL_P(out), name, &value);
+        }
+    }
+    if (ce) {
+        convert_to_record(out, ce);
+    }
+    return field + 1;
+}
+
+static const jobq_field *read_value(zval *out, const jobq_field *field)
+{
+    switch (field->type) {
+    case JOBQ_FIELD_BOOL:
+        ZVAL_BOOL(out, field->integer);
+        break;
+    case JOBQ_FIELD_INT:
+    case JOBQ_FIELD_LIMIT:
+        ZVAL_LONG(out, (zend_long)field->integer);
+        break;
+    case JOBQ_FIELD_TIME:
+        php_jobq_time_from_ms(out, field->integer);
+        break;
+    case JOBQ_FIELD_REAL:
+        ZVAL_DOUBLE(out, field->real);
+        break;
+    case JOBQ_FIELD_STRING:
+        ZVAL_STRINGL(out, field->string, field->length);
+        break;
+    case JOBQ_FIELD_STATE:
+        php_jobq_state_make(out, (jobq_state)field->integer);
+        break;
+    case JOBQ_FIELD_VALUE:
+        php_jobq_check(decode_value(out, field));
+        break;
+    case JOBQ_FIELD_LIST:
+    case JOBQ_FIELD_MAP:
+        return read_container(out, field);
+    default:
+        ZVAL_NULL(out);
+    }
+    return field + 1;
+}
+
+void php_jobq_document_read(zval *out, jobq_document *document)
+{
+    read_value(out, jobq_document_fields(document));
+    jobq_document_free(document);
 }
 
 void php_jobq_counters(zval *out, php_jobq_counter get, const void *source)
@@ -90,18 +143,5 @@ void php_jobq_counters(zval *out, php_jobq_counter get, const void *source)
             return;
         }
         add_camel_case(Z_ARRVAL_P(out), name, &value);
-    }
-}
-
-void php_jobq_context(zval *out, bool (*get)(const void *source, size_t i, php_jobq_pair *pair),
-                      const void *source)
-{
-    php_jobq_pair pair;
-    ZVAL_EMPTY_ARRAY(out);
-    for (size_t i = 0; get(source, i, &pair); i++) {
-        if (i == 0) {
-            array_init(out);
-        }
-        add_assoc_stringl_ex(out, pair.key, pair.key_n, pair.value, pair.value_n);
     }
 }

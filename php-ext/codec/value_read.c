@@ -225,3 +225,11 @@ int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, z
     }
     return rc;
 }
+
+int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out)
+{
+    size_t n;
+    int format;
+    const void *body = jobq_job_body(job, &n, &format);
+    return php_jobq_decode(format, body, n, maps_as_objects, out);
+}

@@ -19,14 +19,14 @@ static zend_result write_value(jobq_writer *w, zval *value, const php_jobq_path 
 static void append_key(smart_str *out, const php_jobq_path *location)
 {
     if (!location->parent) {
-        smart_str_appends(out, "payload");
+        smart_str_appends(out, location->key ? ZSTR_VAL(location->key) : "payload");
         return;
     }
     append_key(out, location->parent);
     smart_str_appendc(out, '.');
     if (!location->key) {
         smart_str_append_long(out, location->index);
-    } else if (php_jobq_is_utf8(ZSTR_VAL(location->key), ZSTR_LEN(location->key))) {
+    } else if (jobq_is_utf8(ZSTR_VAL(location->key), ZSTR_LEN(location->key))) {
         for (size_t i = 0; i < ZSTR_LEN(location->key) && i < 200; i++) {
             char c = ZSTR_VAL(location->key)[i];
             smart_str_appendc(out, (unsigned char)c < ' ' || c == 127 ? '?' : c);
@@ -65,52 +65,9 @@ static inline zend_result check(int rc, const php_jobq_path *location)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-/* Returns the length of the UTF-8 sequence at p, or 0 if it is invalid, overlong or a surrogate. */
-static size_t utf8_sequence_length(const unsigned char *p, size_t n)
-{
-    static const struct {
-        unsigned char mask, lead;
-        uint32_t min;
-    } forms[] = {{0xe0, 0xc0, 0x80}, {0xf0, 0xe0, 0x800}, {0xf8, 0xf0, 0x10000}};
-    for (size_t f = 0; f < 3; f++) {
-        if ((p[0] & forms[f].mask) != forms[f].lead || n < f + 2) {
-            continue;
-        }
-        uint32_t c = p[0] & (unsigned char)~forms[f].mask;
-        for (size_t i = 1; i < f + 2; i++) {
-            if ((p[i] & 0xc0) != 0x80) {
-                return 0;
-            }
-            c = c << 6 | (p[i] & 0x3f);
-        }
-        return c < forms[f].min || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff) ? 0 : f + 2;
-    }
-    return 0;
-}
-
-bool php_jobq_is_utf8(const char *string, size_t n)
-{
-    const unsigned char *p = (const unsigned char *)string;
-    while (n > 0) {
-        uint64_t block;
-        if (n >= 8 && (memcpy(&block, p, 8), (block & UINT64_C(0x8080808080808080)) == 0)) {
-            p += 8;
-            n -= 8;
-            continue;
-        }
-        size_t length = *p < 0x80 ? 1 : utf8_sequence_length(p, n);
-        if (length == 0) {
-            return false;
-        }
-        p += length;
-        n -= length;
-    }
-    return true;
-}
-
 static zend_result write_string(jobq_writer *w, zend_string *string, const php_jobq_path *location)
 {
-    if (php_jobq_is_utf8(ZSTR_VAL(string), ZSTR_LEN(string))) {
+    if (jobq_is_utf8(ZSTR_VAL(string), ZSTR_LEN(string))) {
         return check(jobq_writer_str(w, ZSTR_VAL(string), ZSTR_LEN(string)), location);
     }
     return check(jobq_writer_bytes(w, ZSTR_VAL(string), ZSTR_LEN(string)), location);
@@ -124,7 +81,7 @@ static zend_result write_key(jobq_writer *w, zend_string *key, zend_ulong index,
     if (!key) {
         return check(jobq_writer_int(w, (zend_long)index), location);
     }
-    if (!php_jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
+    if (!jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
         return php_jobq_reject_value(location, "cannot serialize a key that is not valid UTF-8");
     }
     return check(jobq_writer_str(w, ZSTR_VAL(key), ZSTR_LEN(key)), location);
@@ -147,24 +104,12 @@ static zend_result write_list(jobq_writer *w, HashTable *table, const php_jobq_p
     return SUCCESS;
 }
 
-static uint32_t count_values(HashTable *table)
-{
-    zval *value;
-    uint32_t n = 0;
-    ZEND_HASH_FOREACH_VAL_IND (table, value) {
-        (void)value;
-        n++;
-    }
-    ZEND_HASH_FOREACH_END();
-    return n;
-}
-
 static zend_result write_map(jobq_writer *w, HashTable *table, const php_jobq_path *location)
 {
     zval *value;
     zend_string *key;
     zend_ulong index;
-    if (check(jobq_writer_map(w, count_values(table)), location) == FAILURE) {
+    if (check(jobq_writer_map(w, zend_array_count(table)), location) == FAILURE) {
         return FAILURE;
     }
     ZEND_HASH_FOREACH_KEY_VAL_IND (table, index, key, value) {
@@ -250,25 +195,12 @@ static zend_result write_enum(jobq_writer *w, zend_object *object, const php_job
     return write_value(w, zend_enum_fetch_case_value(object), location);
 }
 
-static zend_result write_std_class(jobq_writer *w, zend_object *object,
-                                   const php_jobq_path *location)
-{
-    if (GC_IS_RECURSIVE(object)) {
-        return php_jobq_reject_value(location, "cannot serialize a recursive structure");
-    }
-    GC_PROTECT_RECURSION(object);
-    zend_result result =
-        write_array(w, zend_std_get_properties(object), /* is_object */ true, location);
-    GC_UNPROTECT_RECURSION(object);
-    return result;
-}
-
 static zend_result write_object(jobq_writer *w, zval *value, const php_jobq_path *location)
 {
     zend_object *object = Z_OBJ_P(value);
     zend_class_entry *ce = object->ce;
     if (ce == zend_standard_class_def) {
-        return write_std_class(w, object, location);
+        return write_array(w, zend_std_get_properties(object), /* is_object */ true, location);
     }
     if (ce == php_jobq_ce_bigint) {
         return write_bigint(w, object, location);
@@ -321,4 +253,21 @@ zend_result php_jobq_encode(jobq_writer *w, zval *value)
 {
     php_jobq_path top = {NULL, NULL, 0, 0};
     return write_value(w, value, &top);
+}
+
+zend_string *php_jobq_encode_string(zval *value, const char *root)
+{
+    const php_jobq_path top = {.key = zend_string_init(root, strlen(root), false)};
+    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
+    zend_string *encoded = NULL;
+    const void *body;
+    size_t n;
+    if (!w || write_value(w, value, &top) == FAILURE || jobq_writer_finish(w, &body, &n) < 0) {
+        php_jobq_throw_last();
+    } else {
+        encoded = zend_string_init(body, n, false);
+    }
+    jobq_writer_free(w);
+    zend_string_release(top.key);
+    return encoded;
 }

@@ -117,33 +117,30 @@ static void handle_exception(php_jobq_attempt *a)
 
 /* The process must not run another job after user code has called exit(). Retiring it asks the
  * worker to replace the process. */
-static void retire_after_exit(php_jobq_attempt *a, int status, const char *reason)
+static void retire_after_exit(php_jobq_attempt *a, const char *reason)
 {
     a->exited = true;
-    a->worker->exit_status = status;
+    a->worker->exit_status = EG(exit_status);
     jobq_worker_retire(a->worker->worker, reason, strlen(reason));
 }
 
-static void handle_exit(php_jobq_attempt *a, int status)
+static void handle_exit(php_jobq_attempt *a)
 {
     char message[64];
-    int n = snprintf(message, sizeof(message), "the handler called exit(%d)", status);
-    retire_after_exit(a, status, message);
+    int n = snprintf(message, sizeof(message), "the handler called exit(%d)", EG(exit_status));
+    retire_after_exit(a, message);
     if (!apply_explicit_outcome(a)) {
         php_jobq_record_error(a->job, NULL, message, (size_t)n);
         set_outcome(a, JOBQ_OUTCOME_EXITED, PHP_JOBQ_NO_DELAY);
     }
 }
 
-bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
-                                   int status)
+bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status)
 {
     if (call_status == PHP_JOBQ_THREW) {
         handle_exception(a);
     } else if (call_status == PHP_JOBQ_EXITED) {
-        handle_exit(a, status);
-    } else if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(a->worker);
+        handle_exit(a);
     }
     return call_status == PHP_JOBQ_RETURNED;
 }
@@ -159,24 +156,20 @@ void php_jobq_attempt_resolve(php_jobq_attempt *a)
 
 bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument)
 {
-    int status = 0;
-    php_jobq_call_status call_status = php_jobq_protected_call(body, argument, &status);
-    return php_jobq_attempt_apply_status(a, call_status, status);
+    return php_jobq_attempt_apply_status(a, php_jobq_worker_call(a->worker, body, argument));
 }
 
-/* Rolls back the transactions that the last step has left open. If that loses writes, a job that
- * would be done fails permanently, because a retry would repeat the work that it has committed.
- * Returns whether a connection without a transaction is lost or busy. */
-static bool end_transactions(php_jobq_attempt *a)
+/* Rolls back the transactions that the last step has left open. After an explicit one, a job that
+ * would be done fails permanently, because a retry would repeat the work that it has committed. */
+static void end_transactions(php_jobq_attempt *a)
 {
-    bool unusable = false;
     zval exception;
-    zend_string *connection = php_jobq_transactions_roll_back(a->worker, &unusable);
+    zend_string *connection = php_jobq_transactions_roll_back(a->worker, /* after_job */ true);
     const bool is_hook = connection && jobq_worker_dead_job(a->worker->worker);
     if (!connection || is_hook || a->outcome != JOBQ_OUTCOME_DONE) {
         php_jobq_transactions_report(connection, is_hook ? "failure hook" : "job",
                                      jobq_job_id(a->job));
-        return unusable;
+        return;
     }
     object_init_ex(&exception, php_jobq_ce_uncommitted);
     php_jobq_uncommitted_init(Z_OBJ(exception), connection);
@@ -188,7 +181,6 @@ static bool end_transactions(php_jobq_attempt *a)
         ZVAL_COPY(&a->exception, &exception);
     }
     zval_ptr_dtor(&exception);
-    return unusable;
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -196,11 +188,8 @@ static bool end_transactions(php_jobq_attempt *a)
 static void call_decoder(void *argument)
 {
     php_jobq_attempt *a = argument;
-    size_t n;
-    int format;
-    const void *body = jobq_job_body(a->job, &n, &format);
-    a->decode_rc = php_jobq_decode(
-        format, body, n, jobq_worker_maps_as_objects(a->worker->worker, a->job), &a->payload);
+    const bool as_objects = jobq_worker_maps_as_objects(a->worker->worker, a->job);
+    a->decode_rc = php_jobq_decode_payload(a->job, as_objects, &a->payload);
 }
 
 /* Decoding is protected because a large payload can exhaust the memory, which counts as a crash. */
@@ -228,12 +217,11 @@ bool php_jobq_attempt_find_handler(php_jobq_attempt *a)
     return php_jobq_attempt_call(a, call_handler_find, a) && a->has_handler;
 }
 
-static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data,
-                                 bool stop_on_error, int *status)
+static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data)
 {
     size_t n;
     const char *queue = jobq_job_queue(a->job, &n);
-    return php_jobq_fire(a->worker, name, &a->object, queue, n, data, stop_on_error, status);
+    return php_jobq_fire(a->worker, name, &a->object, queue, n, data);
 }
 
 static void call_handler(void *argument)
@@ -246,16 +234,10 @@ static void call_handler(void *argument)
 
 static void run_handler(php_jobq_attempt *a)
 {
-    int status = 0;
     php_jobq_job_make(&a->object, a->job, PHP_JOBQ_HANDLER, &a->payload);
     Z_TRY_ADDREF(a->payload); /* one for the object, one for the call */
-    php_jobq_call_status call_status =
-        fire(a, "job.processing", NULL, /* stop_on_error */ true, &status);
-    if (!php_jobq_attempt_apply_status(a, call_status, status) ||
-        a->interrupt != JOBQ_INTERRUPT_NONE) {
-        return;
-    }
-    if (php_jobq_attempt_call(a, call_handler, a)) {
+    if (php_jobq_attempt_apply_status(a, fire(a, "job.processing", NULL)) &&
+        a->interrupt == JOBQ_INTERRUPT_NONE && php_jobq_attempt_call(a, call_handler, a)) {
         apply_explicit_outcome(a);
     }
 }
@@ -278,11 +260,8 @@ static void fire_outcome_event(php_jobq_attempt *a)
                        : a->outcome == JOBQ_OUTCOME_DONE      ? "job.processed"
                        : a->outcome == JOBQ_OUTCOME_SUSPENDED ? "job.suspended"
                                                               : NULL;
-    if (Z_TYPE(a->worker->listeners) != IS_ARRAY) {
-        return;
-    }
     name = Z_TYPE(a->exception) == IS_OBJECT && !a->decided ? "job.exception" : name;
-    if (!name) {
+    if (!name || !php_jobq_listeners(&a->worker->listeners, name)) {
         return;
     }
     array_init(&data);
@@ -294,13 +273,8 @@ static void fire_outcome_event(php_jobq_attempt *a)
     if (a->outcome == JOBQ_OUTCOME_RELEASED) {
         add_assoc_double(&data, "delay", (double)MAX(a->delay_ms, 0) / 1000.0);
     }
-    int status = 0;
-    php_jobq_call_status call_status = fire(a, name, &data, /* stop_on_error */ false, &status);
-    zval_ptr_dtor(&data);
-    if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(a->worker);
-    } else if (call_status == PHP_JOBQ_EXITED) {
-        retire_after_exit(a, status, "a listener called exit()");
+    if (fire(a, name, &data) == PHP_JOBQ_EXITED) {
+        retire_after_exit(a, "a listener called exit()");
     }
 }
 
@@ -312,12 +286,9 @@ static void call_cleanup(void *argument)
 }
 
 /* A failed cleanup fails the job, unless the job already has a more severe outcome. */
-static void handle_cleanup_failure(php_jobq_attempt *a, php_jobq_call_status call_status,
-                                   int status)
+static void handle_cleanup_failure(php_jobq_attempt *a, php_jobq_call_status call_status)
 {
-    if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(a->worker);
-    }
+    const int status = EG(exit_status);
     if (call_status == PHP_JOBQ_THREW) {
         php_jobq_record_exception(a->job, EG(exception));
         php_jobq_report_exception("a deferred cleanup");
@@ -344,13 +315,12 @@ static void run_cleanups(php_jobq_attempt *a)
         HashTable *list = Z_ARRVAL(job->defers);
         zend_ulong last = list->nNextFreeElement - 1;
         zval cleanup, *found = zend_hash_index_find(list, last);
-        int status = 0;
         ZVAL_COPY(&cleanup, found);
         zend_hash_index_del(list, last);
         list->nNextFreeElement = (zend_long)last;
-        php_jobq_call_status call_status = php_jobq_protected_call(call_cleanup, &cleanup, &status);
+        php_jobq_call_status call_status = php_jobq_worker_call(a->worker, call_cleanup, &cleanup);
         if (call_status != PHP_JOBQ_RETURNED) {
-            handle_cleanup_failure(a, call_status, status);
+            handle_cleanup_failure(a, call_status);
         }
         zval_ptr_dtor(&cleanup);
         end_transactions(a);
@@ -374,15 +344,10 @@ static void destroy_values(void *argument)
 
 static void free_values(php_jobq_attempt *a)
 {
-    int status = 0;
-    php_jobq_call_status call_status = php_jobq_protected_call(destroy_values, a, &status);
-    if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(a->worker);
-    } else if (call_status == PHP_JOBQ_THREW) {
-        php_jobq_report_exception("a destructor");
-    } else if (call_status == PHP_JOBQ_EXITED) {
-        retire_after_exit(a, status, "a destructor called exit()");
+    if (php_jobq_worker_call(a->worker, destroy_values, a) == PHP_JOBQ_EXITED) {
+        retire_after_exit(a, "a destructor called exit()");
     }
+    php_jobq_report_exception("a destructor");
 }
 
 static void settle(php_jobq_attempt *a)
@@ -426,14 +391,11 @@ void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_j
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a)
 {
     free_values(a);
-    if (end_transactions(a)) {
-        jobq_worker_retire(a->worker->worker,
-                           ZEND_STRL("a database connection is lost or has unread results"));
-    }
+    end_transactions(a);
     zval_ptr_dtor(&a->exception); /* only end_transactions() can have set it again */
     ZVAL_UNDEF(&a->exception);
     restore_time_limit(a->time_limit);
-    php_jobq_cwd_restore(a);
+    php_jobq_process_restore_cwd(a->job);
     php_jobq_output_reopen();
     JQG(attempt) = a->outer;
     settle(a);

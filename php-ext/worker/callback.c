@@ -11,22 +11,7 @@
 #include <zend_generators.h>
 #include <zend_smart_str.h>
 
-#include <pthread.h>
 #include <unistd.h>
-
-/* Incremented in each forked child. Detecting forks with getpid() would cost six system calls per
- * job. */
-static uint64_t fork_count;
-
-static void count_fork(void)
-{
-    fork_count++;
-}
-
-void php_jobq_fork_startup(void)
-{
-    pthread_atfork(NULL, NULL, count_fork);
-}
 
 static void clear_last_error(void)
 {
@@ -49,24 +34,18 @@ static bool is_last_error_fatal(void)
 
 /* PHP implements exit() as a special exception. An exhausted memory limit can unwind in the same
  * way, and is recognized by status 255 together with a fatal last error. */
-static php_jobq_call_status classify_unwind(int *status_out)
+static php_jobq_call_status classify_unwind(void)
 {
     bool fatal = EG(exit_status) == 255 && is_last_error_fatal();
     zend_clear_exception();
-    if (fatal) {
-        return PHP_JOBQ_FATAL;
-    }
-    if (status_out) {
-        *status_out = EG(exit_status);
-    }
-    return PHP_JOBQ_EXITED;
+    return fatal ? PHP_JOBQ_FATAL : PHP_JOBQ_EXITED;
 }
 
-php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argument, int *status_out)
+php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argument)
 {
     zend_execute_data *frame = EG(current_execute_data);
     volatile bool fatal = false;
-    const uint64_t forks_before = fork_count;
+    const int64_t generation = jobq_fork_generation();
     clear_last_error();
     EG(exit_status) = 0;
     zend_try
@@ -79,7 +58,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
         EG(current_execute_data) = frame;
     }
     zend_end_try();
-    if (UNEXPECTED(fork_count != forks_before)) {
+    if (UNEXPECTED(jobq_fork_generation() != generation)) {
         php_jobq_exit_process(EG(exit_status));
     }
     if (fatal) {
@@ -89,8 +68,18 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
         return PHP_JOBQ_RETURNED;
     }
     return zend_is_unwind_exit(EG(exception)) || zend_is_graceful_exit(EG(exception))
-               ? classify_unwind(status_out)
+               ? classify_unwind()
                : PHP_JOBQ_THREW;
+}
+
+php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(void *),
+                                          void *argument)
+{
+    const php_jobq_call_status call_status = php_jobq_protected_call(body, argument);
+    if (call_status == PHP_JOBQ_FATAL) {
+        php_jobq_fatal(worker);
+    }
+    return call_status;
 }
 
 zend_result php_jobq_reject_generator(const zend_function *function)

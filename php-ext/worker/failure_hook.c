@@ -51,12 +51,8 @@ static bool fire_job_failed(hook *h)
 {
     php_jobq_worker *worker = h->attempt.worker;
     size_t queue_n;
-    int status = 0;
     const char *queue = jobq_info_text(h->dead, JOBQ_INFO_QUEUE, &queue_n);
     zval data;
-    if (!php_jobq_listeners(&worker->listeners, ZEND_STRL("job.failed"))) {
-        return true;
-    }
     array_init_size(&data, 4);
     add_assoc_string(&data, "id", jobq_info_text(h->dead, JOBQ_INFO_ID, NULL));
     add_assoc_string(&data, "reason", jobq_info_text(h->dead, JOBQ_INFO_REASON, NULL));
@@ -64,11 +60,8 @@ static bool fire_job_failed(hook *h)
     add_assoc_zval(&data, "info", &h->info);
     Z_TRY_ADDREF(h->exception);
     add_assoc_zval(&data, "exception", &h->exception);
-    php_jobq_call_status call_status =
-        php_jobq_fire(worker, "job.failed", NULL, queue, queue_n, &data,
-                      /* stop_on_error */ false, &status);
-    zval_ptr_dtor(&data);
-    return php_jobq_attempt_apply_status(&h->attempt, call_status, status);
+    return php_jobq_attempt_apply_status(
+        &h->attempt, php_jobq_fire(worker, "job.failed", NULL, queue, queue_n, &data));
 }
 
 static bool has_failed_method(zend_class_entry *ce)
@@ -148,8 +141,7 @@ static void find_hook(hook *h)
     php_jobq_attempt *a = &h->attempt;
     int index = jobq_worker_handler_index(a->worker->worker, a->job);
     zval *object = object_of(&a->spec);
-    if (index >= 0 && (uint32_t)index < a->worker->handler_count &&
-        Z_TYPE(a->worker->handlers[index].failed) != IS_UNDEF) {
+    if (index >= 0 && Z_TYPE(a->worker->handlers[index].failed) != IS_UNDEF) {
         ZVAL_COPY(&h->callable, &a->worker->handlers[index].failed);
     } else if (object && has_failed_method(Z_OBJCE_P(object))) {
         php_jobq_method_callable(&h->callable, object, "failed");

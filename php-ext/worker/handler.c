@@ -12,29 +12,6 @@
 
 /* ---- the resolver ---------------------------------------------------------------------------- */
 
-static zend_result call_method(zval *object, const char *method, size_t n, zval *argument,
-                               zval *result)
-{
-    zend_function *function = zend_hash_str_find_ptr(&Z_OBJCE_P(object)->function_table, method, n);
-    if (!function) {
-        return php_jobq_throw_type("the resolver %s has no method %s()",
-                                   ZSTR_VAL(Z_OBJCE_P(object)->name), method);
-    }
-    zend_call_known_function(function, Z_OBJ_P(object), Z_OBJCE_P(object), result, 1, argument,
-                             NULL);
-    return EG(exception) ? FAILURE : SUCCESS;
-}
-
-static zend_result container_has(php_jobq_worker *worker, zval *id, bool *known_out)
-{
-    zval has;
-    ZVAL_UNDEF(&has);
-    zend_result result = call_method(&worker->resolver, ZEND_STRL("has"), id, &has);
-    *known_out = result == SUCCESS && zend_is_true(&has);
-    zval_ptr_dtor(&has);
-    return result;
-}
-
 static void report_undeclared(const zend_string *name)
 {
     php_jobq_report(
@@ -48,24 +25,25 @@ static void report_undeclared(const zend_string *name)
 static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, bool is_job_name,
                                  zval *out)
 {
-    zval name;
-    bool known = false;
+    zval name, has;
     ZVAL_NULL(out);
     ZVAL_STR(&name, id);
     if (Z_TYPE(worker->resolver) == IS_UNDEF) {
         return SUCCESS;
     }
-    if (zend_is_callable(&worker->resolver, 0, NULL)) {
+    if (Z_TYPE(worker->resolver) != IS_OBJECT || zend_is_callable(&worker->resolver, 0, NULL)) {
         return php_jobq_call(&worker->resolver, 1, &name, out);
     }
-    if (container_has(worker, &name, &known) == FAILURE || !known) {
-        return EG(exception) ? FAILURE : SUCCESS;
-    }
-    if (is_job_name && !php_jobq_is_job_class(zend_lookup_class(id))) {
+    zend_object *container = Z_OBJ(worker->resolver);
+    zend_call_method_with_1_params(container, container->ce, NULL, "has", &has, &name);
+    const bool known = !EG(exception) && zend_is_true(&has);
+    zval_ptr_dtor(&has);
+    if (known && is_job_name && !php_jobq_is_job_class(zend_lookup_class(id))) {
         report_undeclared(id);
-        return EG(exception) ? FAILURE : SUCCESS;
+    } else if (known) {
+        zend_call_method_with_1_params(container, container->ce, NULL, "get", out, &name);
     }
-    return call_method(&worker->resolver, ZEND_STRL("get"), &name, out);
+    return EG(exception) ? FAILURE : SUCCESS;
 }
 
 /* ---- finding --------------------------------------------------------------------------------- */
@@ -119,10 +97,10 @@ static zend_result use_resolved(php_jobq_attempt *a)
 {
     jobq_worker *worker = a->worker->worker;
     zend_class_entry *ce = class_of(&a->spec);
-    const php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
+    php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
     const bool is_failure_hook = jobq_worker_dead_job(worker) != NULL;
     if (entry && !is_failure_hook &&
-        php_jobq_as_job_version(entry) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
+        Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
         a->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
         return SUCCESS;
     }
@@ -149,7 +127,7 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
 {
     php_jobq_worker *worker = a->worker;
     int index = jobq_worker_handler_index(worker->worker, a->job);
-    if (index >= 0 && (uint32_t)index < worker->handler_count) {
+    if (index >= 0) {
         ZVAL_COPY(&a->spec, &worker->handlers[index].callable);
         a->as_job = worker->handlers[index].as_job;
         a->has_handler = true;
@@ -178,28 +156,6 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
 
 /* ---- building -------------------------------------------------------------------------------- */
 
-static zend_result make_object(zend_string *name, zval *out)
-{
-    zend_class_entry *ce = zend_lookup_class(name);
-    if (!ce) {
-        if (!EG(exception)) {
-            php_jobq_throw_usage("handler \"%s\": no such function or class", ZSTR_VAL(name));
-        }
-        return FAILURE;
-    }
-    if (object_init_ex(out, ce) == FAILURE) {
-        return FAILURE;
-    }
-    if (ce->constructor) {
-        zend_call_known_function(ce->constructor, Z_OBJ_P(out), ce, NULL, 0, NULL, NULL);
-        if (EG(exception)) {
-            zend_object_store_ctor_failed(Z_OBJ_P(out));
-            return FAILURE;
-        }
-    }
-    return SUCCESS;
-}
-
 /* Sets `out` to [object, 'handle'], or to the object itself if it is callable. */
 static zend_result callable_of(zval *object, zval *out)
 {
@@ -216,55 +172,42 @@ static zend_result callable_of(zval *object, zval *out)
 }
 
 /* Gets the instance for a class name from the resolver, or else constructs one. */
-static zend_result build_named(php_jobq_attempt *a)
+static zend_result build_named(php_jobq_attempt *a, zval *out)
 {
-    zval object;
-    if (call_resolver(a->worker, Z_STR(a->spec), /* is_job_name */ false, &object) == FAILURE) {
-        return FAILURE;
+    if (call_resolver(a->worker, Z_STR(a->spec), /* is_job_name */ false, out) == FAILURE ||
+        Z_TYPE_P(out) == IS_OBJECT) {
+        return EG(exception) ? FAILURE : SUCCESS;
     }
-    if (Z_TYPE(object) != IS_OBJECT) {
-        zval_ptr_dtor(&object);
-        ZVAL_UNDEF(&object);
-        if (make_object(Z_STR(a->spec), &object) == FAILURE) {
-            zval_ptr_dtor(&object);
-            return FAILURE;
-        }
+    zval_ptr_dtor(out);
+    ZVAL_UNDEF(out);
+    zend_class_entry *ce = zend_lookup_class(Z_STR(a->spec));
+    if (!ce && !EG(exception)) {
+        php_jobq_throw_usage("handler \"%s\": no such function or class", Z_STRVAL(a->spec));
     }
-    zend_result result = callable_of(&object, &a->handler);
-    zval_ptr_dtor(&object);
-    return result;
-}
-
-static zend_result build_as_job(php_jobq_attempt *a)
-{
-    zval object;
-    if (php_jobq_as_job_build(a->as_job, &a->payload, &object, &a->mismatch) == FAILURE) {
-        return FAILURE;
-    }
-    zend_result result = callable_of(&object, &a->handler);
-    zval_ptr_dtor(&object);
-    return result;
+    return ce ? php_jobq_construct(ce, NULL, out) : FAILURE;
 }
 
 zend_result php_jobq_handler_build(php_jobq_attempt *a)
 {
-    if (a->as_job) {
-        return build_as_job(a);
-    }
-    if (zend_is_callable(&a->spec, 0, NULL)) {
+    zval object;
+    if (!a->as_job && zend_is_callable(&a->spec, 0, NULL)) {
         ZVAL_COPY(&a->handler, &a->spec);
         return SUCCESS;
     }
-    switch (Z_TYPE(a->spec)) {
-    case IS_STRING:
-        return build_named(a);
-    case IS_OBJECT:
+    if (Z_TYPE(a->spec) == IS_OBJECT) {
         return callable_of(&a->spec, &a->handler);
-    default:
+    }
+    if (Z_TYPE(a->spec) != IS_STRING) {
         return php_jobq_throw_type(
             "handler: expected a callable, an object or a class name, got %s",
             zend_zval_type_name(&a->spec));
     }
+    zend_result result = a->as_job
+                             ? php_jobq_as_job_build(a->as_job, &a->payload, &object, &a->mismatch)
+                             : build_named(a, &object);
+    result = result == SUCCESS ? callable_of(&object, &a->handler) : FAILURE;
+    zval_ptr_dtor(&object);
+    return result;
 }
 
 /* ---- calling --------------------------------------------------------------------------------- */
@@ -272,14 +215,10 @@ zend_result php_jobq_handler_build(php_jobq_attempt *a)
 /* A job object's handle() receives only as many arguments as it declares. */
 static uint32_t handler_argument_count(const php_jobq_attempt *a)
 {
-    if (!a->as_job) {
-        return 2; /* the Job and the payload */
-    }
     const zend_function *handle =
-        zend_hash_str_find_ptr(&a->as_job->function_table, ZEND_STRL("handle"));
-    return !handle || (handle->common.fn_flags & ZEND_ACC_VARIADIC) || handle->common.num_args > 2
-               ? 2
-               : handle->common.num_args;
+        a->as_job ? zend_hash_str_find_ptr(&a->as_job->function_table, ZEND_STRL("handle")) : NULL;
+    const bool takes_all = !handle || (handle->common.fn_flags & ZEND_ACC_VARIADIC);
+    return takes_all ? 2 : MIN(handle->common.num_args, 2); /* the Job and the payload */
 }
 
 zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result)

@@ -98,15 +98,16 @@ static void deliver_line(void *user_data, const char *data, size_t n)
         return;
     }
     zend_object *pending = EG(exception);
-    int saved_status = EG(exit_status), status = 0;
+    const int saved_status = EG(exit_status);
     call c = {.callable = &worker->output_callable, .data = data, .n = n};
     EG(exception) = NULL;
-    switch (php_jobq_protected_call(call_output, &c, &status)) {
+    switch (php_jobq_protected_call(call_output, &c)) {
     case PHP_JOBQ_THREW:
         php_jobq_report_exception("the output callable");
         break;
     case PHP_JOBQ_EXITED:
-        php_jobq_report("jobqueue: the output callable called exit(%d), which is ignored", status);
+        php_jobq_report("jobqueue: the output callable called exit(%d), which is ignored",
+                        EG(exit_status));
         break;
     case PHP_JOBQ_FATAL:
         worker->muted = worker->output_fatal = true;

@@ -6,7 +6,7 @@
 #include "php_jobqueue.h"
 
 #include <ext/standard/basic_functions.h>
-#include <zend_interfaces.h>
+#include <zend_virtual_cwd.h>
 
 #include <unistd.h>
 
@@ -49,24 +49,6 @@ static void call_quietly(HashTable *functions, const char *name, zend_object *ob
                              argument, NULL);
     zend_restore_error_handling(&previous);
     zend_clear_exception();
-}
-
-static void call_on_instances(const char *class_name, const char *method)
-{
-    const zend_class_entry *ce = loaded_class(class_name);
-    zend_object *object;
-    if (!ce || !zend_hash_str_exists(&ce->function_table, method, strlen(method))) {
-        return;
-    }
-    for (uint32_t handle = 0; (object = next_instance(ce, &handle));) {
-        GC_ADDREF(object);
-        zend_call_method(object, object->ce, NULL, method, strlen(method), NULL, 0, NULL, NULL);
-        if (EG(exception) && !zend_is_unwind_exit(EG(exception))) {
-            php_jobq_report_exception(ZSTR_VAL(object->ce->name));
-        }
-        zend_clear_exception();
-        OBJ_RELEASE(object);
-    }
 }
 
 /* ---- database connections -------------------------------------------------------------------- */
@@ -116,6 +98,25 @@ void php_jobq_process_find_connection(void *user_data, char *client, size_t size
     }
 }
 
+/* The SQLite3 class cannot report a transaction, so any instance counts. */
+static bool has_sqlite_transaction(void)
+{
+    zend_class_entry *pdo = loaded_class("pdo");
+    zend_object *object;
+    uint32_t handle = 0;
+    while ((object = next_instance(pdo, &handle))) {
+        char driver[32];
+        zval open;
+        get_pdo_driver(object, driver, sizeof(driver));
+        call_quietly(&pdo->function_table, "intransaction", object, NULL, &open);
+        if (strcmp(driver, "sqlite") == 0 && Z_TYPE(open) == IS_TRUE) {
+            return true;
+        }
+    }
+    handle = 0;
+    return next_instance(loaded_class("sqlite3"), &handle) != NULL;
+}
+
 /* ---- start and exit of a child --------------------------------------------------------------- */
 
 void php_jobq_process_disown_inherited(void)
@@ -130,19 +131,6 @@ void php_jobq_process_disown_inherited(void)
             GC_ADD_FLAGS(object, IS_OBJ_DESTRUCTOR_CALLED);
         }
     }
-    /* The library has closed the inherited sockets. Without this, Predis would fail one command
-     * before it reconnects. */
-    call_on_instances("predis\\connection\\nodeconnectioninterface", "disconnect");
-    /* In this order, because clearing a FingersCrossedHandler flushes the handler that it wraps. */
-    call_on_instances("monolog\\handler\\bufferhandler", "clear");
-    call_on_instances("monolog\\handler\\fingerscrossedhandler", "clear");
-}
-
-static void flush_logs(void *unused)
-{
-    (void)unused;
-    call_on_instances("monolog\\handler\\fingerscrossedhandler", "close");
-    call_on_instances("monolog\\handler\\bufferhandler", "flush");
 }
 
 static void call_destructors(void *unused)
@@ -160,18 +148,21 @@ static void call_shutdown_functions(void *unused)
 /* An exception, exit() or a fatal error ends only this step of the shutdown. */
 static void run_step(void (*step)(void *), const char *description)
 {
-    if (php_jobq_protected_call(step, NULL, NULL) == PHP_JOBQ_THREW) {
+    if (php_jobq_protected_call(step, NULL) == PHP_JOBQ_THREW) {
         php_jobq_report_exception(description);
     }
 }
 
 void php_jobq_process_shut_down(bool interrupted)
 {
-    run_step(call_shutdown_functions, "a shutdown function");
+    /* A shutdown function must not commit half of an interrupted job. The library has closed the
+     * network connections, but cannot close those of SQLite. */
+    if (!interrupted || !has_sqlite_transaction()) {
+        run_step(call_shutdown_functions, "a shutdown function");
+    }
     if (!interrupted) { /* an interrupted job may have left objects half updated */
         run_step(call_destructors, "a destructor");
     }
-    run_step(flush_logs, "a log handler");
 }
 
 void php_jobq_process_shut_down_after_fatal(void)
@@ -181,6 +172,34 @@ void php_jobq_process_shut_down_after_fatal(void)
     php_call_shutdown_functions();
     BG(user_shutdown_function_names) = own;
     php_call_shutdown_functions();
+}
+
+/* ---- working directory ----------------------------------------------------------------------- */
+
+static struct {
+    bool saved;
+    char path[MAXPATHLEN];
+    zend_stat_t status;
+} cwd;
+
+void php_jobq_process_save_cwd(void)
+{
+    cwd.saved = VCWD_GETCWD(cwd.path, sizeof(cwd.path)) && VCWD_STAT(".", &cwd.status) == 0;
+}
+
+/* Compares inodes instead of paths, because a deployment may rename or delete the directory. */
+void php_jobq_process_restore_cwd(const jobq_job *job)
+{
+    zend_stat_t now;
+    if (!cwd.saved || (VCWD_STAT(".", &now) == 0 && now.st_dev == cwd.status.st_dev &&
+                       now.st_ino == cwd.status.st_ino)) {
+        return;
+    }
+    if (VCWD_CHDIR(cwd.path) != 0) {
+        php_jobq_report("jobqueue: cannot restore the working directory \"%s\" after job %s",
+                        cwd.path, jobq_job_id(job));
+    }
+    php_jobq_process_save_cwd();
 }
 
 /* ---- standard streams ------------------------------------------------------------------------ */

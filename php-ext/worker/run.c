@@ -76,13 +76,7 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
 /* Fires an event that has no job. Returns true if a listener called exit(). */
 static bool fire(php_jobq_worker *worker, const char *name, zval *data)
 {
-    int status = 0;
-    php_jobq_call_status call_status =
-        php_jobq_fire(worker, name, NULL, NULL, 0, data, /* stop_on_error */ false, &status);
-    if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(worker);
-    }
-    return call_status == PHP_JOBQ_EXITED;
+    return php_jobq_fire(worker, name, NULL, NULL, 0, data) == PHP_JOBQ_EXITED;
 }
 
 /* The event is skipped after an interrupted job, which may have left objects half updated. */
@@ -97,15 +91,11 @@ static void fire_stopping(php_jobq_worker *worker, int code)
 {
     zval data;
     const char *reason = jobq_worker_stop_reason(worker->worker);
-    if (Z_TYPE(worker->listeners) != IS_ARRAY) {
-        return;
-    }
     array_init_size(&data, 3);
     add_assoc_string(&data, "reason", reason ? reason : "");
     add_assoc_long(&data, "code", code);
     add_assoc_long(&data, "jobs", (zend_long)jobq_worker_jobs_run(worker->worker));
     fire(worker, "worker.stopping", &data);
-    zval_ptr_dtor(&data);
 }
 
 /* ---- events from the library ----------------------------------------------------------------- */
@@ -131,112 +121,53 @@ static void event_data(const jobq_event *event, zval *out)
     }
 }
 
-static void event_job(jobq_job *job, zval *out)
+static void retire_if_exited(php_jobq_worker *worker, php_jobq_call_status call_status)
 {
-    zval payload;
-    size_t n;
-    int format;
-    ZVAL_NULL(out);
-    if (job) {
-        const void *body = jobq_job_body(job, &n, &format);
-        php_jobq_decode(format, body, n, /* maps_as_objects */ false,
-                        &payload); /* null if it cannot be decoded */
-        php_jobq_job_make(out, job, PHP_JOBQ_EVENT, &payload);
-    }
-}
-
-static void handle_listener_status(php_jobq_worker *worker, php_jobq_call_status call_status)
-{
-    if (call_status == PHP_JOBQ_FATAL) {
-        php_jobq_fatal(worker);
-    } else if (call_status == PHP_JOBQ_EXITED) {
+    if (call_status == PHP_JOBQ_EXITED) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener called exit()"));
-    }
-}
-
-/* A `looping` listener returns false to keep this process from starting a job. */
-static void fire_looping(php_jobq_worker *worker)
-{
-    bool vetoed = false;
-    int status = 0;
-    handle_listener_status(worker, php_jobq_fire_looping(worker, &vetoed, &status));
-    if (vetoed) {
-        jobq_worker_veto(worker->worker);
     }
 }
 
 static void deliver_event(php_jobq_worker *worker, jobq_event *event)
 {
-    zval data, object;
-    const char *queue, *name = jobq_event_name(event);
+    zval data, object, payload;
     size_t queue_n = 0;
-    int status = 0;
+    const char *queue = jobq_event_queue(event, &queue_n);
     jobq_job *job = jobq_event_job(event);
-    if (strcmp(name, "looping") == 0) {
-        fire_looping(worker);
-        return;
-    }
-    if (!php_jobq_listeners(&worker->listeners, name, strlen(name))) {
-        return;
-    }
-    queue = jobq_event_queue(event, &queue_n);
     event_data(event, &data);
-    event_job(job, &object);
-    handle_listener_status(worker, php_jobq_fire(worker, name, &object, queue, queue_n, &data,
-                                                 /* stop_on_error */ false, &status));
-    if (Z_TYPE(object) == IS_OBJECT) {
+    ZVAL_NULL(&object);
+    if (job) { /* a payload that cannot be decoded is null */
+        php_jobq_decode_payload(job, /* maps_as_objects */ false, &payload);
+        php_jobq_job_make(&object, job, PHP_JOBQ_EVENT, &payload);
+    }
+    retire_if_exited(worker,
+                     php_jobq_fire(worker, jobq_event_name(event), &object, queue, queue_n, &data));
+    if (job) {
         php_jobq_job_detach(php_jobq_job_from(Z_OBJ(object)));
     }
     zval_ptr_dtor(&object);
-    zval_ptr_dtor(&data);
-}
-
-/* ---- state that must not carry over ---------------------------------------------------------- */
-
-/* A step is a job, a failure hook or an event. */
-typedef struct {
-    php_jobq_worker *worker;
-    php_jobq_sentry_scope sentry;
-} step_state;
-
-static void enter_step(void *argument)
-{
-    step_state *state = argument;
-    php_jobq_signals_save();
-    php_jobq_sentry_push(&state->sentry);
-}
-
-static void leave_step(void *argument)
-{
-    step_state *state = argument;
-    php_jobq_sentry_pop(&state->sentry);
-    php_jobq_report_exception("Sentry");
-    php_jobq_signals_restore(state->worker->worker);
-}
-
-static void call_between_steps(void (*body)(void *), step_state *state)
-{
-    const php_jobq_call_status call_status = php_jobq_protected_call(body, state, NULL);
-    php_jobq_report_exception("Sentry or a signal handler");
-    handle_listener_status(state->worker, call_status);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-/* Returns true if a job or failure hook called exit(). */
+static void call_with_signals(php_jobq_worker *worker, void (*body)(void *),
+                              php_jobq_signals *saved)
+{
+    retire_if_exited(worker, php_jobq_worker_call(worker, body, saved));
+    php_jobq_report_exception("a signal handler");
+}
+
+/* A step is a job, a failure hook or an event. Returns true if a job or hook called exit(). */
 static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_event *event)
 {
-    step_state state = {.worker = worker};
-    php_jobq_call_status call_status = PHP_JOBQ_RETURNED;
-    call_between_steps(enter_step, &state);
     if (step == JOBQ_STEP_EVENT) {
         deliver_event(worker, event);
-    } else {
-        call_status = step == JOBQ_STEP_JOB ? php_jobq_attempt_run(worker, job)
-                                            : php_jobq_failure_hook_run(worker, job);
-        php_jobq_reload_report();
+        return false;
     }
-    call_between_steps(leave_step, &state);
+    const php_jobq_call_status call_status = step == JOBQ_STEP_JOB
+                                                 ? php_jobq_attempt_run(worker, job)
+                                                 : php_jobq_failure_hook_run(worker, job);
+    php_jobq_reload_report();
     return call_status == PHP_JOBQ_EXITED;
 }
 
@@ -244,22 +175,26 @@ static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_even
  * sets *exited_out. */
 static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
 {
-    for (;;) {
+    php_jobq_signals signals = {.worker = worker->worker};
+    int step = 0;
+    php_jobq_process_save_cwd();
+    call_with_signals(worker, php_jobq_signals_save, &signals);
+    while (!*exited_out) {
         jobq_job *job = NULL;
         jobq_event *event = NULL;
-        int step = jobq_worker_next(worker->worker, &job, &event);
+        step = jobq_worker_next(worker->worker, &job, &event);
         if (worker->output_fatal) {
             php_jobq_fatal(worker);
         }
         if (step != JOBQ_STEP_JOB && step != JOBQ_STEP_HOOK && step != JOBQ_STEP_EVENT) {
-            return step;
+            break;
         }
         *jobs_out += step == JOBQ_STEP_JOB;
-        if (run_step(worker, step, job, event) && !worker->child) {
-            *exited_out = true;
-            return 0;
-        }
+        *exited_out = run_step(worker, step, job, event) && !worker->child;
+        call_with_signals(worker, php_jobq_signals_restore, &signals);
     }
+    php_jobq_signals_free(&signals);
+    return step;
 }
 
 static void run_child(php_jobq_worker *worker)
@@ -269,6 +204,7 @@ static void run_child(php_jobq_worker *worker)
     if (!jobq_worker_is_spawned()) {
         php_jobq_process_disown_inherited();
     }
+    php_jobq_transactions_begin_run(worker);
     if (fire(worker, "child.started", NULL)) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
     }
@@ -281,36 +217,16 @@ static void run_child(php_jobq_worker *worker)
 
 /* PHP's exit() is caught by the protected call. The C function exit() is called only by an
  * extension or by Zend when the system is out of memory, so it is reported as a crash. */
-static void report_native_exit(const char *argument, int status)
-{
-    const php_jobq_attempt *a = JQG(attempt);
-    char message[160];
-    if (!a || a->settled) {
-        return;
-    }
-    int n = snprintf(
-        message, sizeof(message),
-        "PHP or an extension ended the process with exit(%s); the system may be out of memory",
-        argument);
-    jobq_worker_fatal(a->worker->worker, message, (size_t)n);
-    _exit(status);
-}
-
-/* Only glibc passes the status to an exit handler. */
-#ifdef __GLIBC__
-static void handle_native_exit(int status, void *user_data)
-{
-    char argument[16];
-    (void)user_data;
-    snprintf(argument, sizeof(argument), "%d", status);
-    report_native_exit(argument, status);
-}
-#else
 static void handle_native_exit(void)
 {
-    report_native_exit("", EXIT_FAILURE);
+    const php_jobq_attempt *a = JQG(attempt);
+    if (a && !a->settled) {
+        jobq_worker_fatal(a->worker->worker,
+                          ZEND_STRL("PHP or an extension ended the process with exit(); "
+                                    "the system may be out of memory"));
+        _exit(EXIT_FAILURE);
+    }
 }
-#endif
 
 /* Also catches fatal errors outside user code, such as running out of memory while building an
  * event. A child must not run PHP's normal shutdown, which would release the master's resources. */
@@ -319,11 +235,7 @@ static ZEND_COLD void child_main(php_jobq_worker *worker)
     zend_execute_data *frame = EG(current_execute_data);
     worker->child = true;
     /* This handler runs before those inherited from the master. */
-#ifdef __GLIBC__
-    on_exit(handle_native_exit, NULL);
-#else
     atexit(handle_native_exit);
-#endif
     php_jobq_end_output();
     zend_try
     {
@@ -354,6 +266,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     if (worker->output_fatal) {
         php_jobq_fatal(worker);
     }
+    php_jobq_transactions_begin_run(worker);
     if (!single_job || !worker->started) {
         worker->started = true;
         exited = fire(worker, "child.started", NULL);
@@ -371,6 +284,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
         fire_child_stopping(worker);
         EG(exception) = pending;
     }
+    worker->runs_jobs = false;
     int code = jobq_worker_finish(worker->worker);
     if (worker->output_fatal) {
         php_jobq_fatal(worker);
@@ -386,7 +300,8 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
 bool php_jobq_check_can_run(void)
 {
     if (strcmp(sapi_module.name, "cli") != 0 && strcmp(sapi_module.name, "phpdbg") != 0) {
-        php_jobq_throw_unsupported(
+        php_jobq_throw_coded(
+            php_jobq_ce_queue_exception, jobq_error_name(JOBQ_EUNSUPPORTED),
             "a worker can only run from the command line, not under the SAPI \"%s\"",
             sapi_module.name);
         return false;
@@ -438,7 +353,6 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
 {
     int code = 0, status = EG(exit_status);
     JQG(worker_running) = true;
-    php_jobq_transactions_begin_run(worker);
     if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
@@ -496,7 +410,6 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
         return -1;
     }
     JQG(worker_running) = true;
-    php_jobq_transactions_begin_run(worker);
     const bool saved_ignore_abort = PG(ignore_user_abort);
     PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
     int code = run_inline(worker, /* single_job */ true, &jobs);

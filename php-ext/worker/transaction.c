@@ -1,145 +1,305 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rolls back the transactions that user code has left open, so that no later job runs in them. See
- * doc/guides/forking.md.
+ * Rolls back the transactions that user code has left open on the connections that the application
+ * has named with Worker::addConnection(). See doc/guides/forking.md.
+ *
+ * Connections are used only through their PHP methods and functions. A PDO subclass may override
+ * the methods, for example to count nested transactions, so every call here may run user code.
  */
-#include "database.h"
+#include "php_jobqueue.h"
 
-/* ---- transactions that are not the worker's -------------------------------------------------- */
+#include <zend_weakrefs.h>
 
-static void add_handle(HashTable **set, const php_jobq_database *db)
+/* PHP's constants of these names. PDO and pgsql are not dependencies. */
+enum { PDO_ATTR_AUTOCOMMIT = 0, PDO_ATTR_DRIVER_NAME = 16 };
+enum { PGSQL_TRANSACTION_IDLE = 0, PGSQL_TRANSACTION_ACTIVE = 1 };
+
+enum { MAX_NESTING = 100 }; /* rollBack() of a subclass may end only the innermost transaction */
+
+/* An entry is reused after its connection was destroyed, and freed only with the worker. User code
+ * may therefore add a connection while the list is being traversed. */
+typedef struct php_jobq_connection {
+    struct php_jobq_connection *next;
+    zval reference;  /* a WeakReference */
+    char name[32];   /* for messages, such as "PDO pgsql" */
+    bool autocommit; /* at the last check */
+    bool ignored;    /* its transaction predates the run, or could not be rolled back */
+} connection;
+
+/* ---- calls to PDO and pgsql ------------------------------------------------------------------ */
+
+/* `name` is in lower case. */
+static bool is_instance(const zend_object *object, const char *name)
 {
-    if (!*set) {
-        *set = zend_new_array(0);
+    const zend_class_entry *ce = zend_hash_str_find_ptr(EG(class_table), name, strlen(name));
+    return ce && instanceof_function(object->ce, ce);
+}
+
+/* Calls a method of a PDO, or a function that takes a PgSql\Connection. `argument` may be NULL. The
+ * result is undefined after an exception, and for a connection that is closed or not yet open. */
+static void call(zend_object *db, const char *name, zval *argument, zval *result)
+{
+    zval first;
+    ZVAL_UNDEF(result);
+    ZVAL_OBJ(&first, db);
+    if (is_instance(db, "pdo")) {
+        zend_call_method(db, db->ce, NULL, name, strlen(name), result, !!argument, argument, NULL);
+    } else {
+        zend_call_method(NULL, NULL, NULL, name, strlen(name), result, 1 + !!argument, &first,
+                         argument);
     }
-    zend_hash_index_add_empty_element(*set, (zend_ulong)(uintptr_t)db->handle);
-}
-
-static bool has_handle(const HashTable *set, const php_jobq_database *db)
-{
-    return set && zend_hash_index_exists(set, (zend_ulong)(uintptr_t)db->handle);
-}
-
-static void replace_set(HashTable **set, HashTable *replacement)
-{
-    if (*set) {
-        zend_array_destroy(*set);
-    }
-    *set = replacement;
-}
-
-static void add_unless_idle(const php_jobq_database *db, void *set)
-{
-    if (php_jobq_database_state_of(db) != PHP_JOBQ_DATABASE_IDLE) {
-        add_handle(set, db);
+    if (EG(exception) && EG(exception)->ce == zend_ce_error) {
+        zend_clear_exception();
     }
 }
 
-HashTable *php_jobq_transactions_snapshot(void)
+/* The same, but converts the result to an integer, which is 0 if it is undefined. */
+static zend_long call_for_integer(zend_object *db, const char *name, zval *argument)
 {
-    HashTable *set = NULL;
-    php_jobq_database_each(add_unless_idle, &set);
-    return set;
+    zval result;
+    call(db, name, argument, &result);
+    const zend_long value = Z_TYPE(result) == IS_OBJECT ? 1 : zval_get_long(&result);
+    zval_ptr_dtor(&result);
+    return value;
+}
+
+/* Both extensions also report a transaction if they know that a PostgreSQL connection is lost. */
+static bool in_transaction(zend_object *db)
+{
+    if (is_instance(db, "pdo")) {
+        return call_for_integer(db, "inTransaction", NULL);
+    }
+    zend_long status = call_for_integer(db, "pg_transaction_status", NULL);
+    if (status == PGSQL_TRANSACTION_ACTIVE) {
+        /* The status follows the last result of an asynchronous query. This reads what has arrived,
+         * without waiting or discarding a result. */
+        call_for_integer(db, "pg_connection_busy", NULL);
+        status = call_for_integer(db, "pg_transaction_status", NULL);
+    }
+    return status != PGSQL_TRANSACTION_IDLE && status != PGSQL_TRANSACTION_ACTIVE;
+}
+
+static bool roll_back_once(zend_object *db)
+{
+    zval sql;
+    if (is_instance(db, "pdo")) {
+        return call_for_integer(db, "rollBack", NULL);
+    }
+    ZVAL_STRING(&sql, "ROLLBACK");
+    const bool succeeded = call_for_integer(db, "pg_query", &sql);
+    zval_ptr_dtor(&sql);
+    return succeeded;
+}
+
+/* Returns whether the connection is idle afterwards. */
+static bool roll_back(zend_object *db)
+{
+    for (int level = 0; level < MAX_NESTING && roll_back_once(db); level++) {
+        if (!in_transaction(db)) {
+            return !EG(exception);
+        }
+    }
+    return false;
+}
+
+/* The drivers for PostgreSQL and SQLite have no such attribute, and would raise an error. */
+static bool has_autocommit(const connection *c, zend_object *db)
+{
+    zval attribute;
+    ZVAL_LONG(&attribute, PDO_ATTR_AUTOCOMMIT);
+    return strcmp(c->name, "PDO mysql") != 0 || call_for_integer(db, "getAttribute", &attribute);
+}
+
+/* ---- the list -------------------------------------------------------------------------------- */
+
+/* Returns the connection, which the caller releases, or NULL if it was destroyed. */
+static zend_object *acquire(const connection *c)
+{
+    zval db;
+    ZVAL_UNDEF(&db);
+    zend_call_method_with_0_params(Z_OBJ(c->reference), zend_ce_weakref, NULL, "get", &db);
+    return Z_TYPE(db) == IS_OBJECT ? Z_OBJ(db) : NULL;
+}
+
+/* Records the state in which the worker receives the connection. */
+static void inspect(connection *c, zend_object *db)
+{
+    zval attribute, driver;
+    strcpy(c->name, "pgsql");
+    if (is_instance(db, "pdo")) {
+        ZVAL_LONG(&attribute, PDO_ATTR_DRIVER_NAME);
+        call(db, "getAttribute", &attribute, &driver);
+        snprintf(c->name, sizeof(c->name), "PDO %s",
+                 Z_TYPE(driver) == IS_STRING ? Z_STRVAL(driver) : "subclass");
+        zval_ptr_dtor(&driver);
+    }
+    c->autocommit = has_autocommit(c, db);
+    c->ignored = in_transaction(db);
+}
+
+zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
+{
+    connection *c = NULL;
+    zval reference;
+    if (!is_instance(Z_OBJ_P(db), "pdo") && !is_instance(Z_OBJ_P(db), "pgsql\\connection")) {
+        zend_argument_type_error(1,
+                                 "must be of type PDO|PgSql\\Connection, %s given; other clients "
+                                 "cannot report an open transaction",
+                                 ZSTR_VAL(Z_OBJCE_P(db)->name));
+        return FAILURE;
+    }
+    for (connection *other = worker->connections; other; other = other->next) {
+        zend_object *known = acquire(other);
+        if (!known) {
+            c = other;
+            continue;
+        }
+        OBJ_RELEASE(known);
+        if (known == Z_OBJ_P(db)) {
+            return SUCCESS;
+        }
+    }
+    ZVAL_UNDEF(&reference);
+    zend_call_method_with_1_params(NULL, zend_ce_weakref, NULL, "create", &reference, db);
+    if (EG(exception)) { /* from a timeout or a signal handler */
+        zval_ptr_dtor(&reference);
+        return FAILURE;
+    }
+    if (!c) {
+        c = ecalloc(1, sizeof(*c));
+        c->next = worker->connections;
+        worker->connections = c;
+    }
+    zval_ptr_dtor(&c->reference);
+    c->reference = reference;
+    if (worker->runs_jobs) {
+        inspect(c, Z_OBJ_P(db));
+    }
+    return EG(exception) ? FAILURE : SUCCESS;
+}
+
+void php_jobq_connections_free(php_jobq_worker *worker)
+{
+    for (connection *c; (c = worker->connections);) {
+        worker->connections = c->next;
+        zval_ptr_dtor(&c->reference);
+        efree(c);
+    }
+}
+
+/* ---- checks ---------------------------------------------------------------------------------- */
+
+typedef struct {
+    void (*visit)(void *state, connection *c, zend_object *db);
+    void *state;
+    connection *current;
+} traversal;
+
+static void visit_current(void *argument)
+{
+    const traversal *t = argument;
+    zend_object *db = acquire(t->current);
+    if (db) {
+        t->visit(t->state, t->current, db);
+        OBJ_RELEASE(db);
+    }
+}
+
+/* Visits each connection in a protected call, and preserves how the preceding user code ended. */
+static void visit_all(php_jobq_worker *worker, traversal t)
+{
+    zend_object *pending = EG(exception);
+    php_jobq_attempt *attempt = JQG(attempt);
+    const int exit_status = EG(exit_status);
+    if (!worker->connections || !worker->runs_jobs) {
+        return;
+    }
+    EG(exception) = NULL;
+    JQG(attempt) = NULL; /* a JobTimeout would look like a failed rollback */
+    for (t.current = worker->connections; t.current; t.current = t.current->next) {
+        php_jobq_worker_call(worker, visit_current, &t);
+        php_jobq_report_exception("a database connection");
+    }
+    JQG(attempt) = attempt;
+    if (attempt) { /* deliver an interruption that has arrived meanwhile */
+        zend_atomic_bool_store_ex(&EG(vm_interrupt), true);
+    }
+    EG(exit_status) = exit_status;
+    EG(exception) = pending;
+}
+
+static void visit_at_start(void *unused, connection *c, zend_object *db)
+{
+    (void)unused;
+    inspect(c, db);
 }
 
 void php_jobq_transactions_begin_run(php_jobq_worker *worker)
 {
-    replace_set(&worker->foreign_databases, php_jobq_transactions_snapshot());
+    worker->runs_jobs = true;
+    visit_all(worker, (traversal){.visit = visit_at_start});
 }
 
 typedef struct {
-    const HashTable *snapshot;
-    zend_string *name;
-} open_search;
+    jobq_worker *worker;
+    bool after_job;
+    zend_string *uncommitted;
+} check;
 
-static void note_if_open(const php_jobq_database *db, void *argument)
+static void end_transaction(void *state, connection *c, zend_object *db)
 {
-    open_search *s = argument;
-    if (!s->name && !has_handle(s->snapshot, db) &&
-        php_jobq_database_state_of(db) == PHP_JOBQ_DATABASE_IN_TRANSACTION) {
-        s->name = php_jobq_database_name(db);
+    check *k = state;
+    const bool had_autocommit = c->autocommit;
+    c->autocommit = has_autocommit(c, db);
+    if (k->after_job && had_autocommit && !c->autocommit) {
+        /* Later jobs would not commit their writes. */
+        jobq_worker_retire(k->worker, ZEND_STRL("a job has left autocommit turned off"));
     }
-}
-
-zend_string *php_jobq_transactions_find_open(const HashTable *snapshot)
-{
-    open_search s = {.snapshot = snapshot};
-    php_jobq_database_each(note_if_open, &s);
-    return s.name;
-}
-
-/* ---- rolling back ---------------------------------------------------------------------------- */
-
-typedef struct {
-    php_jobq_worker *worker;
-    HashTable *still_foreign;
-    zend_string *written; /* the name of the first connection that lost writes */
-    bool unusable;
-    HashTable *with_autocommit;
-    bool autocommit_turned_off;
-} search;
-
-/* A connection that was never seen with autocommit may be configured in this way. Only lost writes
- * suggest that it is not. */
-static void check_autocommit(search *s, const php_jobq_database *db, bool written)
-{
-    bool on;
-    if (!php_jobq_database_autocommit(db, &on)) {
+    if (!in_transaction(db)) {
+        c->ignored = false;
         return;
     }
-    if (on) {
-        add_handle(&s->with_autocommit, db);
-    } else if (written || has_handle(s->worker->autocommit_databases, db)) {
-        s->autocommit_turned_off = true;
-    }
-}
-
-static void roll_back_one(const php_jobq_database *db, void *argument)
-{
-    search *s = argument;
-    const php_jobq_database_state state = php_jobq_database_state_of(db);
-    bool written = false;
-    if (state == PHP_JOBQ_DATABASE_IDLE) {
-        check_autocommit(s, db, false);
+    if (c->ignored) {
         return;
     }
-    if (has_handle(s->worker->foreign_databases, db)) {
-        add_handle(&s->still_foreign, db);
-    } else if (state == PHP_JOBQ_DATABASE_UNUSABLE) {
-        s->unusable = true;
-    } else if (!php_jobq_database_roll_back(db, &written)) {
-        jobq_worker_abandon_transaction(s->worker->worker);
+    if (!roll_back(db)) {
+        c->ignored = true;
+        jobq_worker_abandon_transaction(k->worker);
     }
-    check_autocommit(s, db, written);
-    if (written && !s->written) {
-        s->written = php_jobq_database_name(db);
+    if ((c->autocommit || c->ignored) && !k->uncommitted) {
+        k->uncommitted = zend_string_init(c->name, strlen(c->name), false);
     }
 }
 
-zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool *unusable_out)
+zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job)
 {
-    search s = {.worker = worker};
-    zend_object *pending = EG(exception);
-    EG(exception) = NULL;
-    php_jobq_database_each(roll_back_one, &s);
-    EG(exception) = pending;
-    replace_set(&worker->foreign_databases, s.still_foreign);
-    replace_set(&worker->autocommit_databases, s.with_autocommit);
-    if (unusable_out && s.autocommit_turned_off) {
-        jobq_worker_retire(worker->worker, ZEND_STRL("a job has left autocommit turned off"));
-    }
-    if (unusable_out) {
-        *unusable_out = s.unusable;
-    }
-    return s.written;
+    check k = {.worker = worker->worker, .after_job = after_job};
+    visit_all(worker, (traversal){.visit = end_transaction, .state = &k});
+    return k.uncommitted;
 }
 
-void php_jobq_transactions_report(zend_string *connection, const char *source, const char *name)
+const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
 {
-    if (connection) {
-        zend_string *message = php_jobq_uncommitted_message(connection);
-        php_jobq_report("jobqueue: %s %s: %s", source, name, ZSTR_VAL(message));
+    for (const connection *c = worker->connections; c; c = c->next) {
+        zend_object *db = c->ignored ? NULL : acquire(c);
+        if (!db) {
+            continue;
+        }
+        const bool open = in_transaction(db) && has_autocommit(c, db);
+        OBJ_RELEASE(db);
+        if (open) {
+            return c->name;
+        }
+    }
+    return NULL;
+}
+
+void php_jobq_transactions_report(zend_string *name, const char *source, const char *id)
+{
+    if (name) {
+        zend_string *message = php_jobq_uncommitted_message(name);
+        php_jobq_report("jobqueue: %s %s: %s", source, id, ZSTR_VAL(message));
         zend_string_release(message);
-        zend_string_release(connection);
+        zend_string_release(name);
     }
 }

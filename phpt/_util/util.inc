@@ -145,17 +145,6 @@ function store_kind(): string
     return getenv('JOBQUEUE_TEST_STORE') ?: 'sqlite';
 }
 
-/** Builds [SQL or Lua, integer parameters] for the `guard` option or executeFenced(), in the current store's syntax. */
-function statement(string $sqlite, string $redis, mixed ...$params): array
-{
-    $n = 0;
-    return [match (store_kind()) {
-        'redis' => $redis,
-        'postgres' => preg_replace_callback('/\?/', function () use (&$n) { return '$' . ++$n . '::bigint'; }, $sqlite),
-        default => $sqlite,
-    }, $params];
-}
-
 /** Opens an application connection to the store's database. */
 function pdo(string $dsn): PDO
 {

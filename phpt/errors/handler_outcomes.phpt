@@ -79,7 +79,7 @@ foreach ($ids as $name => $id) {
     // Without PHP's allocator, the two memory cases end differently. They are not checked then: the
     // test prints the expected lines instead.
     if ($name === 'no memory' && getenv('USE_ZEND_ALLOC') === '0') {
-        echo "no memory          delayed - crashed failures=0 crashes=1 releases=0 | PHP or an extension ended the process with exit(1); the system may be out of memory\n";
+        echo "no memory          delayed - crashed failures=0 crashes=1 releases=0 | PHP or an extension ended the process with exit(); the system may be out of memory\n";
         continue;
     }
     if ($name === 'memory' && getenv('USE_ZEND_ALLOC') === '0') { // memory_limit has no effect without PHP's allocator
@@ -107,7 +107,7 @@ dontRetry          dead not_retryable failed failures=1 crashes=0 releases=0 | I
 exit3              delayed - exited failures=1 crashes=0 releases=0 | the handler called exit(3)
 die                delayed - exited failures=1 crashes=0 releases=0 | the handler called exit(0)
 memory             delayed - crashed failures=0 crashes=1 releases=0 | Allowed memory size of 67108864 bytes exhausted (tried to allocate %d bytes)
-no memory          delayed - crashed failures=0 crashes=1 releases=0 | %r(PHP or an extension ended the process with exit\(1\); the system may be out of memory|Out of memory \(allocated \d+ bytes\) \(tried to allocate \d+ bytes\))%r
+no memory          delayed - crashed failures=0 crashes=1 releases=0 | %r(PHP or an extension ended the process with exit\(\); the system may be out of memory|Out of memory \(allocated \d+ bytes\) \(tried to allocate \d+ bytes\))%r
 user error         delayed - crashed failures=0 crashes=1 releases=0 | unrecoverable
 compile            delayed - crashed failures=0 crashes=1 releases=0 | Cannot %Sdeclare class Duplicate%S
 parse              delayed - failed failures=1 crashes=0 releases=0 | ParseError %s

@@ -76,7 +76,6 @@ foreach ([-1, 'no', 0, null] as $flag) {
 }
 print_exception(fn () => $queue->cancel('x', hard: 1));
 print_exception(fn () => $queue->retry(all: 'no'));
-print_exception(fn () => $queue->doctor(audit: 1));
 // prune() deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
 (new Worker($queue, processes: 0, output: 'quiet', keepDone: 2))->handle('k', fn () => null)->run('keep', stopWhenEmpty: true);
@@ -125,6 +124,5 @@ TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, 
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, null given
 TypeError: JobQueue\Queue::cancel(): Argument #2 ($hard) must be of type bool, int given
 TypeError: JobQueue\Queue::retry(): Argument #6 ($all) must be of type bool, string given
-TypeError: JobQueue\Queue::doctor(): Argument #1 ($audit) must be of type bool, int given
 done jobs were retained: true
 done jobs left: 0

@@ -40,6 +40,6 @@ length of the id: 36
 job.pushed b 36 default more NULL 2
 job.pushed mail.send 36 default default NULL 2
 job.pushed mail.send 36 default default NULL 3
-ValueError: unknown event "job.done" (allowed for a Queue: job.pushed)
+ValueError: unknown event "job.done"; a Queue has job.pushed
 ValueError: "job.processed" is an event of a Worker, not of a Queue
 cycle collected: true

@@ -2,8 +2,6 @@
 An attempt whose lease expires appears in the job's history, and the job gets an error if that makes it dead (rule F5; cases B037, B065)
 --EXTENSIONS--
 jobqueue
---ENV--
-JOBQUEUE_TEST_SHORT_LEASE=1
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';

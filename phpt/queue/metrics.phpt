@@ -1,8 +1,7 @@
 --TEST--
-Per-minute metrics and the audit (rules N1, N5)
+Per-minute metrics (rule N1)
 --DESCRIPTION--
-The audit is a check of doctor() that every job is in exactly one state. work() runs a worker until
-its queues are empty.
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -43,9 +42,6 @@ show('done', $total('manual', 'done'));
 show('metrics of 0 minutes', $queue->stats('manual', 0)->perMinute);
 show('metrics in allStats()', $queue->allStats()['manual']->perMinute);
 print_exception(fn () => $queue->stats('manual', 1441));
-
-$checks = array_filter($queue->doctor(audit: true), fn ($finding) => $finding['check'] === 'audit');
-echo count($checks) > 0 ? 'audited' : 'not audited', ' ', in_array('problem', array_column($checks, 'severity'), true) ? 'unhealthy' : 'healthy', "\n";
 ?>
 --EXPECTF--
 pushed 5
@@ -62,5 +58,4 @@ pushed: 1
 done: 1
 metrics of 0 minutes: []
 metrics in allStats(): []
-ValueError: minutes must be between 0 and 1440, 1441 given
-audited healthy
+ValueError: minutes must be between 0 and 1440, got 1441

@@ -12,7 +12,7 @@ use JobQueue\{Queue, QueueException, PayloadException};
 $queue = new Queue(store('?synchronous=normal'));
 $results = $queue->pushMany([
     ['a', 1], ['b', fn () => 1], ['c', 3, 'queue' => 'other', 'priority' => 2, 'retryUntil' => 60], ['d', 4, 'id' => 'twice'], ['e', 5, 'id' => 'twice'],
-    ['f', 6, 'prio' => 1], ['f', 6, 'tries' => -1], 'g', [5], ['h', 1, 2, 3], ['u', 1, 'unique' => 5], ['v', 1, 'guard' => 'neither SQL nor Lua'], ['i', null, 'context' => ['t' => 'x']],
+    ['f', 6, 'prio' => 1], ['f', 6, 'tries' => -1], 'g', [5], ['h', 1, 2, 3], ['u', 1, 'unique' => 5], ['v', 1, 'guard' => ''], ['i', null, 'context' => ['t' => 'x']],
 ]);
 foreach ($results as $i => $result) {
     echo $i, ' ', is_string($result) ? 'id of length ' . strlen($result) : get_class($result) . ' ' . ($result->errorCode ?? '-'), "\n";
@@ -52,7 +52,7 @@ show('stored before the callback threw', $queue->stats('listener')->ready);
 show('result of an empty list', $queue->pushMany([]));
 
 // push() and pushMany() report the same mistake with the same exception.
-foreach ([['prio' => 1], ['tries' => -1], ['guard' => 'neither SQL nor Lua']] as $options) {
+foreach ([['prio' => 1], ['tries' => -1], ['guard' => '']] as $options) {
     try {
         $queue->push('same', null, ...$options);
     } catch (Throwable $e) {

@@ -48,7 +48,6 @@ print_exception(fn () => (new ReflectionClass(JobQueue\Job::class))->newInstance
 unset($job);
 
 // After its lease has expired, the previous owner cannot acknowledge, release or extend the job.
-putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
 $queue->push('fenced', null, queue: 'fence');
 $stale = $queue->reserve('fence', lease: 1);
 $fresh = null;
@@ -74,8 +73,8 @@ low2 dead failed_by_handler failed failures=%d crashes=0 releases=0
 trace has the previous exception: true
 location: "reserve.php:%d"
 ValueError: lease must be a number of seconds, 0 or more
-TypeError: queues: expected a list of strings, got an element of type int
-ValueError: queues: a queue name must be 1 to 128 bytes without control characters
+TypeError: queues: expected a list of strings without NUL bytes, got an element of type int
+ValueError: queue must be 1 to 128 bytes of UTF-8 %s, got 0 bytes ""
 Error: Trying to clone an uncloneable object of class JobQueue\Job
 Exception: Serialization of 'JobQueue\Queue' is not allowed
 ReflectionException: Class JobQueue\Job is an internal class marked as final that cannot be instantiated without invoking its constructor

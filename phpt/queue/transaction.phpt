@@ -26,28 +26,25 @@ $payload = ['text' => 'Grüße', 'raw' => new JobQueue\Bytes("\0\xff\x80 bytes")
 foreach (['rollBack', 'commit'] as $i => $end) {
     $pdo->beginTransaction();
     $pdo->exec("INSERT INTO orders VALUES ($i)");
-    [$sql, $params] = $queue->pushStatement('order.placed', $payload, queue: 'mail', context: ['trace' => 'x y']);
-    $statement = $pdo->prepare($sql);
-    $statement->execute($params);
-    [[$id, $result]] = $statement->fetchAll(PDO::FETCH_NUM); // deliberately without closeCursor()
+    $id = $queue->using($pdo)->push('order.placed', $payload, queue: 'mail', context: ['trace' => 'x y']);
     $pdo->$end();
     $info = $queue->find($id);
-    echo "$end $result ", $info ? $info->state->value : 'not stored', ' ', $queue->stats('mail')->ready, "\n";
+    echo "$end ", $info ? $info->state->value : 'not stored', ' ', $queue->stats('mail')->ready, "\n";
 }
 show('text', $info->payload['text']);
 show('bytes', bin2hex($info->payload['raw']));
 show('context', $info->context);
 
-// A push that stores nothing says why in its result row, and the transaction continues. "conflict"
-// means that the unique key is in use or that an idempotent push was repeated. "duplicate" means
-// that the id is in use, and "full" that the queue is at its capacity.
+// The transaction continues after a rejected push. A unique or idempotent push meets its duplicate
+// only after the commit.
 $queue->push('unique', null, queue: 'mail', unique: 'k', id: 'owner');
 $pdo->beginTransaction();
 $pdo->exec('INSERT INTO orders VALUES (10)');
-echo implode(' ', run_statement($pdo, $queue->pushStatement('unique', null, queue: 'mail', unique: 'k'))), "\n";
-echo run_statement($pdo, $queue->pushStatement('more', null, queue: 'full'))[1], "\n";
-echo run_statement($pdo, $queue->pushStatement('again', null, id: 'owner'))[1], "\n";
-echo implode(' ', run_statement($pdo, $queue->pushStatement('again', null, id: 'owner', idempotent: true))), "\n";
+$view = $queue->using($pdo);
+show('id of the deferred push', $view->push('unique', null, queue: 'mail', unique: 'k', id: 'deferred'));
+echo exception_class(fn () => $view->push('more', null, queue: 'full')), "\n";
+echo exception_class(fn () => $view->push('again', null, id: 'owner')), "\n";
+show('id of the idempotent push', $view->push('again', null, id: 'owner', idempotent: true));
 $pdo->commit();
 show('orders', (int) $pdo->query('SELECT count(*) FROM orders WHERE id = 10')->fetchColumn());
 show('ready in the full queue', $queue->stats('full')->ready);
@@ -90,7 +87,6 @@ $job->done();
 echo json_encode($queue->wait('again', 0)), "\n";
 
 // A lost lease makes the statement fail.
-putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
 $queue->push('fenced', null, queue: 'fence');
 $stale = $queue->reserve('fence', lease: 1);
 wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to expire');
@@ -107,21 +103,21 @@ try {
 }
 $pdo->rollBack();
 echo $queue->find($fresh->id)->state->value, "\n";
+print_exception(fn () => $fresh->doneStatement(':name'));
+show('has ? placeholders', preg_match('/\?/', $fresh->doneStatement()[0]));
+show('has $1 placeholders', preg_match('/\$1\b/', $fresh->doneStatement('$')[0]));
 $fresh->done();
-print_exception(fn () => $queue->pushStatement('x', placeholders: ':name'));
-show('has ? placeholders', preg_match('/\?/', $queue->pushStatement('x')[0]));
-show('has $1 placeholders', preg_match('/\$1\b/', $queue->pushStatement('x', placeholders: '$')[0]));
 ?>
 --EXPECTF--
-rollBack stored not stored 0
-commit stored ready 1
+rollBack not stored 0
+commit ready 1
 text: "Gr\u00fc\u00dfe"
 bytes: "00ff80206279746573"
 context: {"trace":"x y"}
-owner conflict
-full
-duplicate
-owner conflict
+id of the deferred push: "deferred"
+JobQueue\QueueFull
+JobQueue\DuplicateJob
+id of the idempotent push: "owner"
 orders: 1
 ready in the full queue: 1
 rollBack reserved

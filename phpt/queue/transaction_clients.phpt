@@ -1,5 +1,5 @@
 --TEST--
-Queue statements through mysqli, ext-pgsql and SQLite3: rollback, commit and job completion (rules B8, O1)
+Completing a job through mysqli, ext-pgsql and SQLite3: rollback and commit (rule O1)
 --EXTENSIONS--
 jobqueue
 --SKIPIF--
@@ -12,9 +12,9 @@ extension_loaded($client) or die("skip $client is not installed");
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\{Bytes, Queue};
+use JobQueue\Queue;
 
-/** Returns two functions for the store's native client: one executes SQL, the other executes [sql, params] and returns its row. */
+/** Returns two functions for the store's native client: one executes SQL, the other executes [sql, params]. */
 function client(string $dsn): array
 {
     $url = (parse_url($dsn) ?: []) + ['host' => '', 'port' => 0, 'user' => '', 'path' => ''];
@@ -22,13 +22,10 @@ function client(string $dsn): array
     switch (store_kind()) {
         case 'postgres':
             $db = pg_connect("host={$url['host']} port={$url['port']} dbname=$name user={$url['user']}");
-            return [fn (string $sql) => pg_query($db, $sql), fn (array $s) => pg_fetch_row(pg_query_params($db, $s[0], $s[1]))];
+            return [fn (string $sql) => pg_query($db, $sql), fn (array $s) => pg_query_params($db, ...$s)];
         case 'mariadb':
             $db = new mysqli($url['host'], $url['user'], '', $name, $url['port']);
-            return [fn (string $sql) => $db->query($sql), function (array $s) use ($db) {
-                $result = $db->execute_query($s[0], $s[1]);
-                return $result instanceof mysqli_result ? $result->fetch_row() : false;
-            }];
+            return [fn (string $sql) => $db->query($sql), fn (array $s) => $db->execute_query(...$s)];
         default:
             $db = new \SQLite3(test_dir($dsn) . '/queue.db');
             $db->busyTimeout(20000);
@@ -37,26 +34,15 @@ function client(string $dsn): array
                 foreach ($s[1] as $i => $value) {
                     $statement->bindValue($i + 1, $value);
                 }
-                // fetchArray() would execute the statement a second time, so the result row is not
-                // read. The row is made up instead, from the first parameter (the job id of a
-                // push).
                 $statement->execute()->finalize();
-                return [$s[1][0], 'stored'];
             }];
     }
 }
 
 $queue = new Queue($dsn = store());
-$queue->migrate();
 [$run, $query] = client($dsn);
 $placeholders = store_kind() === 'postgres' ? '$' : '?';
-foreach (['ROLLBACK', 'COMMIT'] as $end) {
-    $run('BEGIN');
-    [$id, $result] = $query($queue->pushStatement('order.placed', ['raw' => new Bytes("\0\xff'\\ x"), 'n' => 7], placeholders: $placeholders));
-    $run($end);
-    echo "$end $result ", $queue->find($id)?->state->value ?? 'not stored', "\n";
-}
-echo bin2hex($queue->find($id)->payload['raw']), "\n";
+$id = $queue->push('order.placed');
 foreach (['ROLLBACK', 'COMMIT'] as $end) {
     $job = $queue->reserve();
     $run('BEGIN');
@@ -67,8 +53,5 @@ foreach (['ROLLBACK', 'COMMIT'] as $end) {
 }
 ?>
 --EXPECT--
-ROLLBACK stored not stored
-COMMIT stored ready
-00ff275c2078
 ROLLBACK reserved
 COMMIT gone

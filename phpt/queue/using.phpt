@@ -57,13 +57,20 @@ echo "events: $events\n";
 echo 'chain: ', $view->findFlow($chain)->state, "\n";
 echo 'flows: ', count($queue->flows()), "\n";
 
-// Rejections leave the transaction usable.
 $queue->setCapacity('small', 2);
-$pdo->beginTransaction();
+// Without a transaction, a view reports duplicates as its Queue does.
 $owner = $view->push('unique', unique: 'k', id: 'owner');
 echo 'kept: ', $view->push('unique', unique: 'k'), "\n";
 echo 'replaced: ', $view->push('replacement', unique: 'k', onDuplicate: 'replace'), "\n";
 echo 'idempotent: ', $view->push('again', id: 'owner', idempotent: true), "\n";
+print_exception(fn () => $view->push('again', id: 'owner'));
+print_exception(fn () => $view->push('unique', unique: 'k', onDuplicate: 'error'));
+
+// Rejections leave the transaction usable.
+$pdo->beginTransaction();
+echo 'deferred: ', $view->push('last', id: 'own', unique: 'k', onDuplicate: 'replace'), "\n";
+$view->signal('owner', 'go');
+print_exception(fn () => $view->signal('unknown', 'go'));
 print_exception(fn () => $view->push('again', id: 'owner'));
 print_exception(fn () => $view->push('unique', unique: 'k', onDuplicate: 'error'));
 print_exception(fn () => $view->batch(array_fill(0, 3, ['x', null, 'queue' => 'small'])));
@@ -75,14 +82,22 @@ $pdo->commit();
 echo drain($queue), "\n";
 
 $statements = 0;
-$counted = $queue->using(function (string $sql, array $parameters) use ($pdo, &$statements): array {
+$counted = $queue->using($count = function (string $sql, array $parameters) use ($pdo, &$statements): array {
     $statements++;
     $statement = $pdo->prepare($sql);
     $statement->execute($parameters);
     return $statement->fetchAll(PDO::FETCH_NUM);
 });
-$counted->pushMany(array_fill(0, 50, ['bulk', 1]));
+$counted->push('first');
+$statements = 0;
+$queue->using($count)->pushMany(array_fill(0, 50, ['bulk', 1]));
 echo 'few round trips: ', json_encode($statements === 1 || store_kind() === 'sqlite'), "\n";
+echo drain($queue), "\n";
+
+// A callable is assumed to be in a transaction, unless a second one says otherwise.
+$queue->push('unique', unique: 'k', id: 'holder');
+echo 'assumed: ', $counted->push('unique', unique: 'k', id: 'own'), "\n";
+echo 'asked: ', $queue->using($count, $pdo->inTransaction(...))->push('unique', unique: 'k'), "\n";
 echo drain($queue), "\n";
 
 // The first chunk of this batch is stored before the exception.
@@ -98,6 +113,8 @@ print_exception(fn () => $queue->using(fn () => throw new PDOException('gone'))-
 print_exception(fn () => $queue->using(fn () => 1)->push('x'));
 print_exception(fn () => $queue->using('nothing'));
 print_exception(fn () => (new Queue('memory:'))->using($pdo));
+echo exception_class(fn () => (new Queue('sqlite:unused.db'))->using(new PDO('sqlite::memory:'))->push('x')), "\n";
+echo exception_class(fn () => (new Queue('mysql://host/shop'))->using(new PDO('sqlite::memory:'))), "\n";
 echo 'own database: ', json_encode($queue->usesDatabase($dsn)), "\n";
 echo 'another database: ', json_encode($queue->usesDatabase('sqlite:another.db')), "\n";
 ?>
@@ -112,18 +129,27 @@ replaced: owner
 idempotent: owner
 JobQueue\DuplicateJob: a job with the id "owner" already exists
 JobQueue\DuplicateJob: job "owner" of queue "default" has the unique key "k"
+deferred: own
+JobQueue\NotFound: job "unknown" does not exist or is done
+JobQueue\DuplicateJob: a job with the id "owner" already exists
+ValueError: option "onDuplicate" cannot be "error" in a transaction, because duplicates are detected after the commit; use "keep", or push outside the transaction
 JobQueue\QueueFull: queue "small" is full (capacity 2)
 string string JobQueue\QueueFull
 JobQueue\DuplicateJob
 same flow: true
-{"replacement":1}
+{"last":1}
 few round trips: true
-{"bulk":50}
+{"bulk":50,"first":1}
+assumed: own
+asked: holder
+{"unique":1}
 LogicException: no more members
 []
 PDOException: gone
 TypeError: using(): the callable must return an array of rows, got int
 TypeError: JobQueue\Queue::using(): Argument #1 ($connection) must be of type PDO|callable, string given
 JobQueue\QueueException: cannot push through the application's connection: the memory store is not an SQL database; push after the commit instead
+JobQueue\StoreException
+ValueError
 own database: true
 another database: false

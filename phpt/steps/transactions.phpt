@@ -1,5 +1,5 @@
 --TEST--
-A step is refused inside a transaction that the job has begun
+A step is refused inside a transaction that the job has begun on a named connection
 --EXTENSIONS--
 jobqueue
 pdo_sqlite
@@ -29,6 +29,7 @@ function try_steps(Job $job, PDO $pdo): void
 }
 
 $worker = new Worker($queue, processes: 0);
+$worker->addConnection($pdo);
 $worker->handle('steps', fn (Job $job) => try_steps($job, $pdo));
 $worker->handle('one', fn (Job $job) => show("in a test's transaction", $job->step('one', fn () => 'allowed')));
 $queue->push('steps');
@@ -36,7 +37,7 @@ work($worker);
 
 echo "-- reserve()\n";
 $queue->push('steps');
-try_steps($job = $queue->reserve(), $pdo);
+$job = $queue->reserve();
 $job->guardSteps(fn (string $name) => throw new DomainException("the framework refuses $name"));
 print_exception(fn () => $job->step('guarded', fn () => 1));
 $job->done();
@@ -54,12 +55,5 @@ left open: "LogicException"
 checkpoint: "LogicException"
 committed in the step: true
 -- reserve()
-LogicException: step "inside": a transaction is open on the connection "PDO sqlite", and a rollback would not undo the stored step; begin and commit the transaction inside the step, between its checkpoints
-sleep: "LogicException"
-waitFor: "LogicException"
-call: "LogicException"
-left open: "LogicException"
-checkpoint: "LogicException"
-committed in the step: true
 DomainException: the framework refuses guarded
 in a test's transaction: "allowed"

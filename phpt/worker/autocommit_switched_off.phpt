@@ -1,5 +1,5 @@
 --TEST--
-A child is replaced after a job has turned off autocommit on a MySQL connection (rule D7)
+A child is replaced after a job has turned off autocommit on a named MySQL connection (rule D7)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
@@ -15,8 +15,8 @@ use JobQueue\{Queue, Worker};
 $queue = new Queue($dsn = store());
 ini_set('error_log', test_dir($dsn) . '/log');
 pdo($dsn)->exec('CREATE TABLE app (n integer)');
-$db = function () use ($dsn, &$pdo): PDO { return $pdo ??= pdo($dsn); };
-$turn_off = fn () => $db()->exec('SET autocommit = 0');
+$db = function () use ($dsn, &$pdo, &$worker): PDO { $worker->addConnection($pdo ??= pdo($dsn)); return $pdo; };
+$turn_off = fn () => $db()->setAttribute(PDO::ATTR_AUTOCOMMIT, false);
 
 foreach (['on' => $db, 'unknown' => fn () => null, 'off' => $turn_off] as $at_start => $connect) {
     pdo($dsn)->exec('DELETE FROM app');
@@ -31,5 +31,5 @@ foreach (['on' => $db, 'unknown' => fn () => null, 'off' => $turn_off] as $at_st
 }
 --EXPECT--
 autocommit on at the start: children: 2, rows: 2
-autocommit unknown at the start: children: 2, rows: 1
+autocommit unknown at the start: children: 2, rows: 2
 autocommit off at the start: children: 1, rows: 2

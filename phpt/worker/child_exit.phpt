@@ -1,5 +1,5 @@
 --TEST--
-Child exit: flushes Monolog and runs the child's shutdown functions and destructors, but not the master's (rule K7)
+Child exit: runs the child's shutdown functions and destructors, but not the master's (rule K7)
 --DESCRIPTION--
 The master is the process that forks the children, which run the jobs. work() runs a worker until
 its queues are empty; ledger() returns the lines that any process has passed to record().
@@ -29,7 +29,7 @@ class Cleanup
 $queue = new Queue($dsn = store());
 $file = new StreamHandler(ledger_path($dsn));
 $file->setFormatter(new Monolog\Formatter\LineFormatter("%message%\n"));
-$log = new Monolog\Logger('app', [new BufferHandler($file)]);
+$log = new Monolog\Logger('app', [$buffer = new BufferHandler($file)]);
 $log->info('record of the master');
 $cleanup = new Cleanup('master');
 register_shutdown_function(fn () => print "shutdown function of the master\n");
@@ -37,20 +37,24 @@ $connect = fn () => in_array(store_kind(), ['sqlite', 'redis']) ? new PDO('sqlit
 $connect()->exec('CREATE TABLE app (n integer)');
 
 $worker = new Worker($queue, tries: 1, recycleJobs: 1);
+$worker->on('child.started', function () use ($buffer): void {
+    $buffer->clear();
+    register_shutdown_function($buffer->flush(...));
+});
 $worker->handle('plain', function () use ($log, $dsn) {
     $log->info('record of the job');
     $GLOBALS['cleanup'] = new Cleanup('job');
     register_shutdown_function('record', $dsn, 'shutdown function of the job');
 });
-$worker->handle('slow', function () use ($log, $connect) {
-    $log->info('record before the timeout');
+$worker->handle('slow', fn () => [$log->info('record before the timeout'), sleep(30)], timeout: 0.5);
+$worker->handle('slow in a transaction', function () use ($connect) {
     $pdo = $connect();
     $pdo->beginTransaction();
     register_shutdown_function(fn () => exception_class(fn () => @$pdo->commit()));
     $pdo->exec('INSERT INTO app VALUES (1)');
     sleep(30);
 }, timeout: 0.5);
-foreach (['plain', 'slow', 'plain'] as $name) {
+foreach (['plain', 'slow', 'slow in a transaction', 'plain'] as $name) {
     $queue->push($name);
 }
 work($worker);

@@ -38,5 +38,5 @@ Array
     [0] => bootstrap again
 )
 %Aexit code with a directory as bootstrap: 2
-TypeError: argv: expected a list of strings without NUL bytes
+TypeError: argv: expected a list of strings without NUL bytes, got an element of type int
 %Aexit code of ping: 0

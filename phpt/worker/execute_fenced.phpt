@@ -1,11 +1,13 @@
 --TEST--
 executeFenced() runs a statement only under a valid lease; fingerprint() (rules O1, O2, C11)
 --DESCRIPTION--
-executeFenced() runs SQL (on Redis, Lua) atomically with a check that this attempt still owns the
+executeFenced() runs a Lua script in Redis atomically with a check that this attempt still owns the
 job. fingerprint() is a hash of the job's name, version and payload. work() runs a worker until its
 queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
+--SKIPIF--
+<?php if (getenv('JOBQUEUE_TEST_STORE') !== 'redis') die('skip only Redis executes scripts');
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
@@ -13,14 +15,8 @@ use JobQueue\{Job, LeaseLost, Queue, Worker};
 
 $dsn = store();
 $queue = new Queue($dsn);
-$queue->migrate();
-$table = 'app_' . bin2hex(random_bytes(4));
-$key = store_kind() === 'redis' ? json_encode($table) : '';
-if (store_kind() !== 'redis') {
-    pdo($dsn)->exec("CREATE TABLE " . ($table = (store_kind() === 'postgres' ? 'public.' : '') . $table) . " (n BIGINT)");
-}
-$add = fn (int $n) => statement("INSERT INTO $table (n) VALUES (?)", "return redis.call('RPUSH', $key, ARGV[1])", $n);
-$sum = statement("SELECT coalesce(sum(n), 0) FROM $table", "local s = 0 for _, n in ipairs(redis.call('LRANGE', $key, 0, -1)) do s = s + n end return s");
+$add = fn (int $n) => ["return redis.call('INCRBY', KEYS[1] .. ':sum', ARGV[1])", [$n]];
+$sum = ["return redis.call('GET', KEYS[1] .. ':sum')"];
 foreach ([0, 1] as $processes) {
     $worker = new Worker($queue, processes: $processes, output: 'quiet');
     $worker->handle('insert', function (Job $job, $n) use ($add, $sum, $dsn) {
@@ -33,14 +29,13 @@ foreach ([0, 1] as $processes) {
 echo implode(' ', ledger($dsn)), "\n";
 
 // A lost lease and an invalid statement both throw.
-putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
-$queue->push('fenced', ['a' => 1], queue: 'fence', id: 'one');
-$stale = $queue->reserve('fence', lease: 1);
-wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to expire');
+$queue->push('fenced', ['a' => 1], id: 'one');
+$stale = $queue->reserve('default', lease: 1);
+wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve(); }, 'the lease to expire');
 echo exception_class(fn () => $stale->executeFenced($add(1000))), "\n";
-echo exception_class(fn () => $fresh->executeFenced(['neither SQL nor Lua'])), "\n";
+echo exception_class(fn () => $fresh->executeFenced(['not Lua'])), "\n";
 show('sum', (int) $fresh->executeFenced($sum));
-print_exception(fn () => $fresh->executeFenced(['SELECT 1', 'x']));
+print_exception(fn () => $fresh->executeFenced(['return 1', 'x']));
 $same = $fresh->fingerprint();
 show('length of the fingerprint', strlen($same));
 show('same for both deliveries', $stale->fingerprint() === $same);
@@ -53,11 +48,11 @@ foreach ([['fenced', ['a' => 1], true], ['fenced', ['a' => 2], false], ['other',
 }
 ?>
 --EXPECTF--
-[%d,5] [%d,11] [%d,16] [%d,22]
+[5,5] [11,11] [16,16] [22,22]
 JobQueue\LeaseLost
-%r(ValueError|JobQueue\\[A-Za-z]+)%r
+ValueError
 sum: 22
-TypeError: executeFenced: expected [statement, [parameter, ...]]
+ValueError: statement: expected a script or [script, [parameter, ...]], with up to 100 nulls, booleans, numbers or strings as parameters
 length of the fingerprint: 64
 same for both deliveries: true
 fingerprint compares as expected: true

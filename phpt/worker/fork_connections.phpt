@@ -1,5 +1,5 @@
 --TEST--
-Fork: an open PDO connection prevents the start, unless each child loads the application (rules K5, K6)
+Fork: an open PDO connection prevents run(), and makes the work command load the application in each child (rules K5, K6)
 --DESCRIPTION--
 work() runs a worker until its queues are empty.
 --EXTENSIONS--
@@ -12,7 +12,7 @@ pdo_sqlite
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Console, Job, Queue, Worker};
 
-// With preload=false, each child executes this file again. The environment variables tell it to use
+// Each child of the work command executes this file again. The environment variables tell it to use
 // the store and directory of the test instead of creating new ones.
 $isChild = (bool) getenv('TEST_DSN');
 $dsn = getenv('TEST_DSN') ?: store();
@@ -30,9 +30,10 @@ if (!$isChild) {
     $ids = array_map(fn (int $n) => $queue->push('echo', $n, track: true), range(1, 9));
     print_exception(fn () => work($worker));
 }
-show('exit code', Console::run(['app', 'work', '--preload=false', '--stop-when-empty'], $worker));
+show('exit code', Console::run(['app', 'work', '--stop-when-empty'], $worker));
 echo implode(' ', array_map(fn (string $id) => $queue->wait($id, timeout: 5), $ids)), "\n";
 --EXPECTF--
 JobQueue\%s: cannot start the worker: a %s connection is open (%s), and forked children cannot share it. %s
+note: Loading the application in each child, because a %s connection is open (%s). %s
 exit code: 0
 1 2 3 4 5 6 7 8 9

@@ -19,7 +19,7 @@ $worker = new Worker($queue, processes: 1, tries: 1);
 $worker->handle('slow', function (Job $job) use ($dsn, &$state) {
     $state = 'dirty';
     try { sleep(60); } catch (Exception) { }
-    try { $job->executeFenced(['SELECT 1', []]); } catch (LeaseLost) { record($dsn, 'fenced statement rejected'); }
+    try { $job->executeFenced(['return 1', []]); } catch (LeaseLost) { record($dsn, 'fenced statement rejected'); }
 }, timeout: 0.3);
 $worker->handle('next', function () use ($dsn, &$state) { record($dsn, "next job: $state"); });
 $worker->on('child.stopping', function () use ($dsn, &$state) { record($dsn, "stopping: $state"); });

@@ -1,5 +1,5 @@
 --TEST--
-The worker rolls back what any user code leaves open, but not an earlier transaction (rule D7)
+The worker rolls back what any user code leaves open on a named connection, but not an earlier transaction (rule D7)
 --DESCRIPTION--
 tests/interop/test_misbehaving_jobs.py has the common cases.
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
@@ -18,8 +18,8 @@ ini_set('error_log', $log = test_dir($dsn) . '/log');
 $connect = fn () => in_array(store_kind(), ['sqlite', 'redis']) ? new PDO("sqlite:$file") : pdo($dsn);
 $connect()->exec('CREATE TABLE app (n integer)');
 $rows = fn () => implode(' ', $connect()->query('SELECT n FROM app ORDER BY n')->fetchAll(PDO::FETCH_COLUMN));
-$db = function () use ($connect, &$pdo): PDO { return $pdo ??= $connect(); };
-$leave = function () use ($db): void { $db()->exec('BEGIN'); $db()->exec('INSERT INTO app VALUES (0)'); };
+$db = function () use ($connect, &$pdo, &$worker): PDO { $worker->addConnection($pdo ??= $connect()); return $pdo; };
+$leave = function () use ($db): void { $db()->beginTransaction(); $db()->exec('INSERT INTO app VALUES (0)'); };
 
 class LeavesOnDestruction
 {
@@ -34,24 +34,18 @@ foreach ([1, 0] as $processes) {
         ->handle('deletes', fn (Job $job) => [$leave(), $job->delete()])
         ->handle('releases', fn (Job $job) => [$leave(), $job->release(60)])
         ->handle('destructor', LeavesOnDestruction::class)
-        ->handle('persistent', function () use ($file): void {
-            (new PDO("sqlite:$file.persistent", options: [PDO::ATTR_PERSISTENT => true]))->exec('BEGIN; CREATE TABLE t (n)');
-        })
         ->on('job.processed', fn ($event) => record($dsn, "processed {$event->job->name}"))
         ->on('job.exception', fn ($event) => record($dsn, get_class($event->data['exception']) . " {$event->job->name}"));
     foreach (['child.started', 'looping', 'idle', 'job.processing', 'job.exception', 'job.failed'] as $event) {
-        $worker->on($event, $leave)->on($event, fn () => JobQueue\Transactions::open() ? record($dsn, "still open in $event") : null);
+        $worker->on($event, $leave)->on($event, fn () => $db()->inTransaction() ? record($dsn, "still open in $event") : null);
     }
     $ids = array_map($queue->push(...), ['returns', 'deletes', 'releases', 'destructor', 'correct']);
-    $persistent = $queue->push('persistent');
     work($worker);
     foreach ($ids as $id) {
         echo job_summary($queue->find($id)), "\n";
     }
-    // Since PHP 8.4, PDO rolls this transaction back when the object is destroyed.
-    echo 'persistent: ', $queue->find($persistent) || PHP_VERSION_ID >= 80400 ? 'rolled back' : 'open', "\n";
 }
-echo implode("\n", array_unique(preg_grep('/persistent/', ledger($dsn), PREG_GREP_INVERT))), "\n";
+echo implode("\n", array_unique(ledger($dsn))), "\n";
 echo 'rows: ', $rows(), "\n";
 echo $queue->find($ids[0])->lastError['message'], "\n";
 echo 'logged: ', json_encode(str_contains(file_get_contents($log), 'a listener of child.started: a transaction was left open')), "\n";
@@ -72,9 +66,11 @@ $pdo = null;
 if (store_kind() !== 'redis') {
     $queue->migrate();
     $id = $queue->push('completes');
-    work((new Worker($queue, processes: 1))->handle('completes', function (Job $job) use ($dsn): void {
+    $worker = new Worker($queue, processes: 1);
+    work($worker->handle('completes', function (Job $job) use ($dsn, $worker): void {
         static $pdo;
-        ($pdo = pdo($dsn))->beginTransaction();
+        $worker->addConnection($pdo = pdo($dsn));
+        $pdo->beginTransaction();
         run_statement($pdo, $job->doneStatement());
     }));
     $queue->find($id)?->reason === 'not_retryable' or print(job_summary($queue->find($id)));
@@ -85,19 +81,17 @@ deletes dead not_retryable failed failures=1 crashes=0 releases=0
 releases delayed - released failures=0 crashes=0 releases=1
 destructor dead not_retryable failed failures=1 crashes=0 releases=0
 gone
-persistent: rolled back
 returns dead not_retryable failed failures=1 crashes=0 releases=0
 deletes dead not_retryable failed failures=1 crashes=0 releases=0
 releases delayed - released failures=0 crashes=0 releases=1
 destructor dead not_retryable failed failures=1 crashes=0 releases=0
 gone
-persistent: rolled back
 JobQueue\UncommittedTransaction returns
 JobQueue\UncommittedTransaction deletes
 processed destructor
 processed correct
 rows: 1 2
-a transaction was left open on the connection "PDO %s (%s)" and has been rolled back; commit or roll back before returning
+a transaction was left open on the connection "PDO %s" and has been rolled back; commit or roll back before returning
 logged: true
 in an earlier transaction: gone, rows: 1 2 3
 returns dead not_retryable failed failures=1 crashes=0 releases=0

@@ -94,7 +94,7 @@ exception lists the id: true
 done 40 7 an hour
 cannot serialize a Closure
 logged errors: 1
-JobQueue\PayloadException: payload: cannot serialize a resource
+JobQueue\PayloadException: result: cannot serialize a resource
 {"sum":12.5} 99.5
 ValueError: timeout must be a number of seconds, 0 or more
 ValueError: %Aprogress%A

@@ -106,6 +106,20 @@ def test_warm_push_is_one_round_trip(fpm, proxy):
     assert (proxy.connections, proxy.round_trips - before) == (1, 10)
 
 
+@pytest.mark.parametrize("server", ["postgres", "mariadb"], indirect=True)
+def test_a_view_connects_once_and_notices_a_dropped_schema(fpm, server, proxy):
+    driver = "pgsql" if server.kind == "postgres" else "mysql"
+    address = f"{driver}:host=127.0.0.1;port={server.port};dbname=jobqueue"
+    code = f"""{OPEN}
+        $pdo = new PDO('{address}', 'jobqueue', options: [PDO::ATTR_EMULATE_PREPARES => false]);
+        $queue->using($pdo)->push('job', queue: 'web');
+        echo $queue->counters()['pushed'];"""
+    for connections in 1, 2:
+        assert [fpm.evaluate(code, DSN=proxy.dsn) for _ in range(3)] == ["1"] * 3
+        assert proxy.connections == connections
+        server.wipe()
+
+
 def test_can_be_turned_off(fpm, proxy):
     push(fpm, proxy.dsn + "?persistent=false", 3)
     assert proxy.connections == 3

@@ -15,7 +15,7 @@ use OpenTelemetry\API\Trace\TracerProviderInterface;
 /** @internal */
 final class Spans
 {
-    /** @param 'create'|'send'|'process' $operation */
+    /** @param 'send'|'process' $operation */
     public static function builder(TracerProviderInterface $provider, string $operation): SpanBuilderInterface
     {
         return $provider->getTracer('jobqueue', phpversion('jobqueue') ?: null)->spanBuilder($operation)->setAttributes([

@@ -52,10 +52,10 @@ final class TracedQueue
      *
      * @param \PDO|callable(string, list<int|float|string|null>): array<array<mixed>> $connection
      */
-    public function using(\PDO|callable $connection): self
+    public function using(\PDO|callable $connection, ?callable $inTransaction = null): self
     {
         $view = clone $this;
-        $view->target = $this->queue->using($connection);
+        $view->target = $this->queue->using($connection, $inTransaction);
         $view->pushSpan = &$this->pushSpan; // The listener reads this object's property.
 
         return $view;
@@ -64,7 +64,7 @@ final class TracedQueue
     /** Queue::push() in a "send" span. */
     public function push(string|object $job, mixed $payload = null, mixed ...$options): string
     {
-        return $this->inSpan('send', function (SpanInterface $span) use ($job, $payload, $options): string {
+        return $this->inSpan(function (SpanInterface $span) use ($job, $payload, $options): string {
             $this->pushSpan = $span;
             try {
                 // @phpstan-ignore argument.type (the extension validates the options)
@@ -76,17 +76,6 @@ final class TracedQueue
     }
 
     /**
-     * Queue::pushStatement() in a "create" span.
-     *
-     * @return array{string, list<int|float|string|null>}
-     */
-    public function pushStatement(string|object $job, mixed $payload = null, mixed ...$options): array
-    {
-        // @phpstan-ignore argument.type (the extension validates the options)
-        return $this->inSpan('create', fn() => $this->queue->pushStatement($job, $payload, ...self::withTraceContext($options)));
-    }
-
-    /**
      * Queue::pushMany() in one "send" span.
      *
      * @param iterable<mixed> $jobs
@@ -94,7 +83,7 @@ final class TracedQueue
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array
     {
-        return $this->inSpan('send', fn(SpanInterface $span) => $this->target->pushMany(self::tracedJobs($span, $jobs), $onChunk));
+        return $this->inSpan(fn(SpanInterface $span) => $this->target->pushMany(self::tracedJobs($span, $jobs), $onChunk));
     }
 
     /**
@@ -133,7 +122,7 @@ final class TracedQueue
      */
     private function createFlow(\Closure $create, iterable $jobs, array $options): string
     {
-        return $this->inSpan('send', static function (SpanInterface $span) use ($create, $jobs, $options): string {
+        return $this->inSpan(static function (SpanInterface $span) use ($create, $jobs, $options): string {
             foreach (array_intersect_key($options, array_flip(['then', 'catch', 'finally'])) as $name => $callback) {
                 $options[$name] = self::tracedJob($callback);
             }
@@ -146,14 +135,13 @@ final class TracedQueue
 
     /**
      * @template T
-     * @param 'create'|'send' $operation
      * @param callable(SpanInterface): T $push
      * @return T
      */
-    private function inSpan(string $operation, callable $push): mixed
+    private function inSpan(callable $push): mixed
     {
         $provider = $this->tracerProvider ?? Globals::tracerProvider();
-        $span = Spans::builder($provider, $operation)->setSpanKind(SpanKind::KIND_PRODUCER)->startSpan();
+        $span = Spans::builder($provider, 'send')->setSpanKind(SpanKind::KIND_PRODUCER)->startSpan();
         $scope = $span->activate();
         try {
             return $push($span);

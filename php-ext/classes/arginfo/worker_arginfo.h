@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 725fdb932177959d11a8347304e44e521671c635 */
+ * Stub hash: e01a8498bc838fe2e5370a9f85e4237f6e47820f */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Worker___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO(0, queue, JobQueue\\Queue, 0)
@@ -31,6 +31,10 @@ ZEND_END_ARG_INFO()
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_on, 0, 2, IS_STATIC, 0)
 	ZEND_ARG_TYPE_INFO(0, event, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, listener, IS_CALLABLE, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_addConnection, 0, 1, IS_STATIC, 0)
+	ZEND_ARG_TYPE_INFO(0, connection, IS_OBJECT, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_pools, 0, 1, IS_STATIC, 0)
@@ -69,6 +73,7 @@ ZEND_METHOD(JobQueue_Worker, storeSchedules);
 ZEND_METHOD(JobQueue_Worker, resolver);
 ZEND_METHOD(JobQueue_Worker, middleware);
 ZEND_METHOD(JobQueue_Worker, on);
+ZEND_METHOD(JobQueue_Worker, addConnection);
 ZEND_METHOD(JobQueue_Worker, pools);
 ZEND_METHOD(JobQueue_Worker, run);
 ZEND_METHOD(JobQueue_Worker, runNext);
@@ -87,6 +92,7 @@ static const zend_function_entry class_JobQueue_Worker_methods[] = {
 	ZEND_ME(JobQueue_Worker, resolver, arginfo_class_JobQueue_Worker_resolver, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, middleware, arginfo_class_JobQueue_Worker_middleware, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, on, arginfo_class_JobQueue_Worker_on, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Worker, addConnection, arginfo_class_JobQueue_Worker_addConnection, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, pools, arginfo_class_JobQueue_Worker_pools, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, run, arginfo_class_JobQueue_Worker_run, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, runNext, arginfo_class_JobQueue_Worker_runNext, ZEND_ACC_PUBLIC)

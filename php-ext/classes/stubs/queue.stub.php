@@ -53,8 +53,8 @@ final class Queue
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      * @param mixed $options group, tags, retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
-     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, recordStartsFrom, guard ([statement, [parameter, ...]],
-     *     a condition that the store checks atomically with the push); see doc/reference/configuration.md
+     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, recordStartsFrom, guard ([script, [parameter, ...]],
+     *     a condition that Redis checks atomically with the push); see doc/reference/configuration.md
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
      * @throws QueueFull the queue's capacity is reached
@@ -65,45 +65,34 @@ final class Queue
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
-     * and flows commit or roll back with your open transaction. The store must be in that database.
+     * and flows commit or roll back with your open transaction. If the store is not in that
+     * database, a push throws a StoreException. Finding that out takes one more statement whenever
+     * using() gets another object than the last time.
      *
-     * push(), pushMany(), batch(), chain() and graph() return, throw and fire events as usual. A
-     * rejected push leaves the transaction usable, and a push cannot have a guard. If a statement
+     * push(), pushMany(), batch(), chain(), graph() and signal() return, throw and fire events as usual.
+     * A rejected push leaves the transaction usable. If a statement
      * fails, the connection's own exception is thrown. All other methods act on this Queue.
+     *
+     * In a transaction, a push with `unique` or `idempotent` is applied after the commit, even if the
+     * queue is full. It cannot report a duplicate: it returns its own id, which no job gets if the push
+     * turns out to be one, and onDuplicate: "error" throws a ValueError.
      *
      * @param \PDO|callable $connection a PDO, or a function that executes SQL with "?" placeholders and returns
      *     its rows as lists ([] if the statement has no result)
      * @phpstan-param \PDO|callable(string, list<int|float|string|null>): array<array<mixed>> $connection
+     * @param callable|null $inTransaction returns whether a transaction is open, and is called before each push;
+     *     by default a PDO is asked, and a callable connection is assumed to have one
+     * @phpstan-param (callable(): bool)|null $inTransaction
      * @throws QueueException the store is not an SQL database
+     * @throws \ValueError the PDO is for another kind of database
      */
-    public function using(\PDO|callable $connection): Queue {}
+    public function using(\PDO|callable $connection, ?callable $inTransaction = null): Queue {}
 
     /**
      * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
      * the driver, host, port and database name, or the SQLite file, and does not connect.
      */
     public function usesDatabase(#[\SensitiveParameter] string $dsn): bool {}
-
-    /**
-     * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
-     * The statement returns one row with the columns id and result. The result is one of:
-     *
-     * - stored: the job was stored.
-     * - conflict: job `id` has the same unique key, or the push is idempotent and its id exists.
-     * - replaced: job `id` was replaced (onDuplicate: "replace").
-     * - full: the queue has reached its capacity.
-     * - duplicate: the id exists, or job `id` has the same unique key and onDuplicate is "error".
-     *
-     * On MariaDB and MySQL with binary logging, the statement can be a CALL, after which PDO needs
-     * closeCursor() (see doc/operations/mariadb.md).
-     *
-     * @phpstan-param array<string, string> $context
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param mixed $options as push; placeholders: "?" (PDO, mysqli, SQLite3, the default) or "$" (pg_query_params)
-     * @return array
-     * @phpstan-return array{string, list<int|float|string|null>}
-     */
-    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): array {}
 
     /**
      * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
@@ -168,7 +157,10 @@ final class Queue
      */
     public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
-    /** Returns the status of a flow, or null if it does not exist. */
+    /**
+     * Returns the status of a flow, or null if it does not exist.
+     * @implementation-alias jobqueue_administer
+     */
     public function findFlow(string $id): ?FlowInfo {}
 
     /**
@@ -178,6 +170,7 @@ final class Queue
      * @param int $limit 1 to 1000
      * @param string|null $after the id of the last flow of the previous page
      * @phpstan-return list<FlowInfo>
+     * @implementation-alias jobqueue_administer
      */
     public function flows(?string $queue = null, int $limit = 50, ?string $after = null): array {}
 
@@ -191,6 +184,7 @@ final class Queue
      * @param int|null $after the position of the last member of the previous page
      * @throws NotFound
      * @phpstan-return list<array{position: int, key: string, state: string, name: ?string, queue: ?string, jobId: ?string, error: ?string, after: list<string>}>
+     * @implementation-alias jobqueue_administer
      */
     public function flowMembers(string $id, ?string $state = null, int $limit = 50, ?int $after = null): array {}
 
@@ -200,6 +194,7 @@ final class Queue
      * @param string|int|null $key the member's key in graph(), or its position in chain() or batch(); null means the end of a chain
      * @throws NotFound the flow or member does not exist, or the member is not done
      * @throws PayloadException the result could not be stored
+     * @implementation-alias jobqueue_administer
      */
     public function flowResult(string $id, string|int|null $key = null): mixed {}
 
@@ -220,6 +215,7 @@ final class Queue
      * Returns the statistics of one queue. All counts are 0 for an unknown queue.
      *
      * @param int $minutes the number of minutes that perMinute covers, 0 to 1440
+     * @implementation-alias jobqueue_administer
      */
     public function stats(string $queue, int $minutes = 60): Stats {}
 
@@ -228,6 +224,7 @@ final class Queue
      *
      * @return array
      * @phpstan-return array<string, Stats> keyed by queue name
+     * @implementation-alias jobqueue_administer
      */
     public function allStats(int $minutes = 0): array {}
 
@@ -245,10 +242,14 @@ final class Queue
      *
      * @return array
      * @phpstan-return list<string>
+     * @implementation-alias jobqueue_administer
      */
     public function queues(): array {}
 
-    /** Returns the job with this id, in any state, or null if it does not exist. */
+    /**
+     * Returns the job with this id, in any state, or null if it does not exist.
+     * @implementation-alias jobqueue_administer
+     */
     public function find(string $id): ?JobInfo {}
 
     /**
@@ -272,6 +273,7 @@ final class Queue
      * @param string|null $after the cursor of the last job on the previous page
      * @return array
      * @phpstan-return list<JobInfo>
+     * @implementation-alias jobqueue_administer
      */
     public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
 
@@ -282,6 +284,7 @@ final class Queue
      * @param int|float|null $olderThan minimum number of seconds since the job died
      * @return array
      * @phpstan-return list<JobInfo>
+     * @implementation-alias jobqueue_administer
      */
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
@@ -296,6 +299,7 @@ final class Queue
      * @return int the number of jobs requeued
      * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
+     * @implementation-alias jobqueue_administer
      */
     public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
@@ -303,12 +307,14 @@ final class Queue
      * Deletes dead jobs and returns their number. The arguments are as in retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
+     * @implementation-alias jobqueue_administer
      */
     public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
      * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
+     * @implementation-alias jobqueue_administer
      */
     public function prune(bool $dryRun = false, int|float|null $olderThan = null): int {}
 
@@ -318,6 +324,7 @@ final class Queue
      *
      * @param bool $hard also interrupt a running job, in the same way as a timeout
      * @return bool false if no waiting or running job has this id
+     * @implementation-alias jobqueue_administer
      */
     public function cancel(string $id, bool $hard = false): bool {}
 
@@ -336,15 +343,20 @@ final class Queue
      *
      * @throws NotFound
      * @phpstan-return list<array{name: string, occurrence: int, kind: string, state: string, value: mixed, errorClass: ?string, errorMessage: ?string, startedAt: ?\DateTimeImmutable, endedAt: ?\DateTimeImmutable, dueAt: ?\DateTimeImmutable, flowId: ?string}>
+     * @implementation-alias jobqueue_administer
      */
     public function steps(string $id): array {}
 
-    /** Deletes all ready, delayed and blocked jobs of the queue and returns their number. */
+    /**
+     * Deletes all ready, delayed and blocked jobs of the queue and returns their number.
+     * @implementation-alias jobqueue_administer
+     */
     public function clear(string $queue): int {}
 
     /**
      * Limits the queue to $n jobs, including dead ones; 0 removes the limit. The limit is saved in
      * the store and checked on every push.
+     * @implementation-alias jobqueue_administer
      */
     public function setCapacity(string $queue, int $n): void {}
 
@@ -357,10 +369,14 @@ final class Queue
      * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and
      *     ordered; see doc/reference/configuration.md
      * @throws \ValueError no option is given, or the options contradict each other
+     * @implementation-alias jobqueue_administer
      */
     public function limit(string $queue, ?string $group = null, mixed ...$options): void {}
 
-    /** Removes the limit that was set for $queue and $group. Returns false if there was none. */
+    /**
+     * Removes the limit that was set for $queue and $group. Returns false if there was none.
+     * @implementation-alias jobqueue_administer
+     */
     public function removeLimit(string $queue, ?string $group = null): bool {}
 
     /**
@@ -370,6 +386,7 @@ final class Queue
      *
      * @return array
      * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
+     * @implementation-alias jobqueue_administer
      */
     public function limits(?string $queue = null): array {}
 
@@ -392,6 +409,7 @@ final class Queue
      * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
      *
      * @throws NotFound there is no such schedule
+     * @implementation-alias jobqueue_administer
      */
     public function pauseSchedule(string $name): void {}
 
@@ -399,6 +417,7 @@ final class Queue
      * Makes a paused schedule continue with its next run.
      *
      * @throws NotFound there is no such schedule
+     * @implementation-alias jobqueue_administer
      */
     public function resumeSchedule(string $name): void {}
 
@@ -408,10 +427,14 @@ final class Queue
      *
      * @throws NotFound there is no such schedule
      * @throws QueueFull the queue's capacity is reached
+     * @implementation-alias jobqueue_administer
      */
     public function runSchedule(string $name): string {}
 
-    /** Removes a schedule, but not the jobs that it has pushed. Returns false if there was none. */
+    /**
+     * Removes a schedule, but not the jobs that it has pushed. Returns false if there was none.
+     * @implementation-alias jobqueue_administer
+     */
     public function removeSchedule(string $name): bool {}
 
     /**
@@ -419,7 +442,8 @@ final class Queue
      * is due has not been pushed.
      *
      * @return array
-     * @phpstan-return list<array{name: string, queue: string, job: string, cron: ?string, timezone: ?string, every: ?float, missed: 'once'|'skip'|'all', overlap: 'allow'|'skip', declared: bool, paused: bool, held: 'queue_paused'|'queue_full'|'not_declared'|'unknown_timezone'|'key_locked'|'moving'|'unreadable'|null, nextRunAt: ?\DateTimeImmutable, lastRunAt: ?\DateTimeImmutable, skippedRuns: int}>
+     * @phpstan-return list<array{name: string, queue: string, job: string, cron: ?string, timezone: ?string, every: ?float, missed: 'once'|'skip'|'all', overlap: 'allow'|'skip', declared: bool, paused: bool, held: 'queue_paused'|'queue_full'|'not_declared'|'unknown_timezone'|'moving'|'unreadable'|null, nextRunAt: ?\DateTimeImmutable, lastRunAt: ?\DateTimeImmutable, skippedRuns: int}>
+     * @implementation-alias jobqueue_administer
      */
     public function schedules(?string $queue = null): array {}
 
@@ -430,6 +454,7 @@ final class Queue
      * @return array
      * @phpstan-return list<\DateTimeImmutable>
      * @throws NotFound there is no such schedule
+     * @implementation-alias jobqueue_administer
      */
     public function nextRuns(string $name, int $count = 5): array {}
 
@@ -448,10 +473,14 @@ final class Queue
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
      * @param int|float $ttl seconds; 0 pauses until resume() is called
+     * @implementation-alias jobqueue_administer
      */
     public function pause(?string $queue = null, int|float $ttl = 0): void {}
 
-    /** Ends a queue's pause, or the global pause if $queue is null. */
+    /**
+     * Ends a queue's pause, or the global pause if $queue is null.
+     * @implementation-alias jobqueue_administer
+     */
     public function resume(?string $queue = null): void {}
 
     /**
@@ -459,6 +488,7 @@ final class Queue
      * process manager starts them again. A worker with rollingRestart starts the new code itself.
      *
      * $queue and $name limit the request to the workers that serve that queue and have that name.
+     * @implementation-alias jobqueue_administer
      */
     public function restartWorkers(?string $queue = null, ?string $name = null): void {}
 
@@ -467,17 +497,18 @@ final class Queue
      *
      * @return array
      * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, handlers: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float}>
+     * @implementation-alias jobqueue_administer
      */
     public function workers(): array {}
 
     /**
      * Checks the store's configuration, the connection and the workers.
      *
-     * @param bool $audit also verify that every job is in exactly one state
      * @return array
      * @phpstan-return list<array{severity: 'ok'|'note'|'problem', check: string, text: string, advice: ?string}>
+     * @implementation-alias jobqueue_administer
      */
-    public function doctor(bool $audit = false): array {}
+    public function doctor(): array {}
 
     /**
      * Adds a listener for job.pushed, called with an Event after each push of this object, and for each
@@ -492,12 +523,19 @@ final class Queue
      * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
      *
      * @throws QueueException the store is not memory:
+     * @implementation-alias jobqueue_administer
      */
     public function advanceTime(int|float $seconds): void {}
 
-    /** Creates or updates the schema. Does nothing if it is up to date. */
+    /**
+     * Creates or updates the schema. Does nothing if it is up to date.
+     * @implementation-alias jobqueue_administer
+     */
     public function migrate(): void {}
 
-    /** Returns the round-trip time to the store in seconds. */
+    /**
+     * Returns the round-trip time to the store in seconds.
+     * @implementation-alias jobqueue_administer
+     */
     public function ping(): float {}
 }

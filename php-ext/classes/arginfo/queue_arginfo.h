@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 2686ef5141f244b57e7bffb069dcda91feca0545 */
+ * Stub hash: fc7c36ea085d34cab6e06bd33aef7d6ccca5ea9e */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -25,27 +25,11 @@ ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_OBJ_INFO_EX(arginfo_class_JobQueue_Queue_using, 0, 1, JobQueue\\Queue, 0)
 	ZEND_ARG_OBJ_TYPE_MASK(0, connection, PDO, MAY_BE_CALLABLE, NULL)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, inTransaction, IS_CALLABLE, 1, "null")
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_usesDatabase, 0, 1, _IS_BOOL, 0)
 	ZEND_ARG_TYPE_INFO(0, dsn, IS_STRING, 0)
-ZEND_END_ARG_INFO()
-
-ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pushStatement, 0, 1, IS_ARRAY, 0)
-	ZEND_ARG_TYPE_MASK(0, job, MAY_BE_STRING|MAY_BE_OBJECT, NULL)
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, payload, IS_MIXED, 0, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
-	ZEND_ARG_TYPE_MASK(0, delay, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
-	ZEND_ARG_OBJ_INFO_WITH_DEFAULT_VALUE(0, at, DateTimeInterface, 1, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, priority, IS_LONG, 1, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, id, IS_STRING, 1, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, version, IS_LONG, 1, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, unique, IS_STRING, 1, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, tries, IS_LONG, 1, "null")
-	ZEND_ARG_TYPE_MASK(0, timeout, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
-	ZEND_ARG_TYPE_MASK(0, backoff, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_ARRAY|MAY_BE_STRING|MAY_BE_NULL, "null")
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, context, IS_ARRAY, 0, "[]")
-	ZEND_ARG_VARIADIC_TYPE_INFO(0, options, IS_MIXED, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pushMany, 0, 1, IS_ARRAY, 0)
@@ -251,9 +235,7 @@ ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Queue_workers arginfo_class_JobQueue_Queue_counters
 
-ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_doctor, 0, 0, IS_ARRAY, 0)
-	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, audit, _IS_BOOL, 0, "false")
-ZEND_END_ARG_INFO()
+#define arginfo_class_JobQueue_Queue_doctor arginfo_class_JobQueue_Queue_counters
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_on, 0, 2, IS_STATIC, 0)
 	ZEND_ARG_TYPE_INFO(0, event, IS_STRING, 0)
@@ -275,52 +257,18 @@ ZEND_METHOD(JobQueue_Queue, __construct);
 ZEND_METHOD(JobQueue_Queue, push);
 ZEND_METHOD(JobQueue_Queue, using);
 ZEND_METHOD(JobQueue_Queue, usesDatabase);
-ZEND_METHOD(JobQueue_Queue, pushStatement);
 ZEND_METHOD(JobQueue_Queue, pushMany);
 ZEND_METHOD(JobQueue_Queue, batch);
 ZEND_METHOD(JobQueue_Queue, chain);
 ZEND_METHOD(JobQueue_Queue, graph);
-ZEND_METHOD(JobQueue_Queue, findFlow);
-ZEND_METHOD(JobQueue_Queue, flows);
-ZEND_METHOD(JobQueue_Queue, flowMembers);
-ZEND_METHOD(JobQueue_Queue, flowResult);
+ZEND_FUNCTION(jobqueue_administer);
 ZEND_METHOD(JobQueue_Queue, reserve);
-ZEND_METHOD(JobQueue_Queue, stats);
-ZEND_METHOD(JobQueue_Queue, allStats);
 ZEND_METHOD(JobQueue_Queue, counters);
-ZEND_METHOD(JobQueue_Queue, queues);
-ZEND_METHOD(JobQueue_Queue, find);
 ZEND_METHOD(JobQueue_Queue, wait);
-ZEND_METHOD(JobQueue_Queue, jobs);
-ZEND_METHOD(JobQueue_Queue, dead);
-ZEND_METHOD(JobQueue_Queue, retry);
-ZEND_METHOD(JobQueue_Queue, forget);
-ZEND_METHOD(JobQueue_Queue, prune);
-ZEND_METHOD(JobQueue_Queue, cancel);
 ZEND_METHOD(JobQueue_Queue, signal);
-ZEND_METHOD(JobQueue_Queue, steps);
-ZEND_METHOD(JobQueue_Queue, clear);
-ZEND_METHOD(JobQueue_Queue, setCapacity);
-ZEND_METHOD(JobQueue_Queue, limit);
-ZEND_METHOD(JobQueue_Queue, removeLimit);
-ZEND_METHOD(JobQueue_Queue, limits);
 ZEND_METHOD(JobQueue_Queue, schedule);
-ZEND_METHOD(JobQueue_Queue, pauseSchedule);
-ZEND_METHOD(JobQueue_Queue, resumeSchedule);
-ZEND_METHOD(JobQueue_Queue, runSchedule);
-ZEND_METHOD(JobQueue_Queue, removeSchedule);
-ZEND_METHOD(JobQueue_Queue, schedules);
-ZEND_METHOD(JobQueue_Queue, nextRuns);
 ZEND_METHOD(JobQueue_Queue, previewSchedule);
-ZEND_METHOD(JobQueue_Queue, pause);
-ZEND_METHOD(JobQueue_Queue, resume);
-ZEND_METHOD(JobQueue_Queue, restartWorkers);
-ZEND_METHOD(JobQueue_Queue, workers);
-ZEND_METHOD(JobQueue_Queue, doctor);
 ZEND_METHOD(JobQueue_Queue, on);
-ZEND_METHOD(JobQueue_Queue, advanceTime);
-ZEND_METHOD(JobQueue_Queue, migrate);
-ZEND_METHOD(JobQueue_Queue, ping);
 
 
 static const zend_function_entry class_JobQueue_Queue_methods[] = {
@@ -328,52 +276,51 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, push, arginfo_class_JobQueue_Queue_push, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, using, arginfo_class_JobQueue_Queue_using, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, usesDatabase, arginfo_class_JobQueue_Queue_usesDatabase, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, pushStatement, arginfo_class_JobQueue_Queue_pushStatement, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pushMany, arginfo_class_JobQueue_Queue_pushMany, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, batch, arginfo_class_JobQueue_Queue_batch, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, chain, arginfo_class_JobQueue_Queue_chain, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, graph, arginfo_class_JobQueue_Queue_graph, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, findFlow, arginfo_class_JobQueue_Queue_findFlow, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, flows, arginfo_class_JobQueue_Queue_flows, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, flowMembers, arginfo_class_JobQueue_Queue_flowMembers, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, flowResult, arginfo_class_JobQueue_Queue_flowResult, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(findFlow, jobqueue_administer, arginfo_class_JobQueue_Queue_findFlow, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(flows, jobqueue_administer, arginfo_class_JobQueue_Queue_flows, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(flowMembers, jobqueue_administer, arginfo_class_JobQueue_Queue_flowMembers, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(flowResult, jobqueue_administer, arginfo_class_JobQueue_Queue_flowResult, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, reserve, arginfo_class_JobQueue_Queue_reserve, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, stats, arginfo_class_JobQueue_Queue_stats, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, allStats, arginfo_class_JobQueue_Queue_allStats, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(stats, jobqueue_administer, arginfo_class_JobQueue_Queue_stats, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(allStats, jobqueue_administer, arginfo_class_JobQueue_Queue_allStats, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, counters, arginfo_class_JobQueue_Queue_counters, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, queues, arginfo_class_JobQueue_Queue_queues, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, find, arginfo_class_JobQueue_Queue_find, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(queues, jobqueue_administer, arginfo_class_JobQueue_Queue_queues, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(find, jobqueue_administer, arginfo_class_JobQueue_Queue_find, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, wait, arginfo_class_JobQueue_Queue_wait, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, jobs, arginfo_class_JobQueue_Queue_jobs, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, dead, arginfo_class_JobQueue_Queue_dead, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, retry, arginfo_class_JobQueue_Queue_retry, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, forget, arginfo_class_JobQueue_Queue_forget, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, prune, arginfo_class_JobQueue_Queue_prune, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, cancel, arginfo_class_JobQueue_Queue_cancel, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(jobs, jobqueue_administer, arginfo_class_JobQueue_Queue_jobs, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(dead, jobqueue_administer, arginfo_class_JobQueue_Queue_dead, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(retry, jobqueue_administer, arginfo_class_JobQueue_Queue_retry, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(forget, jobqueue_administer, arginfo_class_JobQueue_Queue_forget, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(prune, jobqueue_administer, arginfo_class_JobQueue_Queue_prune, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(cancel, jobqueue_administer, arginfo_class_JobQueue_Queue_cancel, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, signal, arginfo_class_JobQueue_Queue_signal, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, steps, arginfo_class_JobQueue_Queue_steps, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, clear, arginfo_class_JobQueue_Queue_clear, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, setCapacity, arginfo_class_JobQueue_Queue_setCapacity, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, limit, arginfo_class_JobQueue_Queue_limit, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, removeLimit, arginfo_class_JobQueue_Queue_removeLimit, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, limits, arginfo_class_JobQueue_Queue_limits, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(steps, jobqueue_administer, arginfo_class_JobQueue_Queue_steps, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(clear, jobqueue_administer, arginfo_class_JobQueue_Queue_clear, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(setCapacity, jobqueue_administer, arginfo_class_JobQueue_Queue_setCapacity, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(limit, jobqueue_administer, arginfo_class_JobQueue_Queue_limit, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(removeLimit, jobqueue_administer, arginfo_class_JobQueue_Queue_removeLimit, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(limits, jobqueue_administer, arginfo_class_JobQueue_Queue_limits, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, schedule, arginfo_class_JobQueue_Queue_schedule, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, pauseSchedule, arginfo_class_JobQueue_Queue_pauseSchedule, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, resumeSchedule, arginfo_class_JobQueue_Queue_resumeSchedule, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, runSchedule, arginfo_class_JobQueue_Queue_runSchedule, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, removeSchedule, arginfo_class_JobQueue_Queue_removeSchedule, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, schedules, arginfo_class_JobQueue_Queue_schedules, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, nextRuns, arginfo_class_JobQueue_Queue_nextRuns, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(pauseSchedule, jobqueue_administer, arginfo_class_JobQueue_Queue_pauseSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(resumeSchedule, jobqueue_administer, arginfo_class_JobQueue_Queue_resumeSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(runSchedule, jobqueue_administer, arginfo_class_JobQueue_Queue_runSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(removeSchedule, jobqueue_administer, arginfo_class_JobQueue_Queue_removeSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(schedules, jobqueue_administer, arginfo_class_JobQueue_Queue_schedules, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(nextRuns, jobqueue_administer, arginfo_class_JobQueue_Queue_nextRuns, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, previewSchedule, arginfo_class_JobQueue_Queue_previewSchedule, ZEND_ACC_PUBLIC|ZEND_ACC_STATIC)
-	ZEND_ME(JobQueue_Queue, pause, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, resume, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, restartWorkers, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, workers, arginfo_class_JobQueue_Queue_workers, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, doctor, arginfo_class_JobQueue_Queue_doctor, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(pause, jobqueue_administer, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(resume, jobqueue_administer, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(restartWorkers, jobqueue_administer, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(workers, jobqueue_administer, arginfo_class_JobQueue_Queue_workers, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(doctor, jobqueue_administer, arginfo_class_JobQueue_Queue_doctor, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, on, arginfo_class_JobQueue_Queue_on, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, advanceTime, arginfo_class_JobQueue_Queue_advanceTime, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, migrate, arginfo_class_JobQueue_Queue_migrate, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, ping, arginfo_class_JobQueue_Queue_ping, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(advanceTime, jobqueue_administer, arginfo_class_JobQueue_Queue_advanceTime, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(migrate, jobqueue_administer, arginfo_class_JobQueue_Queue_migrate, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(ping, jobqueue_administer, arginfo_class_JobQueue_Queue_ping, ZEND_ACC_PUBLIC)
 	ZEND_FE_END
 };
 

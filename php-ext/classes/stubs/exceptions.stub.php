@@ -101,7 +101,7 @@ final class JobStop extends QueueException
 {
 }
 
-/** The error of a job that left a database transaction with writes open. The transaction was rolled back. */
+/** The error of a job that left a database transaction open. The transaction was rolled back. */
 final class UncommittedTransaction extends QueueException implements NotRetryable
 {
     /** @param string $connection the connection's name, for the message */

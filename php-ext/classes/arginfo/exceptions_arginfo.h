@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 9111282e2c8b37d5f39815fe7cc2de75e54fbad3 */
+ * Stub hash: e4c5b7532e5fb46fc49b3f42ea091dcc765bec5e */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()

@@ -157,7 +157,7 @@ final class Job
      * exception with the same class, message and code and no other properties, or StepFailed if the class is gone.
      *
      * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
-     * \LogicException inside another step or an open database transaction, and LeaseLost if this run no longer owns the job.
+     * \LogicException inside another step or a transaction (see Worker::addConnection()), and LeaseLost if this run no longer owns the job.
      *
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
@@ -218,8 +218,7 @@ final class Job
      * Sets a callback that may throw to refuse a step, for frameworks that track their own transactions. It is called with
      * the step's name before each step and checkpoint, and before a step's result is stored.
      *
-     * The extension itself refuses a step while a PDO, mysqli, pgsql or SQLite3 connection is in a transaction, unless that
-     * transaction was already open when the worker started or Queue::reserve() was called, as a test's is.
+     * The extension itself checks only the connections that were passed to Worker::addConnection().
      *
      * @phpstan-param callable(string): mixed $guard
      */
@@ -249,13 +248,13 @@ final class Job
      * job. Even after its lease has expired, the attempt owns the job until the job has been
      * recovered or has timed out.
      *
-     * SQL runs in its own transaction. On Redis the statement is a Lua script, which is not rolled
-     * back if it fails.
+     * A script that fails is not rolled back.
      *
-     * @param array $statement [SQL or script, [parameter, ...]] with the store's own placeholders; a script reads ARGV
+     * @param array $statement [Lua script, [parameter, ...]]; the script reads ARGV
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|Bytes|BigInt|null>} $statement
-     * @return mixed the first column of the first row, or else the number of rows changed
-     * @throws LeaseLost the statement was not executed
+     * @return mixed the script's result
+     * @throws LeaseLost the script was not executed
+     * @throws QueueException the store is not Redis; on SQL stores, use doneStatement()
      */
     public function executeFenced(array $statement): mixed {}
 

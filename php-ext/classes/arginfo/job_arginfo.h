@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 1e484895296eac1585e6b331265922a655e45c46 */
+ * Stub hash: f52676b4558ffb36f71053be2d2d7dab9a41fe90 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

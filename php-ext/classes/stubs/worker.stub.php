@@ -74,6 +74,18 @@ final class Worker
     public function on(string $event, callable $listener): static {}
 
     /**
+     * Has the worker roll back the transactions that jobs and listeners leave open on a database connection.
+     * A job that returns in an explicit transaction fails with UncommittedTransaction, and cannot run a step in one.
+     *
+     * Call it before run(), in a listener or in a handler. A second call for a connection does nothing, and the worker
+     * does not keep the connection open. A transaction that is open at the call, or when the run begins, is left alone.
+     *
+     * @phpstan-param \PDO|\PgSql\Connection $connection
+     * @throws \TypeError for any other client, such as mysqli or SQLite3, which cannot report an open transaction
+     */
+    public function addConnection(object $connection): static {}
+
+    /**
      * Sets named pools, which run() and the `work` command start if they are given no queues.
      *
      * A pool has `queues` and any worker options: `['mail' => ['queues' => ['mail'], 'processes' => 2]]`. They

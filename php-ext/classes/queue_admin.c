@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The administrative methods of Queue. The stub makes each an alias of jobqueue_administer, which
+ * runs the library's operation of the same name (see jobqueue/sys/admin.h).
+ */
+#include "php_jobqueue.h"
+
+#include <zend_enum.h>
+
+typedef struct {
+    const jobq_operation *operation;
+    jobq_queue *queue;
+    jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
+    const char **ids;   /* owned */
+    jobq_conf *options; /* owned */
+} call;
+
+/* ---- arguments ------------------------------------------------------------------------------- */
+
+/* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors. */
+
+static zend_result read_string(const jobq_parameter *p, uint32_t position, zval *value,
+                               jobq_argument *out)
+{
+    const char *format = p->type == JOBQ_ARGUMENT_ANY_ID ? "s" : p->is_nullable ? "p!" : "p";
+    return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
+}
+
+static zend_result read_ids(call *c, HashTable *list, jobq_argument *out)
+{
+    zval *id;
+    out->ids = c->ids = safe_emalloc(zend_hash_num_elements(list), sizeof(*c->ids), 0);
+    ZEND_HASH_FOREACH_VAL (list, id) {
+        ZVAL_DEREF(id);
+        if (Z_TYPE_P(id) != IS_STRING) {
+            return php_jobq_throw_type("ids: expected a list of strings, got an element of type %s",
+                                       zend_zval_type_name(id));
+        }
+        if (strlen(Z_STRVAL_P(id)) != Z_STRLEN_P(id)) {
+            return php_jobq_throw_usage("ids: an id must not contain a NUL byte");
+        }
+        c->ids[out->id_count++] = Z_STRVAL_P(id);
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+static zend_result read_int(const jobq_parameter *p, uint32_t position, zval *value,
+                            jobq_argument *out)
+{
+    zend_long integer = 0;
+    bool is_null;
+    const zend_result result =
+        zend_parse_parameter(0, position, value, p->is_nullable ? "l!" : "l", &integer, &is_null);
+    out->integer = integer;
+    return result;
+}
+
+static zend_result read_duration(const jobq_parameter *p, uint32_t position, zval *value,
+                                 jobq_argument *out)
+{
+    char name[32];
+    double seconds;
+    bool is_null;
+    if (zend_parse_parameter(0, position, value, p->is_nullable ? "d!" : "d", &seconds, &is_null) ==
+        FAILURE) {
+        return FAILURE;
+    }
+    php_jobq_camel(p->name, name, sizeof(name));
+    return php_jobq_seconds(seconds, name, &out->integer);
+}
+
+static zend_result reject_type(uint32_t position, const char *expected, const zval *value)
+{
+    zend_argument_type_error(position, "must be of type %s, %s given", expected,
+                             zend_zval_type_name(value));
+    return FAILURE;
+}
+
+static zend_result read_argument(call *c, const jobq_parameter *p, uint32_t position, zval *value,
+                                 jobq_argument *out)
+{
+    out->is_set = true;
+    switch (p->type) {
+    case JOBQ_ARGUMENT_STATE:
+        if (Z_TYPE_P(value) != IS_OBJECT || Z_OBJCE_P(value) != php_jobq_ce_state) {
+            return reject_type(position, "JobQueue\\State", value);
+        }
+        out->string = Z_STRVAL_P(zend_enum_fetch_case_value(Z_OBJ_P(value)));
+        return SUCCESS;
+    case JOBQ_ARGUMENT_KEY:
+        if (Z_TYPE_P(value) == IS_LONG) {
+            convert_to_string(value);
+        }
+        return Z_TYPE_P(value) == IS_STRING ? read_string(p, position, value, out)
+                                            : reject_type(position, "string|int|null", value);
+    case JOBQ_ARGUMENT_IDS:
+        if (Z_TYPE_P(value) == IS_ARRAY) {
+            return read_ids(c, Z_ARRVAL_P(value), out);
+        }
+        out->ids = &out->string;
+        out->id_count = 1;
+        return read_string(p, position, value, out);
+    case JOBQ_ARGUMENT_BOOL:
+        out->integer = Z_TYPE_P(value) == IS_TRUE;
+        return out->integer || Z_TYPE_P(value) == IS_FALSE ? SUCCESS
+                                                           : reject_type(position, "bool", value);
+    case JOBQ_ARGUMENT_EXACT_INT:
+        return Z_TYPE_P(value) == IS_LONG ? read_int(p, position, value, out)
+                                          : reject_type(position, "int", value);
+    case JOBQ_ARGUMENT_INT:
+        return read_int(p, position, value, out);
+    case JOBQ_ARGUMENT_DURATION:
+        return read_duration(p, position, value, out);
+    default:
+        return read_string(p, position, value, out);
+    }
+}
+
+/* Prepares the operation of the running method. Call end_call() even after a failure. */
+static zend_result begin_call(call *c, zend_execute_data *execute_data)
+{
+    const zend_function *method = EX(func);
+    const uint32_t count = ZEND_NUM_ARGS();
+    const jobq_parameter *p;
+    zend_string *name = php_jobq_snake(method->common.function_name);
+    *c = (call){.operation = jobq_operation_find(ZSTR_VAL(name))};
+    zend_string_release(name);
+    if (count < method->common.required_num_args || count > method->common.num_args) {
+        zend_wrong_parameters_count_error(method->common.required_num_args,
+                                          method->common.num_args);
+        return FAILURE;
+    }
+    for (uint32_t i = 0; !EG(exception) && (p = jobq_operation_parameter(c->operation, i)); i++) {
+        zval *value = i < count ? ZEND_CALL_ARG(execute_data, i + 1) : NULL;
+        if (p->type == JOBQ_ARGUMENT_OPTIONS) {
+            c->options =
+                php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
+            c->arguments[i] = (jobq_argument){.is_set = true, .options = c->options};
+        } else if (value && !(p->is_nullable && Z_TYPE_P(value) == IS_NULL)) {
+            read_argument(c, p, i + 1, value, &c->arguments[i]);
+        }
+    }
+    const php_jobq_queue *queue = EG(exception) ? NULL : php_jobq_queue_get(ZEND_THIS);
+    c->queue = queue ? queue->queue : NULL;
+    return queue ? SUCCESS : FAILURE;
+}
+
+static void end_call(call *c)
+{
+    if (c->ids) {
+        efree(c->ids);
+    }
+    jobq_conf_free(c->options);
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+/* Returns an operation's result or throws its error, and frees the document. */
+static void reply(int rc, jobq_document *document, zval *return_value)
+{
+    zend_string *name;
+    zval exception, properties, *value;
+    if (rc == 0) {
+        php_jobq_document_read(return_value, document);
+        return;
+    }
+    php_jobq_error_make(&exception, NULL);
+    if (document) {
+        php_jobq_document_read(&properties, document);
+        ZEND_HASH_FOREACH_STR_KEY_VAL (Z_ARRVAL(properties), name, value) {
+            zend_update_property_ex(Z_OBJCE(exception), Z_OBJ(exception), name, value);
+        }
+        ZEND_HASH_FOREACH_END();
+        zval_ptr_dtor(&properties);
+    }
+    zend_throw_exception_object(&exception);
+}
+
+ZEND_FUNCTION(jobqueue_administer)
+{
+    call c;
+    jobq_document *document;
+    if (begin_call(&c, execute_data) == SUCCESS) {
+        const int rc = jobq_operation_run(c.operation, c.queue, c.arguments, &document);
+        reply(rc, document, return_value);
+    }
+    end_call(&c);
+}
+
+/* Runs PHP's pending signal handlers and timeout, which the VM only checks between opcodes. */
+static void run_interrupts(zend_execute_data *execute_data)
+{
+    if (!zend_atomic_bool_load_ex(&EG(vm_interrupt))) {
+        return;
+    }
+    zend_atomic_bool_store_ex(&EG(vm_interrupt), false);
+    if (zend_atomic_bool_load_ex(&EG(timed_out))) {
+        zend_timeout();
+    } else if (zend_interrupt_function) {
+        zend_interrupt_function(execute_data);
+    }
+}
+
+/* Reports the total timeout, because the library's message covers only the last interval. */
+static void set_wait_timeout_message(const char *id, double timeout)
+{
+    zend_string *message =
+        zend_strpprintf_unchecked(0, "%s \"%s\" did not finish within %.3H s",
+                                  jobq_id_is_flow(id, strlen(id)) ? "flow" : "job", id, timeout);
+    zend_update_property_str(zend_ce_exception, EG(exception), ZEND_STRL("message"), message);
+    zend_string_release(message);
+}
+
+/* Waits for at most a second at a time. A signal that arrives just before a wait starts does not
+ * interrupt that wait, so its PHP handler would otherwise be delayed until the timeout. */
+ZEND_METHOD(JobQueue_Queue, wait)
+{
+    call c;
+    jobq_document *document;
+    begin_call(&c, execute_data);
+    int64_t *interval_ms = &c.arguments[1].integer;
+    const double timeout = (double)*interval_ms / 1000.0, deadline = php_jobq_now() + timeout;
+    while (!EG(exception)) {
+        const double remaining = deadline - php_jobq_now();
+        *interval_ms = remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, 1000);
+        const int rc = jobq_operation_run(c.operation, c.queue, c.arguments, &document);
+        if (rc != JOBQ_EPENDING) {
+            reply(rc, document, return_value);
+            break;
+        }
+        if (remaining > 0) {
+            run_interrupts(execute_data);
+        } else {
+            php_jobq_throw_last();
+            set_wait_timeout_message(c.arguments[0].string, timeout);
+        }
+    }
+    end_call(&c);
+}
