@@ -129,8 +129,8 @@ def test_a_restored_store_continues_from_the_backup(store: str, dsn: str, tmp_pa
     with Queue(dsn) as queue:
         assert contents(queue) == saved
         assert queue.stats("idle").backlog == 0
-        findings = queue.doctor(audit=True)
-        checked = {"schema", "routines", "index", "indexes", "audit"}
+        findings = queue.doctor()
+        checked = {"schema", "routines"}
         assert [f for f in findings if f["check"] in checked and f["severity"] != "ok"] == []
         ran.clear()
         queue.push("note", "new")

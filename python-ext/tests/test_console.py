@@ -85,7 +85,7 @@ def test_work_runs_the_applications_worker(directory: Path, dsn: str) -> None:
         (["work", "--app=shop.missing:worker"], "no module"),
         (["work", "--app=shop.jobs:missing"], "missing"),
         (["work", "--app=shop.jobs:other"], "Worker"),
-        (["work", "--app=shop.fixed:worker", "--dsn=memory:"], "differs from the one"),
+        (["work", "--app=shop.fixed:worker", "--dsn=memory:"], "uses a different connection"),
         (["work", "--app=shop.jobs:worker", "--bogus"], "bogus"),
     ],
 )

@@ -1,4 +1,4 @@
-"""Workers whose rounds of the coordinator fail. tests/unit/core/test_damage.c covers the records."""
+"""Workers whose rounds of the coordinator fail. The unit test test_damage covers the records."""
 
 from __future__ import annotations
 

@@ -76,6 +76,35 @@ def test_database_opened_before_the_fork_needs_preload_false(
     run_jobs(program, 30, application, processes=2, preload=False)
 
 
+@pytest.mark.parametrize("connects_to", ["nothing", "a server", "a file", "the store"])
+def test_work_command_loads_a_connected_application_in_each_child(
+    program: Program, connects_to: str
+) -> None:
+    """Rule K6."""
+    program.queue.push_many([("a", n) for n in range(4)])
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        connect = {
+            "nothing": "None",
+            "a server": f"socket.create_connection({server.getsockname()})",
+            "a file": "sqlite3.connect('app.db').execute('CREATE TABLE IF NOT EXISTS t (n)')",
+            "the store": "sqlite3.connect('q.db').execute('CREATE TABLE IF NOT EXISTS t (n)')",
+        }[connects_to]
+        program.write(
+            f"""
+            import socket, sqlite3
+            connection, loaded_by = {connect}, os.getpid()
+            worker.handle("a", lambda job, _: record(loaded_by == os.getpid()))
+            """
+        )
+        command = "-m jobqueue work --app=program:worker --processes=2 --stop-when-empty".split()
+        run = subprocess.run(
+            [sys.executable, *command], cwd=program.directory, capture_output=True, text=True
+        )
+    in_each_child = connects_to != "nothing"
+    assert (run.returncode, program.records()) == (0, [in_each_child] * 4), run.stderr
+    assert run.stderr.count("Loading the application in each child") == in_each_child
+
+
 def test_django_reconnects(program: Program) -> None:
     pytest.importorskip("django")
     application = """
@@ -130,30 +159,17 @@ def test_unix_connection_is_shared_only_on_request(program: Program, shared: boo
     assert (path in run.err) != shared
 
 
-def test_log_sockets_keep_working(program: Program) -> None:
-    received: list[bytes] = []
-
-    class Collector(socketserver.StreamRequestHandler):
-        def handle(self) -> None:
-            received.append(self.rfile.read())
-
-    with tcp_server(Collector) as port, socket.socket(type=socket.SOCK_DGRAM) as statsd:
+def test_datagram_sockets_are_shared(program: Program) -> None:
+    with socket.socket(type=socket.SOCK_DGRAM) as statsd:
         statsd.bind(("127.0.0.1", 0))
         application = f"""
-            import logging.handlers, socket
-            logging.root.addHandler(logging.handlers.SocketHandler("127.0.0.1", {port}))
-            logging.error("master")
-            tcp = socket.create_connection(("127.0.0.1", {port}))
+            import socket
             udp = socket.socket(type=socket.SOCK_DGRAM)
             udp.connect({statsd.getsockname()})
-            @on("a")
-            def send(job, n):
-                logging.error("<record>"), tcp.send(b"<line>"), udp.send(b"metric")
+            worker.handle("a", lambda job, _: udp.send(b"metric"))
             """
-        assert run_jobs(program, 3, application, recycle_jobs=1).err == ""
+        assert run_jobs(program, 1, application).err == ""
         assert statsd.recv(100, socket.MSG_DONTWAIT) == b"metric"
-    assert received.count(b"<line>") == 3
-    assert sum(b"<record>" in data for data in received) == 3
 
 
 def test_each_child_loads_the_application(program: Program) -> None:
@@ -185,7 +201,7 @@ def test_each_child_loads_the_application(program: Program) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "action",
-    ["socket.getaddrinfo('localhost', 80)", "print(flush=True)", "queue.push('b', queue='other')"],
+    ["socket.getaddrinfo('localhost', 80)", "queue.push('b', queue='other')"],
 )
 def test_fork_while_threads_are_busy(program: Program, action: str) -> None:
     application = f"""
@@ -208,48 +224,26 @@ def test_fork_while_threads_are_busy(program: Program, action: str) -> None:
 def test_child_exit_flushes_only_its_own_state(program: Program) -> None:
     application = """
         import atexit, tempfile
-        from logging.handlers import MemoryHandler, QueueHandler, QueueListener
-        from queue import SimpleQueue
-        records = SimpleQueue()
-        listener = QueueListener(records, logging.FileHandler("queued"))
-        listener.start()
-        atexit.register(listener.stop)
-        logging.root.addHandler(QueueHandler(records))
+        from logging.handlers import MemoryHandler
         logging.root.addHandler(MemoryHandler(100, target=logging.FileHandler("memory")))
         plain = open("plain", "a")
         directory = tempfile.TemporaryDirectory()
         logging.warning("master"), print("master", file=plain)
         atexit.register(lambda: (record("master"), plain.close()))
-        kept = []
         @on("a")
         def work(job, n):
-            kept.append(tempfile.TemporaryDirectory(dir=directory.name))
+            assert os.path.isdir(directory.name)
             logging.warning("job"), print("job", file=plain)
             atexit.register(record, "atexit")
             threading.Timer(0.1, record, ["thread"]).start()
-        worker.on("worker.stopping", lambda event: record(f"left {os.listdir(directory.name)}"))
+        worker.on("worker.stopping", lambda event: directory.cleanup())
         """
     run = run_jobs(program, 3, application, recycle_jobs=1)
-    assert sorted(run.records()) == ["atexit"] * 3 + ["left []", "master"] + ["thread"] * 3
-    for name in "queued", "memory", "plain":
+    assert sorted(run.records()) == ["atexit"] * 3 + ["master"] + ["thread"] * 3
+    for name in "memory", "plain":
         assert sorted((program.directory / name).read_text().split()) == ["job"] * 3 + [
             "master"
         ], name
-
-
-def test_logging_through_a_multiprocessing_queue(program: Program) -> None:
-    application = """
-        import logging.handlers, multiprocessing
-        records = multiprocessing.Queue()
-        listener = logging.handlers.QueueListener(records, logging.FileHandler("log"))
-        listener.start()
-        logging.root.addHandler(logging.handlers.QueueHandler(records))
-        logging.warning("master")
-        worker.handle("a", lambda job, n: logging.warning("job"))
-        worker.on("worker.stopping", lambda event: listener.stop())
-        """
-    run_jobs(program, 3, application, recycle_jobs=1)
-    assert sorted((program.directory / "log").read_text().split()) == ["job"] * 3 + ["master"]
 
 
 def test_sentry_receives_each_event_once(program: Program) -> None:
@@ -269,8 +263,10 @@ def test_sentry_receives_each_event_once(program: Program) -> None:
     with tcp_server(Sentry) as port:
         application = f"""
             import sentry_sdk
-            sentry_sdk.init("http://key@127.0.0.1:{port}/1", http_proxy="", shutdown_timeout=20,
-                            auto_enabling_integrations=False)
+            def init(event=None):
+                sentry_sdk.init("http://key@127.0.0.1:{port}/1", http_proxy="", shutdown_timeout=20,
+                                auto_enabling_integrations=False)
+            init(), worker.on("child.started", init)
             sentry_sdk.capture_message("connects"), sentry_sdk.flush()
             for _ in range(9):
                 sentry_sdk.capture_message("master")
@@ -333,14 +329,13 @@ def test_signal_mask_is_reset(program: Program) -> None:
 @pytest.mark.parametrize("close", ["sys.stdout.close(), sys.stderr.close()", "os.closerange(1, 3)"])
 def test_job_closes_standard_streams(program: Program, close: str, processes: int) -> None:
     application = f"""
-        logging.basicConfig()
         @on("a")
         def work(job, n):
-            print("printed", flush=True), logging.error("logged")
+            print("printed", flush=True), print("warned", file=sys.stderr)
             {close}
         """
     run = run_jobs(program, 3, application, processes=processes)
-    assert (run.out.count("printed"), run.err.count("logged")) == (3, 3)
+    assert (run.out.count("printed"), run.err.count("warned")) == (3, 3)
 
 
 def test_job_closes_unbuffered_stdout(program: Program) -> None:
@@ -368,7 +363,7 @@ def test_transaction_of_a_failed_job_is_not_committed(
         sys.path.append({HERE!r})
         from clients import open_database
         db = functools.cache(lambda: open_database({database!r}))
-        worker.on("child.started", lambda event: db())
+        worker.on("child.started", lambda event: worker.add_connection(db().connection))
         worker.on("child.stopping", lambda event: db().connection.commit())
         @on("a")
         async def insert(job, n):
@@ -396,26 +391,21 @@ def test_children_do_not_share_a_read_position(program: Program) -> None:
     run_jobs(program, 2, application, recycle_jobs=1)
 
 
-@pytest.mark.parametrize(
-    "executor",
-    [
-        "ThreadPoolExecutor(1)",
-        "ProcessPoolExecutor(1, get_context('fork'))",
-        "ProcessPoolExecutor(1, get_context('forkserver'))",  # the default since Python 3.14
-    ],
-)
-def test_executor_created_before_the_fork_works(program: Program, executor: str) -> None:
-    application = f"""
-        import concurrent.futures
-        from multiprocessing import get_context
-        del __file__  # otherwise the fork server runs this program again
-        pool = concurrent.futures.{executor}
-        pool.submit(int).result()
-        @on("a")
-        def echo(job, n):
-            assert pool.submit(int, n).result(10) == n
+def test_threads_started_in_each_child_work(program: Program) -> None:
+    application = """
+        import atexit, concurrent.futures, queue as queues
+        from logging.handlers import QueueHandler, QueueListener
+        @functools.partial(worker.on, "child.started")
+        def start(event):
+            global pool
+            pool, records = concurrent.futures.ThreadPoolExecutor(1), queues.SimpleQueue()
+            listener = QueueListener(records, logging.FileHandler("log"))
+            listener.start(), atexit.register(listener.stop)
+            logging.root.addHandler(QueueHandler(records))
+        worker.handle("a", lambda job, n: pool.submit(logging.warning, "job").result(10))
         """
-    run_jobs(program, 2, application, processes=2)
+    run_jobs(program, 3, application, recycle_jobs=1)
+    assert (program.directory / "log").read_text().split() == ["job"] * 3
 
 
 def test_subprocess_with_pipes_in_both_directions_is_rejected(program: Program) -> None:

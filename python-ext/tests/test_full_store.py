@@ -165,7 +165,7 @@ def test_the_sources_of_new_jobs_are_stopped(store: Store) -> None:
         queue.restart_workers()
         assert queue.stats("default").paused
         queue.resume("default")
-        assert queue.doctor(audit=True)
+        assert queue.doctor()
 
 
 def test_producers_leave_room_for_draining(store: Store) -> None:

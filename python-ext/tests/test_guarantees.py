@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests capacity, unique keys, guards, results, progress and fenced statements on every store.
 
-A fenced statement is SQL (on Redis, Lua) that the store executes only while the attempt still owns
+A fenced statement is a script that Redis executes only while the attempt still owns
 its job. An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
 (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
 record() passes values to the test.
@@ -13,14 +13,13 @@ import hashlib
 import signal
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from clients import open_database
 from conftest import Program, wait_for
 from jobqueue import (
     DuplicateJob,
@@ -41,40 +40,16 @@ from jobqueue import (
 )
 from stores import STORES, fresh_store
 
-# driver name -> a statement that tests whether its parameter is greater than five
-ABOVE_FIVE = {
-    "sqlite": "SELECT ? > 5",
-    "postgresql": "SELECT $1::bigint > 5",
-    "mysql": "SELECT ? > 5",
-    "redis": "return tonumber(ARGV[1]) > 5",
-}
-# One statement stores its parameter, and the other reads the sum of the stored values.
-WRITE = {
-    "sqlite": "INSERT INTO app (n) VALUES (?)",
-    "postgresql": "INSERT INTO {schema}.app (n) VALUES ($1::int)",
-    "mysql": "INSERT INTO app (n) VALUES (?)",
-    "redis": "return redis.call('INCRBY', KEYS[1] .. ':app', ARGV[1])",
-}
-READ = {
-    "sqlite": "SELECT sum(n) FROM app",
-    "postgresql": "SELECT sum(n) FROM {schema}.app",
-    "mysql": "SELECT CAST(sum(n) AS SIGNED) FROM app",
-    "redis": "return tonumber(redis.call('GET', KEYS[1] .. ':app'))",
-}
+# One script adds its parameter to a sum, and the other reads the sum.
+WRITE = "return redis.call('INCRBY', KEYS[1] .. ':app', ARGV[1])"
+READ = "return tonumber(redis.call('GET', KEYS[1] .. ':app'))"
+
+on_redis = pytest.mark.parametrize("dsn", ["redis"], indirect=True)
 
 
 @pytest.fixture(params=STORES)
 def dsn(request: pytest.FixtureRequest, directory: Path) -> Iterator[str]:
     yield from fresh_store(request.param, directory)
-
-
-@pytest.fixture
-def statement_for(dsn: str, queue: Queue) -> Callable[[dict[str, str]], str]:
-    """Selects the statement for this store and makes sure that its table exists."""
-    if queue.driver != "redis":
-        open_database(dsn).close()
-    schema = "app_" + dsn.rpartition("schema=")[2]
-    return lambda statements: statements[queue.driver].format(schema=schema)
 
 
 def run_inline(queue: Queue, handler: Any, name: str = "a", **options: Any) -> None:
@@ -155,7 +130,7 @@ def test_capacity_under_concurrent_pushes(dsn: str) -> None:
     ("n", "error"), [(-1, ValueError), ("5", TypeError), (2**70, ValueError), (True, TypeError)]
 )
 def test_bad_capacities(n: Any, error: type[Exception]) -> None:
-    with pytest.raises(error, match="n(: expected an integer| must be)"):
+    with pytest.raises(error, match="n: expected an integer|capacity must be"):
         Queue("memory:").set_capacity("a", n)
 
 
@@ -214,32 +189,30 @@ def test_idempotent_pushes(queue: Queue) -> None:
     assert queue.stats("default").ready == 0
 
 
+@on_redis
 def test_guards(queue: Queue) -> None:
     """Rule B7: a false guard raises GuardFailed, and nothing is stored."""
-    sql = ABOVE_FIVE[queue.driver]
+    script = "return tonumber(ARGV[1]) > 5"
     with pytest.raises(GuardFailed) as caught:
-        queue.push("a", guard=[sql, [5]])
+        queue.push("a", guard=[script, [5]])
     assert caught.value.error_code == "guard_failed"
     assert queue.stats("default").ready == 0
-    assert queue.push("a", guard=(sql, (6,))) and queue.push("a", guard=[sql, [2**40]])
-    results = queue.push_many([("a", None, {"guard": [sql, [n]]}) for n in (1, 9)])
+    assert queue.push("a", guard=(script, (6,))) and queue.push("a", guard=[script, [2**40]])
+    results = queue.push_many([("a", None, {"guard": [script, [n]]}) for n in (1, 9)])
     assert isinstance(results[0], GuardFailed) and isinstance(results[1], str)
 
 
 @pytest.mark.parametrize(
     ("guard", "error", "fragment"),
     [
-        ([], TypeError, "guard: expected a string or \\[string, parameters"),
-        (7, TypeError, "guard: expected a string or \\[string, parameters"),
-        (["SELECT 1", "ab"], TypeError, "guard: expected a list or tuple of parameters"),
-        (["SELECT ?", [{}]], TypeError, "guard: parameter 1: .* got dict"),
-        (
-            ["SELECT ?, ?", [1, 2**63]],
-            ValueError,
-            "guard: parameter 2: the integer does not fit in 64 bits",
-        ),
-        (["SELECT ?", ["\ud800"]], ValueError, "guard: parameter 1: .* a lone surrogate"),
-        ([b"SELECT 1"], TypeError, "guard: expected a string, got bytes"),
+        ([], ValueError, "guard: expected a script or"),
+        (7, ValueError, "guard: expected a script or"),
+        (["return 1", "ab"], ValueError, "guard: expected a script or"),
+        (["return 1", [{}]], ValueError, "numbers or strings as parameters"),
+        (["return 1", [1, 2**63]], ValueError, "numbers or strings as parameters"),
+        (["return 1", [1, 2**64]], PayloadError, "guard.1.1: cannot serialize an integer"),
+        (["return 1", ["\ud800"]], PayloadError, "guard.1.0: .* a lone surrogate"),
+        ([b"return 1"], ValueError, "guard: expected a script or"),
     ],
 )
 def test_bad_guards(guard: Any, error: type[Exception], fragment: str, directory: Path) -> None:
@@ -542,15 +515,15 @@ def test_progress_of_running_jobs_is_visible(program: Program) -> None:
 # ---- fenced statements ---------------------------------------------------------------------------
 
 
-def test_execute_fenced(program: Program, statement_for: Callable[[dict[str, str]], str]) -> None:
+@on_redis
+def test_execute_fenced(program: Program) -> None:
     """Rule O1: synchronous and async handlers can run a statement under the job's lease."""
     queue = program.queue
     for name in ("plain", "concurrent"):
         queue.push(name, track=True, id=name)
-    write, read = statement_for(WRITE), statement_for(READ)
     run = program.run(
         f"""
-        write, read = {write!r}, {read!r}
+        write, read = {WRITE!r}, {READ!r}
         @on("plain")
         def plain(job, payload):
             job.execute_fenced([write, [7]])
@@ -568,15 +541,14 @@ def test_execute_fenced(program: Program, statement_for: Callable[[dict[str, str
         and queue.wait("plain", 0) == hashlib.sha256(b"plain\x001\x00" + b"\xc0").hexdigest()
     )
     queue.push("read_back", track=True, id="read_back")
-    run_inline(queue, lambda job, payload: job.execute_fenced([read]), "read_back")
+    run_inline(queue, lambda job, payload: job.execute_fenced([READ]), "read_back")
     assert queue.wait("read_back", 0) == 37
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["plain", "concurrent"])
-def test_threads_push_during_fenced_statements(
-    program: Program, statement_for: Callable[[dict[str, str]], str], kind: str
-) -> None:
+@on_redis
+def test_threads_push_during_fenced_statements(program: Program, kind: str) -> None:
     """Rule O1: a thread can push through the worker's Queue while the worker uses the same Queue to
     run fenced statements and to acknowledge the job."""
     queue = program.queue
@@ -584,7 +556,7 @@ def test_threads_push_during_fenced_statements(
         queue.push(kind, track=True, id=f"job-{n}")
     run = program.run(
         f"""
-        write = {statement_for(WRITE)!r}
+        write = {WRITE!r}
         keep_pushing, pushing = threading.Event(), threading.Event()
         threads, count, errors = [], [0], []
         def push():
@@ -632,42 +604,56 @@ def test_threads_push_during_fenced_statements(
     pushed = max(queue.wait(f"job-{n}", 0) for n in range(30))
     assert queue.stats("others").ready >= pushed > 0
     queue.push("read_back", track=True, id="read_back")
-    run_inline(queue, lambda job, payload: job.execute_fenced(statement_for(READ)), "read_back")
+    run_inline(queue, lambda job, payload: job.execute_fenced(READ), "read_back")
     assert queue.wait("read_back", 0) == 300
 
 
-def test_fenced_statement_is_rejected_after_the_lease_expires(
-    dsn: str, queue: Queue, statement_for: Callable[[dict[str, str]], str]
-) -> None:
+@on_redis
+def test_fenced_statement_is_rejected_after_the_lease_expires(dsn: str, queue: Queue) -> None:
     """Rules O1, C3: a fenced statement is not executed after the lease has expired."""
     queue.push("a")
     job = queue.reserve(lease=1)
     assert job is not None
-    assert job.execute_fenced([statement_for(WRITE), [1]]) == 1
+    assert job.execute_fenced([WRITE, [1]]) == 1
 
     def reserve_again() -> Job | None:
         return Queue(dsn).reserve(lease=60)
 
     other = wait_for(reserve_again, "the lease to expire", 60)
     with pytest.raises(LeaseLost):
-        job.execute_fenced([statement_for(WRITE), [100]])
+        job.execute_fenced([WRITE, [100]])
     with pytest.raises(LeaseLost):
         job.progress(50)
-    assert other.execute_fenced(statement_for(READ)) == 1
+    assert other.execute_fenced(READ) == 1
     other.done()
 
 
+@on_redis
 def test_invalid_fenced_statements(queue: Queue) -> None:
     queue.push("a")
     job = queue.reserve()
     assert job is not None
-    with pytest.raises(TypeError, match="execute_fenced: parameter 2"):
-        job.execute_fenced(["SELECT 1", [1, []]])
-    with pytest.raises((QueueError, ValueError)):
+    with pytest.raises(ValueError, match="statement: expected a script or"):
+        job.execute_fenced(["return 1", [1, []]])
+    with pytest.raises(ValueError):
         job.execute_fenced("bogus")
     job.done()
     with pytest.raises(RuntimeError, match="ended"):
+        job.execute_fenced("return 1")
+
+
+@pytest.mark.parametrize("dsn", ["sqlite", "postgres", "mariadb"], indirect=True)
+def test_guards_and_fenced_statements_need_redis(queue: Queue) -> None:
+    """Rules B7, O1: the error names the alternative."""
+    with pytest.raises(QueueError, match="guards, which are Redis scripts.* your own transaction"):
+        queue.push("a", guard="SELECT 1")
+    assert queue.stats("default").ready == 0
+    queue.push("a")
+    job = queue.reserve()
+    assert job is not None
+    with pytest.raises(QueueError, match="fenced statements, which are Redis.* done statement"):
         job.execute_fenced("SELECT 1")
+    job.done()
 
 
 def test_fingerprints(queue: Queue) -> None:
@@ -736,30 +722,6 @@ def test_per_minute_metrics(queue: Queue) -> None:
     assert queue.all_stats(minutes=5)["mail"].per_minute == stats.per_minute
     with pytest.raises(ValueError, match="minutes"):
         queue.stats("mail", minutes=1441)
-
-
-def test_audit_passes_under_load(queue: Queue, dsn: str) -> None:
-    """Rule N5: doctor(audit=True) finds every job in exactly one state despite other traffic."""
-    queue.push_many([("a", n) for n in range(50)])
-    stop = threading.Event()
-
-    def traffic() -> None:
-        own_queue = Queue(dsn)
-        while not stop.is_set():
-            own_queue.push("a")
-            job = own_queue.reserve()
-            if job is not None:
-                job.done()
-
-    thread = threading.Thread(target=traffic)
-    thread.start()
-    try:
-        found = [f for f in queue.doctor(audit=True) if f["check"] == "audit"]
-    finally:
-        stop.set()
-        thread.join()
-    assert found and [f for f in found if f["severity"] == "problem"] == []
-    assert "audit" not in {finding["check"] for finding in queue.doctor()}
 
 
 # ---- tasks ---------------------------------------------------------------------------------------

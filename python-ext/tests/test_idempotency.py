@@ -8,9 +8,8 @@ job that has the same unique key.
 """
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -19,17 +18,16 @@ import pytest
 
 from clients import open_database
 from conftest import wait_for
-from jobqueue import Queue, State
+from jobqueue import DuplicateJob, Queue, State
 from stores import STORES, fresh_store
 
 Push = Callable[..., str]
-# (store, method): push(), push_many(), push_statement(), or the SQL function jobqueue_push()
+# (store, method): push(), push_many() or using().push()
 PUSH_METHODS = [
     ("memory", "push"),
     *((store, method) for store in STORES for method in ("push", "many")),
 ]
-PUSH_METHODS += [(store, "statement") for store in STORES if store != "redis"]
-PUSH_METHODS += [(store, "function") for store in STORES if store == "postgres"]
+PUSH_METHODS += [(store, "using") for store in STORES if store != "redis"]
 DEBOUNCED: dict[str, Any] = {"unique": "k", "on_duplicate": "replace"}
 
 every_push_method = pytest.mark.parametrize(("store", "method"), PUSH_METHODS)
@@ -50,15 +48,11 @@ def push(method: str, dsn: str, queue: Queue) -> Iterator[Push]:
     """push(payload, **options) returns the job id."""
 
     def in_transaction(payload: Any, **options: Any) -> str:
-        if method == "statement":
-            row = db.execute(*queue.push_statement("a", payload, **options))
-        else:
-            schema = dsn.rpartition("schema=")[2]
-            call = f"SELECT * FROM {schema}.jobqueue_push(%s, 'a', %s::jsonb, %s)"
-            queue_name = options.pop("queue", "default")
-            row = db.execute(call, (queue_name, json.dumps(payload), json.dumps(options)))
+        id = queue.using(db.connection).push("a", payload, **options)
         db.connection.commit()
-        return str(row[0])
+        # A deferred push does not report which job it has replaced.
+        waiting = queue.jobs("default", State.READY) + queue.jobs("default", State.DELAYED)
+        return next((job.id for job in waiting if job.payload == payload), id)
 
     def in_batch(payload: Any, **options: Any) -> str:
         result = queue.push_many([("a", 0, {"queue": "unrelated"}), ("a", payload, options)])[1]
@@ -177,10 +171,10 @@ def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push) -> 
     assert complete_ready_jobs(queue) == [2]
 
 
-@pytest.mark.parametrize(("store", "method"), [("sqlite", "statement"), ("mariadb", "statement")])
+@pytest.mark.parametrize(("store", "method"), [("sqlite", "using"), ("mariadb", "using")])
 def test_deadlines_count_from_the_replacing_push(dsn: str, queue: Queue, push: Push) -> None:
-    """Rule E3: `expires` counts from the replacing push, not from the first one. On SQLite and
-    MariaDB, push_statement() has its own SQL for this. C tests cover the other ways to push."""
+    """Rule E3: `expires` counts from the replacing push, not from the first one. On SQLite,
+    a transaction has its own SQL for this. C tests cover the other ways to push."""
     push(1, **DEBOUNCED)
     with closing(open_database(dsn)) as db:
         # `expires` counts from deadline_base. Moving it back an hour makes the job expire unless
@@ -229,13 +223,16 @@ def test_open_transaction_does_not_block_other_clients(dsn: str, queue: Queue, f
     getattr(queue.reserve(), finish)("finished")
     queue.push("a", **DEBOUNCED)
     with closing(open_database(dsn)) as db:
+        view = queue.using(db.connection)
 
-        def push_result(**options: Any) -> Any:
-            return db.execute(*queue.push_statement("a", **options))[1]
+        def reuse_id() -> str | None:
+            with suppress(DuplicateJob):
+                return view.push("a", id="hourly")
+            return None
 
-        wait_for(lambda: push_result(**hourly) == "stored", "the id to be free")
-        assert push_result(**DEBOUNCED) == "replaced"
-        assert push_result(unique="new", on_duplicate="replace") == "stored"
+        wait_for(reuse_id, "the id to be free")
+        view.push("a", **DEBOUNCED)
+        view.push("a", unique="new", on_duplicate="replace")
         queue.push("a")
         for neighbour in "ajlz":
             queue.push("a", id=neighbour, unique=neighbour)

@@ -22,15 +22,11 @@ from jobqueue import Queue, QueueError, StoreError, Worker
 both_modes = pytest.mark.parametrize("processes", [0, 1], ids=["inline", "pool"])
 
 
-def kill_if_running(pid: int) -> bool:
-    """Returns whether the process was still running."""
+def is_running(pid: int) -> bool:
     try:
-        running = Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] not in "ZX"
+        return Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] not in "ZX"
     except OSError:
         return False
-    if running:
-        os.kill(pid, signal.SIGKILL)
-    return running
 
 
 @both_modes
@@ -88,8 +84,7 @@ def test_interrupted_failure_hook_is_retried_in_a_new_child(program: Program) ->
     assert len(set(run.records())) == 2
 
 
-@both_modes
-def test_only_the_jobs_own_subprocesses_are_killed(program: Program, processes: int) -> None:
+def test_the_childs_process_group_is_killed(program: Program) -> None:
     program.queue.push("earlier")
     program.queue.push("slow", timeout=1)
     run = program.run(
@@ -101,9 +96,12 @@ def test_only_the_jobs_own_subprocesses_are_killed(program: Program, processes: 
         worker.handle("earlier", lambda job, _: daemon(True))
         worker.handle("slow", lambda job, _: (daemon(False), daemon(True), time.sleep(60)))
         """,
-        processes=processes,
     )
-    assert [kill_if_running(pid) for pid in run.records()] == [True, False, False]
+    earlier, in_group, in_new_session = run.records()
+    wait_for(lambda: not is_running(in_group), "the subprocess to die")
+    for pid in earlier, in_new_session:
+        assert is_running(pid)
+        os.kill(pid, signal.SIGKILL)
 
 
 @both_modes
@@ -118,7 +116,7 @@ def test_swallowed_timeout(program: Program, processes: int, action: str) -> Non
                 time.sleep(60)
             except Exception:
                 pass
-            for statement in (lambda: job.execute_fenced(("SELECT 1", [])), job.done_statement):
+            for statement in (lambda: job.execute_fenced(("return 1", [])), job.done_statement):
                 try:
                     statement()
                 except LeaseLost:
@@ -154,7 +152,7 @@ def test_cancelled_task(program: Program, concurrency: int, awaits: str, childre
             if awaits == "thread":
                 await asyncio.to_thread(time.sleep, 600)
             if awaits == "subprocess":
-                os.system("sleep 5 &")
+                await (await asyncio.create_subprocess_exec("sleep", "60")).wait()
             await asyncio.sleep(60)
         """
     )
@@ -197,7 +195,7 @@ def test_subprocesses_do_not_outlive_a_killed_master(program: Program) -> None:
             time.sleep(60)
         """
     )
-    assert [kill_if_running(pid) for pid in run.records()] == [False]
+    wait_for(lambda: not is_running(run.records()[0]), "the subprocess to die")
 
 
 @pytest.mark.parametrize("limit", ["stop_when_empty", "once"])

@@ -14,13 +14,15 @@ from typing import Any
 import pytest
 
 from conftest import Program, WorkerRun
+from jobqueue import Queue, Worker
 
-# Gives a program connect(), which opens a connection without autocommit, and rows().
+# Gives a program connect(), which opens a connection without autocommit, named() and rows().
 POSTGRESQL = """
 import psycopg, secrets
 url, table = os.environ["JOBQUEUE_TEST_POSTGRES"], "t" + secrets.token_hex(6)
 table = os.environ.setdefault("TABLE", table)
 def connect(): return psycopg.connect(url)
+def named(db): return worker.add_connection(db) and db
 def insert(db, n): return db.execute(f"INSERT INTO {table} VALUES ({n})")
 with connect() as setup: setup.execute(f"CREATE TABLE IF NOT EXISTS {table} (n int)")
 def rows():
@@ -48,41 +50,9 @@ UNCOMMITTED = "jobqueue.UncommittedTransaction"
 
 
 @needs_postgresql
-@both_modes
-def test_transaction_of_another_thread_is_left_alone(program: Program, processes: int) -> None:
-    source = """
-        from concurrent.futures import ThreadPoolExecutor
-        db, step, executor = functools.cache(connect), threading.Barrier(2), ThreadPoolExecutor(1)
-        def write(): insert(db(), 1), step.wait(), step.wait(), db().commit(), step.wait()
-        on("open")(lambda *_: db().commit())
-        on("thread")(lambda *_: threading.Thread(target=write).start() or step.wait())
-        on("submit")(lambda *_: executor.submit(write) and step.wait())
-        on("commit")(lambda *_: (step.wait(), step.wait(), record(rows())))
-        """
-    jobs = "open thread commit submit commit"
-    result = run(program, jobs, source, POSTGRESQL, processes=processes)
-    assert result.records() == [[1], [1, 1]] and not dead(result)
-
-
-@needs_postgresql
-def test_transaction_left_in_an_executor_belongs_to_the_job(program: Program) -> None:
-    source = """
-        from concurrent.futures import ThreadPoolExecutor
-        db, executor = functools.cache(connect), ThreadPoolExecutor(1)
-        on("submit")(lambda *_: executor.submit(insert, db(), 1).result() and None)
-        @on("loop")
-        async def loop(*_): await asyncio.get_running_loop().run_in_executor(None, insert, db(), 2)
-        on("commit")(lambda *_: executor.submit(db().commit).result() or record(rows()))
-        """
-    result = run(program, "submit commit loop commit", source, POSTGRESQL)
-    assert result.records() == [[], []]
-    assert dead(result) == dict.fromkeys(["submit", "loop"], UNCOMMITTED)
-
-
-@needs_postgresql
 def test_unfinished_stream_does_not_block_the_rollback(program: Program) -> None:
     source = """
-        db = functools.cache(connect)
+        db = functools.cache(lambda: named(connect()))
         @on("stream", timeout=5)
         def stream(*_):
             results = db().cursor().stream("SELECT generate_series(1, 3)")
@@ -94,76 +64,11 @@ def test_unfinished_stream_does_not_block_the_rollback(program: Program) -> None
 
 
 @needs_postgresql
-def test_transactions_of_finished_threads_and_tasks_belong_to_the_job(program: Program) -> None:
-    source = """
-        db = functools.cache(connect)
-        @on("thread")
-        def thread(*_):
-            thread = threading.Thread(target=insert, args=(db(), 1))
-            thread.start(), thread.join()
-        @on("to_thread")
-        async def to_thread(*_): await asyncio.to_thread(insert, db(), 2)
-        @on("task")
-        async def in_task(*_):
-            async def write(): insert(db(), 3)
-            await asyncio.gather(write())
-        on("commit")(lambda *_: db().commit() or record(rows()))
-        """
-    result = run(program, "thread to_thread task commit", source, POSTGRESQL)
-    assert result.records() == [[]]
-    assert dead(result) == dict.fromkeys(["thread", "to_thread", "task"], UNCOMMITTED)
-
-
-@needs_postgresql
-def test_concurrent_jobs_keep_their_transactions(program: Program) -> None:
-    source = """
-        pool, events = [], {}
-        def event(name): return events.setdefault(name, asyncio.Event())
-        @on("slow", async_concurrency=3)
-        async def slow(*_):
-            async with await psycopg.AsyncConnection.connect(url) as db:
-                await asyncio.gather(insert(db, 1))
-                event("began").set()
-                await event("ended").wait()
-                await asyncio.sleep(0.2)
-            record(rows())
-        @on("careless", async_concurrency=3)
-        async def careless(*_):
-            await event("began").wait()
-            pool.append(await psycopg.AsyncConnection.connect(url))
-            await insert(pool[0], 2)
-            event("ended").set()
-        """
-    result = run(program, "slow careless", source, POSTGRESQL)
-    assert result.records() == [[1]] and dead(result) == {"careless": UNCOMMITTED}
-
-
-@needs_postgresql
-def test_background_task_keeps_its_transaction(program: Program) -> None:
-    source = """
-        async def write(began):
-            async with await psycopg.AsyncConnection.connect(url) as db:
-                await insert(db, 1)
-                began.set()
-                await asyncio.sleep(0.1)
-        @on("start")
-        async def start(*_):
-            global background
-            background = asyncio.create_task(write(began := asyncio.Event()))
-            await began.wait()
-        @on("wait")
-        async def wait(*_): record(await background or rows())
-        """
-    result = run(program, "start wait", source, POSTGRESQL)
-    assert result.records() == [[1]] and not dead(result)
-
-
-@needs_postgresql
 @pytest.mark.parametrize("db", ["connect()", "sqlite3.connect(':memory:')"])
 def test_transaction_of_the_caller_is_left_alone(program: Program, db: str) -> None:
     source = f"""
         import sqlite3
-        db = {db}
+        db = named({db})
         db.execute(f"CREATE TEMP TABLE {{table}} (n int)")
         on("a")(lambda *_: insert(db, 2) and None)
         for _ in "before the first run", "after it":
@@ -178,23 +83,12 @@ def test_transaction_of_the_caller_is_left_alone(program: Program, db: str) -> N
 
 
 @needs_postgresql
-def test_transaction_from_the_start_of_a_child_is_not_kept(program: Program) -> None:
-    source = """
-        db = connect()
-        db.execute("SELECT 1")
-        on("fail")(lambda *_: insert(db, 1) and 1 / 0)
-        on("commit")(lambda *_: db.commit() or record(rows()))
-        """
-    assert run(program, "fail commit", source, POSTGRESQL, preload=False).records() == [[]]
-
-
-@needs_postgresql
 def test_job_may_replace_a_lost_connection(program: Program) -> None:
     source = """
         @on("a")
         def retry(*_):
             try:
-                with connect() as db:
+                with named(connect()) as db:
                     insert(db, 1).execute("SELECT pg_terminate_backend(pg_backend_pid())")
             except psycopg.OperationalError:
                 with connect() as db:
@@ -205,102 +99,110 @@ def test_job_may_replace_a_lost_connection(program: Program) -> None:
     assert result.records() == [[2]] and not dead(result)
 
 
-@pytest.mark.parametrize(
-    "file, mode", [("a.db", "delete"), ("a.db", "wal"), (":memory:", "memory")]
-)
-def test_sqlite_reads_differ_from_writes(program: Program, file: str, mode: str) -> None:
-    source = f"""
-        from sqlite3 import connect
-        @functools.cache
-        def db():
-            db = connect({file!r}, isolation_level=None)
-            db.row_factory = lambda cursor, row: {{"value": row[0]}}
-            db.executescript('''PRAGMA journal_mode = {mode}; ATTACH 'other.db' AS other;
-                CREATE TABLE main.t (n); CREATE TABLE other.t (n); CREATE TABLE temp.t (n)''')
-            return db
-        def leave_open(sql): return lambda *_: db().executescript("BEGIN;" + sql) and None
-        on("read")(leave_open("SELECT * FROM main.t, other.t, temp.t"))
-        for schema in "main", "other", "temp":
-            on(schema)(leave_open(f"INSERT INTO {{schema}}.t VALUES (1)"))
-        on("mode")(lambda *_: record(db().execute("PRAGMA journal_mode").fetchone()["value"]))
-        """
-    result = run(program, "read main other temp mode", source)
-    assert dead(result) == dict.fromkeys(["main", "other", "temp"], UNCOMMITTED)
-    assert result.records() == [mode]
-
-
 def test_listener_between_jobs_is_rolled_back_and_logged(program: Program) -> None:
     source = """
         import sqlite3
-        db = functools.cache(lambda: sqlite3.connect("app.db"))
+        db = functools.cache(lambda: sqlite3.connect("app.db", isolation_level=None))
+        worker.on("child.started", lambda event: worker.add_connection(db()))
         worker.on("child.started", lambda event: db().execute("CREATE TABLE t (n)"))
-        worker.on("looping", lambda event: db().execute("INSERT INTO t VALUES (1)"))
+        worker.on("looping", lambda event: db().executescript("BEGIN; INSERT INTO t VALUES (1)"))
         on("a")(lambda *_: record(db().execute("SELECT count(*) FROM t").fetchone()[0]))
         """
     result = run(program, "a", source)
     assert result.records() == [0] and not dead(result)
-    assert "transaction was left open on the sqlite3 connection" in result.err
+    assert "transaction was left open on a sqlite3 connection" in result.err
 
 
-def test_clean_jobs_neither_scan_nor_keep_objects(program: Program) -> None:
+def test_add_connection_rejects_other_objects(queue: Queue) -> None:
+    with pytest.raises(TypeError, match="expected a connection of sqlite3, .* got str"):
+        Worker(queue).add_connection("sqlite:app.db")
+
+
+def test_connections_of_single_jobs_are_checked_but_not_kept(program: Program) -> None:
     source = """
-        import gc, sqlite3
-        @on("a")
-        def work(*_):
-            gc.get_objects = None
-            gc.collect()
-            record(len(os.listdir("/proc/self/fd")))
-            sqlite3.connect("app.db").execute("SELECT * FROM sqlite_master")
-        original = gc.get_objects
-        worker.on("child.stopping", lambda event: setattr(gc, "get_objects", original))
+        import gc, sqlite3, weakref, sqlalchemy.orm
+        sessions = weakref.WeakSet()
+        @on("session")
+        def session(*_):
+            gc.collect(), record(len(sessions))
+            worker.add_connection(session := sqlalchemy.orm.Session())
+            sessions.add(session)
+        @on("begin")
+        def begin(*_):
+            worker.add_connection(db := sqlite3.connect(":memory:", isolation_level=None))
+            db.execute("BEGIN")
         """
-    result = run(program, "a a a", source)
-    assert len(set(result.records())) == 1 and not dead(result) and "raised" not in result.err
+    result = run(program, "session session begin session", source)
+    assert result.records() == [0, 0, 0] and dead(result) == {"begin": UNCOMMITTED}
 
 
-def test_sqlite_connections_are_found_without_an_audit_hook(program: Program) -> None:
-    """Any audit hook slows id(), and with it copy.deepcopy() by half."""
+@needs_postgresql
+def test_concurrent_jobs_do_not_roll_back_each_other(program: Program) -> None:
+    source = """
+        kept, began, ended = [], asyncio.Event(), asyncio.Event()
+        async def begin(n):
+            kept.append(db := named(await psycopg.AsyncConnection.connect(url, autocommit=True)))
+            await db.execute("BEGIN"), await insert(db, n)
+            return db
+        @on("slow", async_concurrency=3)
+        async def slow(*_):
+            db = await begin(1)
+            began.set(), await ended.wait(), await asyncio.sleep(0.2), await db.commit()
+        @on("careless", async_concurrency=3)
+        async def careless(*_): await began.wait(), await begin(2), ended.set()
+        @functools.partial(worker.on, "child.stopping")
+        async def stopping(event):
+            for db in kept: await db.commit(), await db.close()
+            record(rows())
+        """
+    result = run(program, "slow careless", source, POSTGRESQL)
+    assert result.records() == [[1]] and "slow" not in dead(result)
+    assert "transaction was left open on a psycopg connection" in result.err
+
+
+@needs_postgresql
+def test_failed_job_neither_commits_nor_undoes_an_uncommitted_setting(program: Program) -> None:
+    source = """
+        db = functools.cache(lambda: named(connect()))
+        worker.on("child.started", lambda event: db().execute("SET lock_timeout = '7s'"))
+        on("show")(lambda *_: record(db().execute("SHOW lock_timeout").fetchone()[0]))
+        on("fail")(lambda *_: insert(db(), 1) and 1 / 0)
+        on("commit")(lambda *_: db().commit() or record(rows()))
+        """
+    result = run(program, "show show fail show commit", source, POSTGRESQL)
+    assert result.records() == ["7s", "7s", "7s", []]
+    assert "commit at the end of child.started" in result.err
+
+
+def test_listener_can_commit_an_implicit_transaction_unless_the_job_failed(
+    program: Program,
+) -> None:
     source = """
         import sqlite3
-        from sqlite3 import connect
-        del sys.addaudithook
-        class Subclass(sqlite3.Connection): pass
-        kept = []
-        def leave_open(create):
-            def handler(*_):
-                kept.append(create(":memory:"))
-                kept[-1].executescript("BEGIN; CREATE TABLE t (n)")
-            return handler
-        for create in connect, sqlite3.Connection, Subclass:
-            on(create.__name__)(leave_open(create))
+        db = sqlite3.connect(":memory:")
+        db.execute("CREATE TABLE t (n)")
+        worker.add_connection(db)
+        worker.on("job.processing", lambda event: event.job.defer(db.commit))
+        on("fail")(lambda *_: db.execute("INSERT INTO t VALUES (1)") and 1 / 0)
+        on("write")(lambda *_: db.execute("INSERT INTO t VALUES (2)") and None)
+        on("read")(lambda *_: record(db.execute("SELECT n FROM t").fetchall()))
         """
-    result = run(program, "connect Connection Subclass", source)
-    assert dead(result) == dict.fromkeys(["connect", "Connection", "Subclass"], UNCOMMITTED)
+    assert run(program, "fail write read", source).records() == [[[2]]]
 
 
-def test_sqlalchemy_session_is_reset(program: Program) -> None:
+@both_modes
+def test_worker_leaves_the_standard_library_unchanged(program: Program, processes: int) -> None:
     source = """
-        import sqlalchemy as sa, sqlalchemy.orm as orm
-        class Row(orm.declarative_base()):
-            __tablename__, id, n = "row", sa.Column(sa.Integer, primary_key=True), sa.Column(sa.Integer)
-        engine = sa.create_engine("sqlite:///app.db")
-        session = orm.scoped_session(orm.sessionmaker(engine, expire_on_commit=False))
-        @on("create")
-        def create(*_):
-            global row
-            Row.metadata.create_all(engine)
-            session.add(row := Row(id=1, n=1))
-            session.commit()
-            with engine.begin() as other:
-                other.execute(sa.text("UPDATE row SET n = 2"))
-        on("add")(lambda *_: session.add(Row()))
-        on("change")(lambda *_: setattr(session.get(Row, 1), "n", 3))
-        on("delete")(lambda *_: session.delete(session.get(Row, 1)))
-        on("read")(lambda *_: record(session.get(Row, 1).n) or session.commit())
+        import concurrent.futures.thread, sqlite3
+        def state():
+            modules = functools, sqlite3, threading, concurrent.futures.thread
+            classes = [c for m in modules for c in vars(m).values() if isinstance(c, type)]
+            values = [v for owner in (*modules, *classes) for v in vars(owner).values()]
+            return [*filter(callable, values), *sys.meta_path]
+        before = state()
+        on("a")(lambda *_: record(state() == before))
         """
-    result = run(program, "create read add change delete read", source)
-    assert dead(result) == dict.fromkeys(["add", "change", "delete"], UNCOMMITTED)
-    assert result.records() == [2, 2]
+    assert run(program, "a", source, processes=processes).records() == [True]
 
 
 MODES = pytest.mark.parametrize("processes, concurrency", [(0, 1), (1, 1), (1, 2)])

@@ -101,7 +101,6 @@ def test_boolean_arguments(queue: Queue) -> None:
         ("dry_run", lambda: queue.forget(all=True, dry_run="yes")),  # type: ignore[arg-type]
         ("dry_run", lambda: queue.prune(dry_run=0)),  # type: ignore[arg-type]
         ("hard", lambda: queue.cancel("x", hard="no")),  # type: ignore[arg-type]
-        ("audit", lambda: queue.doctor(audit="no")),  # type: ignore[arg-type]
     ]
     for name, call in calls:
         with pytest.raises(TypeError, match=f"{name}: expected True or False, got (str|int)"):

@@ -212,14 +212,13 @@ def test_exits_and_crashes(program: Program) -> None:
 @pytest.mark.slow
 def test_handlers_that_alter_their_process(program: Program) -> None:
     """Rule D7: jobs and timeouts still work after a handler forks, starts threads, or changes
-    signal handlers, descriptors, the working directory or logging."""
+    signal handlers, the working directory or logging."""
     names = [
         "forks",
         "pool",
         "thread",
         "signals",
         "alarm",
-        "closes",
         "chdir",
         "logs",
         "atexit",
@@ -265,11 +264,6 @@ def test_handlers_that_alter_their_process(program: Program) -> None:
             signal.setitimer(signal.ITIMER_REAL, 0.01)
             time.sleep(0.1)
             record("alarm", len(hits))
-        @on("closes")
-        def closes(job, payload):
-            os.closerange(3, 256)
-            with open(os.devnull) as f: pass
-            record("closes")
         @on("chdir")
         def chdir(job, payload):
             os.chdir("/")
@@ -311,23 +305,6 @@ def test_handlers_that_alter_their_process(program: Program) -> None:
     assert not any("killed" in str(info.history[-1]["message"]) for info in dead), run.out
     assert "printed by a handler\n" in run.out and "INFO:app:a line of the application" in run.err
     assert "ValueError: in the forked process" in run.err
-
-
-def test_event_loop_is_recreated_after_its_descriptors_are_closed(program: Program) -> None:
-    """Rule D7: async jobs still run after a handler has closed all descriptors."""
-    for name in ("awaits", "closes", "awaits"):
-        program.queue.push(name)
-    run = program.run(
-        """
-        @on("closes")
-        def closes(job, payload): os.closerange(3, 256)
-        @on("awaits")
-        async def awaits(job, payload):
-            await asyncio.sleep(0.01)
-            record("awaits")
-        """
-    )
-    assert run.code == 0 and run.records() == ["awaits", "awaits"] and run.queue.dead() == []
 
 
 def test_output_of_a_killed_child_is_not_lost(program: Program) -> None:

@@ -146,7 +146,7 @@ def test_push_many_accepts_or_rejects_each_job(queue: Queue) -> None:
         {"tries": -1},
         {"unique": 5},
         {"track": "no"},
-        {"guard": "neither SQL nor Lua"},
+        {"guard": ""},
         {"guard": 5},
         {"context": 5},
     ],
@@ -219,12 +219,12 @@ def test_job_pushed_event(queue: Queue, caplog: pytest.LogCaptureFixture) -> Non
 
 
 def test_options_do_not_leak_into_the_next_push(dsn: str) -> None:
-    """Rule B8: the reused message buffer keeps no options from the previous push."""
+    """The reused message buffer keeps no options from the previous push."""
     queue = Queue(dsn)
 
-    def values(**options: Any) -> list[Any]:
-        _, values = queue.push_statement("n", id="same", **options)
-        return [value for value in values if not isinstance(value, int)]
+    def values(**options: Any) -> Any:
+        info = queue.find(queue.push("n", **options))
+        return info and (info.options, info.context)
 
     plain = values()
     assert values(timeout=9, context={"a": "b"}, track=True) != plain
@@ -461,10 +461,11 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     assert not queue.stats("default").paused
     with pytest.raises(ValueError):
         queue.pause(ttl=-1)
-    before = queue._restart_mark()[0]  # the number of restarts requested so far
-    queue.restart_workers()
-    assert queue._restart_mark()[0] == before + 1
-    for selection, restarts in [({"name": "other"}, False), ({"queue": "idle", "name": "a"}, True)]:
+    for selection, restarts in [
+        ({}, True),
+        ({"name": "other"}, False),
+        ({"queue": "idle", "name": "a"}, True),
+    ]:
         worker = Worker(queue, name="a", processes=0, output="quiet")
         queue.restart_workers(**selection)
         worker.run("idle", stop_when_empty=True)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Schedules: the Python API, declarations on @task, and several workers on each store.
 
-tests/unit/core/test_schedules.c tests the policies.
+tests/unit/orchestration/test_schedules.c tests the policies.
 """
 from __future__ import annotations
 

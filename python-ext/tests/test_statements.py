@@ -10,48 +10,26 @@ from typing import Any
 
 import pytest
 
-from stores import STORES, fresh_store
+from stores import fresh_store
 
 from jobqueue import Job, Queue, StoreError, Worker
 
-# store -> invalid statement -> part of the server's error message
-INVALID: dict[str, dict[str, str]] = {
-    "sqlite": {
-        "SELECT nowhere": "no such column: nowhere",
-        "SELECT 1 FROM nowhere": "no such table: nowhere",
-        "SELECT (": "incomplete input",
-    },
-    "postgres": {
-        "SELECT nowhere": 'column "nowhere" does not exist',
-        "SELECT 1 FROM nothing": 'relation "nothing" does not exist',
-        "SELECT (": "syntax error",
-        "SELECT 1/0": "division by zero",
-        "SELECT 'x'::int": "invalid input syntax",
-    },
-    "mariadb": {
-        "SELECT nowhere": "Unknown column 'nowhere'",
-        "SELECT 1 FROM nothing": "nothing' doesn't exist",
-        "SELECT (": "error in your SQL syntax",
-        "SELECT (SELECT 1 UNION SELECT 2)": "more than 1 row",
-    },
-    "redis": {
-        "return nil + 1": "arithmetic on a nil value",
-        "return redis.call('NOSUCH')": "Unknown Redis command",
-        "retur n": "expected near",
-        "return redis.error_reply('ERR of mine')": "ERR of mine",
-    },
+# invalid script -> part of the server's error message
+INVALID = {
+    "return nil + 1": "arithmetic on a nil value",
+    "return redis.call('NOSUCH')": "Unknown Redis command",
+    "retur n": "expected near",
+    "return redis.error_reply('ERR of mine')": "ERR of mine",
 }
 
 
-@pytest.fixture(params=STORES)
-def store(request: pytest.FixtureRequest, directory: Path) -> Iterator[tuple[str, Queue]]:
-    for dsn in fresh_store(request.param, directory):
-        yield request.param, Queue(dsn)
+@pytest.fixture
+def dsn(directory: Path) -> Iterator[str]:
+    yield from fresh_store("redis", directory)
 
 
-def test_invalid_guard_raises_value_error(store: tuple[str, Queue]) -> None:
-    name, queue = store
-    for statement, message in INVALID[name].items():
+def test_invalid_guard_raises_value_error(queue: Queue) -> None:
+    for statement, message in INVALID.items():
         with pytest.raises(ValueError, match="the guard failed") as caught:
             queue.push("never", guard=[statement, []])
         assert message in str(caught.value)
@@ -61,8 +39,7 @@ def test_invalid_guard_raises_value_error(store: tuple[str, Queue]) -> None:
     assert queue.stats("default").ready == 1
 
 
-def test_invalid_fenced_statement_raises_in_the_handler(store: tuple[str, Queue]) -> None:
-    name, queue = store
+def test_invalid_fenced_statement_raises_in_the_handler(queue: Queue) -> None:
     seen: list[BaseException] = []
     worker = Worker(queue, processes=0, tries=1)
 
@@ -74,38 +51,22 @@ def test_invalid_fenced_statement_raises_in_the_handler(store: tuple[str, Queue]
         return 1
 
     worker.handle("fenced", handler)
-    for statement, message in INVALID[name].items():
+    for statement, message in INVALID.items():
         id = queue.push("fenced", statement, track=True)
         assert worker.run_next()
         assert "the fenced statement failed" in str(seen[-1]) and message in str(seen[-1])
         assert queue.wait(id, timeout=30) == 1
-    assert len(seen) == len(INVALID[name])
+    assert len(seen) == len(INVALID)
 
 
-def test_statement_above_the_packet_limit(directory: Path) -> None:
-    """A statement above max_allowed_packet is not sent, because MariaDB would disconnect."""
-    for dsn in fresh_store("mariadb", directory):
-        queue = Queue(dsn)
-        queue.push("first")
-        for size in ((16 << 20) - 1, 40 << 20):
-            with pytest.raises(ValueError, match="max_allowed_packet") as caught:
-                queue.push("never", guard=["SELECT LENGTH(?)", ["x" * size]])
-            assert str(caught.value).startswith("mysql: the guard has ")
-        assert queue.push("fits", guard=["SELECT LENGTH(?)", ["x" * (8 << 20)]])
-        assert queue.stats("default").ready == 2
-        assert queue.counters()["store_failures"] == 0
-
-
-def test_invalid_guard_in_push_many(store: tuple[str, Queue]) -> None:
+def test_invalid_guard_in_push_many(queue: Queue) -> None:
     """Rule B3: the other items are stored, and each error describes its own item."""
-    name, queue = store
-    (first, message), (second, second_message) = list(INVALID[name].items())[:2]
-    good = "return 1" if name == "redis" else "SELECT 1"
+    (first, message), (second, second_message) = list(INVALID.items())[:2]
     results = queue.push_many(
         [
             ("a", 1),
             ("a", 2, {"guard": [first, []]}),
-            ("a", 3, {"guard": [good, []]}),
+            ("a", 3, {"guard": ["return 1", []]}),
             ("a", 4, {"guard": [second, []], "queue": "other"}),
             ("a", 5, {"queue": "other"}),
         ]

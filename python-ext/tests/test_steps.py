@@ -310,6 +310,7 @@ def test_progress_is_not_stored_inside_a_transaction(tester, where):
         job.step("a", lambda: 1 / 0) if where == "step" else job.sleep("a", 1)
 
     with closing(sqlite3.connect(":memory:")) as db:
+        tester.worker.add_connection(db)
         handle = start(tester, write)
         with pytest.raises(UncommittedTransaction, match='the step "a" cannot .* sqlite3'):
             tester.run_pending()

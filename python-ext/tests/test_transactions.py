@@ -2,8 +2,8 @@
 """Pushing and finishing inside the application's own transaction (rules B8, O1), through
 sqlite3, psycopg and PyMySQL.
 
-push_statement() and done_statement() return SQL that the application executes on its own
-connection. An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
+done_statement() returns SQL that the application executes on its own connection.
+An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
 (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
 record() passes values to the test.
 """
@@ -18,7 +18,7 @@ import pytest
 
 from clients import Database, open_database
 from conftest import Program, wait_for
-from jobqueue import PayloadError, Queue, State, Worker, task
+from jobqueue import DuplicateJob, PayloadError, Queue, QueueFull, State, Worker
 from stores import STORES, fresh_store
 
 
@@ -35,76 +35,52 @@ def db(dsn: str, queue: Queue) -> Iterator[Database]:
     database.close()
 
 
-def push(db: Database, queue: Queue, /, *args: Any, **options: Any) -> tuple[str, str]:
-    """Pushes inside the open transaction and returns (id, push result)."""
-    row = db.execute(*queue.push_statement(*args, **options))
-    assert row is not None
-    return row[0], row[1]
+def push(db: Database, queue: Queue, /, *args: Any, **options: Any) -> str:
+    """Pushes inside the open transaction."""
+    return queue.using(db.connection).push(*args, **options)
 
 
 @pytest.mark.smoke
 def test_a_push_is_part_of_the_transaction(db: Database, queue: Queue) -> None:
     """A rollback leaves no job. A commit stores the job with all its options."""
     db.insert(1)
-    id, result = push(db, queue, "a", {"n": [1, "é", b"\xff", 2.5, None]}, id="order-1")
-    assert (id, result) == ("order-1", "stored")
+    id = push(db, queue, "a", {"n": [1, "é", b"\xff", 2.5, None]}, id="order-1")
+    assert id == "order-1"
     assert queue.find("order-1") is None, "not committed yet"
     db.connection.rollback()
     assert queue.find("order-1") is None and db.committed_values() == []
     options = dict(queue="mail", priority=7, delay=60, tries=9, unique="k", context={"trace": "x"})
     db.insert(2)
-    id, result = push(db, queue, "a", {"n": [1, "é", b"\xff", 2.5, None]}, track=True, **options)
+    id = push(db, queue, "a", {"n": [1, "é", b"\xff", 2.5, None]}, track=True, **options)
     db.connection.commit()
     info = queue.find(id)
-    assert result == "stored" and info is not None and db.committed_values() == [2]
+    assert info is not None and db.committed_values() == [2]
     assert info.payload == {"n": [1, "é", b"\xff", 2.5, None]} and info.state is State.DELAYED
     assert (info.queue, info.priority, info.context) == ("mail", 7, {"trace": "x"})
     assert info.options["tries"] == 9 and info.options["track"] is True
 
 
-def test_rejected_push_returns_a_row(db: Database, queue: Queue) -> None:
-    """A push that stores no new job leaves the transaction usable. The result is "conflict" if the
-    unique key is in use or an idempotent push is repeated, "duplicate" if the id is in use, and
-    "full" if the queue is at its capacity."""
+def test_rejected_push_leaves_the_transaction_usable(db: Database, queue: Queue) -> None:
+    """A deferred push is never rejected."""
     first = queue.push("a", unique="k", id="first")
     queue.set_capacity("small", 1)
     queue.push("a", queue="small")
     db.insert(1)
-    assert push(db, queue, "a", unique="k") == (first, "conflict")
-    assert push(db, queue, "a", id="first", idempotent=True) == (first, "conflict")
-    assert push(db, queue, "a", id="first")[1] == "duplicate"
-    assert push(db, queue, "a", queue="small")[1] == "full"
-    assert push(db, queue, "a", 5, unique="k", on_duplicate="replace") == (first, "replaced")
-    assert push(db, queue, "a", id="other") == ("other", "stored")
+    assert push(db, queue, "a", unique="k") != first
+    assert push(db, queue, "a", id="first", idempotent=True) == first
+    with pytest.raises(DuplicateJob):
+        push(db, queue, "a", id="first")
+    with pytest.raises(QueueFull):
+        push(db, queue, "a", queue="small")
+    push(db, queue, "a", 5, unique="k", on_duplicate="replace")
+    with pytest.raises(ValueError, match='"on_duplicate" cannot be "error" in a transaction'):
+        push(db, queue, "a", unique="k", on_duplicate="error")
+    assert push(db, queue, "a", id="other") == "other"
     db.insert(2)
     db.connection.commit()
     info = queue.find(first)
     assert db.committed_values() == [1, 2] and info is not None and info.payload == 5
     assert queue.stats("default").ready == 2 and queue.stats("small").ready == 1
-
-
-def test_task_push_statement(db: Database, queue: Queue) -> None:
-    @task("invoice.send", queue="mail", unique="invoice")
-    def send(invoice: int) -> None:
-        ...
-
-    sql, params = send.push_statement(queue, invoice=7)
-    assert db.execute(sql, params)[1] == "stored"
-    db.connection.commit()
-    job = queue.reserve("mail")
-    assert job is not None and (job.name, job.payload) == ("invoice.send", {"invoice": 7})
-    job.done()
-
-
-def test_task_chooses_its_placeholders(queue: Queue) -> None:
-    @task("invoice.send")
-    def send(invoice: int) -> None:
-        ...
-
-    formatted = send.using(paramstyle="format").using(priority=1)
-    assert "%s" in formatted.push_statement(queue, invoice=7)[0]
-    assert "$1" in send.using(paramstyle="numeric").push_statement(queue, invoice=7)[0]
-    assert queue.find(formatted.push(queue, invoice=7)) is not None
 
 
 def test_a_commit_wakes_the_worker(db: Database, program: Program) -> None:
@@ -130,9 +106,11 @@ def test_a_commit_wakes_the_worker(db: Database, program: Program) -> None:
 
 
 def test_paramstyles(queue: Queue) -> None:
+    queue.push("a")
+    job = queue.reserve()
+    assert job is not None
     statements = {
-        style: queue.push_statement("a", "100%", paramstyle=style)
-        for style in ("qmark", "format", "numeric")
+        style: job.done_statement(paramstyle=style) for style in ("qmark", "format", "numeric")
     }
     (_, params), others = statements["qmark"], [statements["format"], statements["numeric"]]
     assert all(len(other[1]) == len(params) for other in others)
@@ -140,15 +118,10 @@ def test_paramstyles(queue: Queue) -> None:
     assert statements["format"][0].count("%s") == len(params)
     assert all(f"${n}" in statements["numeric"][0] for n in range(1, len(params) + 1))
     with pytest.raises(ValueError, match="paramstyle"):
-        queue.push_statement("a", paramstyle="pyformat")
+        job.done_statement(paramstyle="pyformat")
     with pytest.raises(TypeError, match="paramstyle"):
-        queue.push_statement("a", paramstyle=1)  # type: ignore[arg-type]
-    with pytest.raises(ValueError, match="paramstyle"):
-        queue.push("a", paramstyle="qmark")  # type: ignore[call-arg]
-    with pytest.raises(ValueError, match="bogus"):
-        queue.push_statement("a", bogus=1)
-    with pytest.raises(ValueError, match="delay"):
-        queue.push_statement("a", delay=-1)
+        job.done_statement(paramstyle=1)  # type: ignore[arg-type]
+    job.done()
 
 
 # ---- finishing -----------------------------------------------------------------------------------
@@ -310,36 +283,3 @@ def test_handler_completes_its_job_in_a_transaction(
 
     assert Worker(program.queue, processes=0).handle("a", inline).run_next()
     assert program.queue.find("inline") is None and db.committed_values()[-1] == 9
-
-
-@pytest.mark.parametrize("ending", ["commit", "rollback"])
-@pytest.mark.parametrize("dsn", ["postgres", "mariadb"], indirect=True)
-def test_an_uncommitted_unique_key_postpones_only_its_schedule(
-    db: Database, queue: Queue, ending: str
-) -> None:
-    """rule T6: the queue's other schedules and its flows continue, and the tick is not lost."""
-
-    def locked() -> dict[str, Any]:
-        return next(s for s in queue.schedules() if s["name"] == "locked")
-
-    jobs = []
-
-    def reserve() -> list[str]:
-        """Jobs with a unique key stay reserved, so that their schedules push no others."""
-        if job := queue.reserve(lease=600):
-            jobs.append(job)
-            if job.name == "first":
-                job.delete()
-        return [job.name for job in jobs]
-
-    push(db, queue, "pushed", unique="key")
-    queue.schedule("locked", "tick", every=1, unique="key")
-    queue.schedule("free", "other tick", every=1, overlap="skip")
-    wait_for(lambda: "other tick" in reserve(), "the other schedule")
-    queue.chain(["first", "second"])
-    wait_for(lambda: "second" in reserve(), "the chain")
-    assert (locked()["held"], locked()["last_run_at"]) == ("key_locked", None)
-
-    getattr(db.connection, ending)()
-    wait_for(lambda: len(reserve()) > 3 and not locked()["held"], "the held tick", timeout=60)
-    assert reserve()[3:] == ["pushed" if ending == "commit" else "tick"]

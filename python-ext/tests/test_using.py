@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import secrets
 import sqlite3
 import threading
+import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
@@ -15,8 +17,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from clients import open_database
-from jobqueue import DuplicateJob, Queue, QueueFull, task
-from stores import STORES, fresh_store
+from jobqueue import DuplicateJob, Queue, QueueFull, StoreError, task
+from stores import STORES, fresh_store, private_server
 
 CLIENTS = {
     "sqlite": ["sqlite3", "Session+pysqlite", "Connection+pysqlite"],
@@ -114,6 +116,148 @@ def test_pushes_commit_and_roll_back_with_the_transaction(
     assert drain(queue) == sorted(pushed) == ["bulk", "bulk", "first", "greet", "second", "single"]
 
 
+@pytest.fixture
+def other_dsn(store: str, dsn: str, directory: Path) -> Iterator[str]:
+    """An empty database next to the store's."""
+    if store != "postgres":
+        (directory / "other").mkdir()
+        yield from fresh_store(store, directory / "other")
+        return
+    name, parts = "t" + secrets.token_hex(6), urlsplit(dsn)
+    with pytest.importorskip("psycopg").connect(dsn.partition("?")[0], autocommit=True) as admin:
+        admin.execute(f"CREATE DATABASE {name}")
+        yield parts._replace(path="/" + name).geturl()
+        admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+
+
+@pytest.mark.parametrize("store", [store for store in STORES if store in CLIENTS])
+def test_another_database_is_refused(store: str, dsn: str, other_dsn: str, queue: Queue) -> None:
+    async def push(client: str) -> None:
+        async with transaction(client, dsn, "commit") as connection:
+            await queue.using(connection).apush("own")
+        async with transaction(client, other_dsn, "commit") as connection:
+            view = queue.using(connection)
+            # Each call also shows that the one before has left the transaction usable.
+            for call in view.apush, view.apush_many, view.achain, view.apush:
+                with pytest.raises(StoreError) as error:
+                    await call("lost" if call == view.apush else [("lost", 1), ("lost", 2)])
+                for named in dsn, other_dsn:
+                    assert urlsplit(named).path[1:] in str(error.value)
+
+    with Queue(other_dsn) as other:
+        for _ in "without a store of its own", "with one":
+            for client in CLIENTS[store]:
+                asyncio.run(push(client))
+            assert drain(other) == []
+    assert drain(queue) == ["own"] * 2 * len(CLIENTS[store])
+
+
+@pytest.mark.parametrize("store", [store for store in SERVERS if store == "postgres"])
+def test_a_repointed_session_is_refused(dsn: str, other_dsn: str, queue: Queue) -> None:
+    async def push() -> None:
+        async with transaction("AsyncSession+asyncpg", dsn, "commit") as session:
+            async with transaction("AsyncSession+asyncpg", other_dsn, "commit") as tenant:
+                view, own = queue.using(session), session.sync_session.bind
+                ids: list[str] = []
+                for call in (
+                    lambda: view.apush("lost"),
+                    lambda: view.apush("lost", unique="k"),
+                    lambda: view.apush_many([("lost", 1), ("lost", 2)]),
+                    lambda: view.achain([("lost", 1), ("lost", 2)]),
+                    lambda: view.asignal(ids[0], "go"),
+                ):
+                    session.sync_session.bind = own
+                    ids.append(await view.apush("own"))
+                    await session.commit()
+                    session.sync_session.bind = tenant.sync_session.bind
+                    with pytest.raises(StoreError):
+                        await call()
+                    await session.commit()
+
+    with Queue(other_dsn) as other:
+        other.migrate()
+        asyncio.run(push())
+        assert drain(other) == [] and drain(queue) == ["own"] * 5
+
+
+@pytest.mark.parametrize("has_function", [True, False])
+@pytest.mark.parametrize("store", [store for store in SERVERS if store == "mariadb"])
+def test_use_of_another_database_is_refused(dsn: str, other_dsn: str, has_function: bool) -> None:
+    with Queue(dsn) as queue, closing(open_database(dsn)) as database:
+        queue.migrate()
+        if not has_function:
+            database.execute("DROP FUNCTION jobqueue_push")
+        with Queue(dsn, migrate=False) as producer:
+            view = producer.using(database.connection)
+            id = view.push("before")
+            database.execute(f"USE {urlsplit(other_dsn).path[1:]}")
+            pytest.raises(StoreError, view.push, "refused")
+            for call in (lambda: view.push("refused", unique="k"), lambda: view.signal(id, "go")):
+                database.execute(f"USE {urlsplit(dsn).path[1:]}")
+                view.push("after")
+                database.execute(f"USE {urlsplit(other_dsn).path[1:]}")
+                pytest.raises(StoreError, call)
+        database.connection.commit()
+        assert drain(queue) == ["after", "after", "before"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("store", SERVERS)
+def test_the_same_name_on_another_server_is_refused(store: str) -> None:
+    with private_server(store) as first, private_server(store) as second:
+        with Queue(first + ("?schema=jobs" if store == "postgres" else "")) as queue:
+            with closing(open_database(second + "?schema=jobs")) as database:
+                pytest.raises(StoreError, queue.using(database.connection).push, "lost")
+
+
+@pytest.mark.parametrize("store", [store for store in STORES if store in CLIENTS])
+def test_another_name_of_the_database_is_accepted(dsn: str, directory: Path) -> None:
+    (directory / "link.db").symlink_to("queue.db")
+    alias = dsn.replace("queue.db", "link.db").replace("127.0.0.1", "127.1")
+    with Queue(alias) as queue, closing(open_database(dsn)) as database:
+        queue.using(database.connection).push("a")
+        database.connection.commit()
+        assert drain(queue) == ["a"]
+
+
+@pytest.mark.parametrize("store", SERVERS)
+def test_a_view_keeps_no_connection_of_its_own(store: str, other_dsn: str) -> None:
+    with closing(open_database(other_dsn)) as database, Queue(other_dsn, capacity=9) as queue:
+        queue.using(database.connection).push("a")
+        queue.using(database.connection).chain(["b"])
+        database.connection.commit()
+        sessions = {
+            "postgres": "SELECT count(*) FROM pg_stat_activity "
+            "WHERE datname = current_database() AND backend_type = 'client backend'",
+            "mariadb": "SELECT count(*) FROM information_schema.processlist WHERE db = DATABASE()",
+        }
+        deadline = time.monotonic() + 10  # the server ends a session in the background
+        while database.execute(sessions[store])[0] > 1:
+            assert time.monotonic() < deadline
+            database.connection.rollback()
+        assert drain(queue) == ["a", "b"]
+
+
+@pytest.mark.parametrize("store", ["sqlite"])
+def test_a_push_works_while_a_cursor_is_open(dsn: str, queue: Queue) -> None:
+    queue.migrate()
+    with closing(sqlite3.connect(urlsplit(dsn).path, isolation_level=None)) as connection:
+        connection.execute("CREATE TABLE app AS VALUES (1), (2), (3)")
+        for (n,) in connection.execute("SELECT * FROM app"):
+            queue.using(connection).push("a")
+            connection.execute("UPDATE app SET column1 = ? WHERE column1 = ?", (n, n))
+        assert drain(queue) == ["a"] * 3
+        for _ in connection.execute("SELECT * FROM app"):
+            queue.using(connection).push("b")
+            assert drain(queue) == ["b"]  # a worker's write outdates the cursor's snapshot
+
+        connection.execute("BEGIN")
+        connection.execute("SELECT * FROM app").fetchall()
+        queue.push("c")
+        pytest.raises(sqlite3.OperationalError, queue.using(connection).push, "in a transaction")
+        assert connection.in_transaction and drain(queue) == ["c"]
+
+
 @pytest.mark.parametrize("store", ["sqlite"])
 def test_first_push_needs_no_second_connection(dsn: str) -> None:
     """The application holds the write lock while the schema and the capacity are stored."""
@@ -168,14 +312,14 @@ def test_flow_id_of_an_open_transaction_is_not_used_twice(dsn: str, queue: Queue
 
 
 @pytest.mark.parametrize("store", [store for store in SERVERS if store == "postgres"])
-def test_statements_run_under_asyncpg(dsn: str, queue: Queue) -> None:
+def test_done_statement_runs_under_asyncpg(dsn: str, queue: Queue) -> None:
     async def execute(sql: str, parameters: Any) -> None:
         async with transaction("asyncpg", dsn, "commit") as connection:
             await connection.fetch(sql, *parameters)
             with pytest.raises(TypeError, match="await apush"):
                 queue.using(connection).push("a")
 
-    asyncio.run(execute(*queue.push_statement("a", 1, track=True, paramstyle="numeric")))
+    queue.push("a", 1, track=True)
     job = queue.reserve()
     assert job is not None
     asyncio.run(execute(*job.done_statement(result=7, paramstyle="numeric")))

@@ -2,7 +2,8 @@
 """A worker that runs tests/isolation/misbehaving_jobs.py with one database library.
 
 Usage: misbehaving_worker.py LIBRARY DATABASE_URL STORE_DSN MODE, started by test_isolation.py.
-Each library is a class with a method for each step. It may be imported as late as in the first job.
+Each library is a class with a method for each step. Connections are opened, and named with
+add_connection(), in the first job.
 """
 import asyncio
 import importlib
@@ -32,6 +33,11 @@ def kill(session):
 
 
 class Steps:
+    @cached_property
+    def db(self):
+        worker.add_connection(db := self.connect())
+        return db
+
     def insert(self, label):
         return self.execute(f"INSERT INTO note (label) VALUES ('{label}')")
 
@@ -64,8 +70,7 @@ class Steps:
 class Plain(Steps):
     """A driver with one connection per process, in its default mode or with autocommit."""
 
-    @cached_property
-    def db(self):
+    def connect(self):
         module, autocommit = importlib.import_module(LIBRARY), "autocommit" in VARIANT
         if SCHEME == "sqlite":
             modes = {"autocommit": autocommit} if VARIANT else {}
@@ -105,28 +110,23 @@ class AsyncSteps(Steps):
         kill(await self.execute(SESSION_ID))
 
 
-class Asyncpg(AsyncSteps):
+class AsyncPsycopg(AsyncSteps):
     db = None
 
-    async def connection(self):
-        self.db = self.db or await importlib.import_module("asyncpg").connect(URL)
-        return self.db
-
     async def execute(self, sql):
-        return await (await self.connection()).fetchval(sql)
+        if self.db is None:
+            connection = importlib.import_module("psycopg").AsyncConnection
+            self.db = await connection.connect(URL, autocommit=True)
+            worker.add_connection(self.db)
+        cursor = await self.db.execute(sql)
+        return (await cursor.fetchone())[0] if cursor.description else None
 
-    async def write(self, label):
-        async with (await self.connection()).transaction():
-            await self.insert(label)
-
-    async def begin(self, label):
-        await (await self.connection()).transaction().start()
-
-    native_begin = begin
+    write = Steps.insert
+    begin = native_begin = Steps.raw_begin
 
 
 class Sqlalchemy(Steps):
-    """A scoped_session, a Session or a Connection that all jobs share."""
+    """A scoped_session or a Session that all jobs share."""
 
     def __init__(self):
         global sa, orm, Note
@@ -140,27 +140,23 @@ class Sqlalchemy(Steps):
 
         self.url = f"{SCHEME}+{VARIANT[1]}" + URL.removeprefix(SCHEME).replace(":///", ":////")
 
-    @cached_property
-    def db(self):
-        engine = sa.create_engine(self.url, future=True)
-        if VARIANT[0] == "connection":
-            return engine.connect()
-        return orm.scoped_session(orm.sessionmaker(engine))
+    def connect(self):
+        factory = orm.sessionmaker(sa.create_engine(self.url, future=True))
+        return orm.scoped_session(factory) if VARIANT[0] == "scoped" else factory()
 
     def execute(self, sql):
         result = self.db.execute(sa.text(sql))
         return result.scalar() if result.returns_rows else None
 
     def write(self, label):
-        self.insert(label) if VARIANT[0] == "connection" else self.add(label)
+        self.add(label)
         self.db.commit()
 
     def begin(self, label):
         self.db.begin()
 
     def native_begin(self, label):
-        connection = self.db if VARIANT[0] == "connection" else self.db.connection()
-        connection.connection.driver_connection.cursor().execute("BEGIN")
+        self.db.connection().connection.driver_connection.cursor().execute("BEGIN")
 
     def add(self, label):
         self.db.add(Note(label=label))
@@ -171,8 +167,7 @@ class Sqlalchemy(Steps):
 
 
 class AsyncSqlalchemy(AsyncSteps, Sqlalchemy):
-    @cached_property
-    def db(self):
+    def connect(self):
         from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
         return AsyncSession(create_async_engine(self.url))
@@ -190,8 +185,7 @@ class AsyncSqlalchemy(AsyncSteps, Sqlalchemy):
 
     async def native_begin(self, label):
         raw = await (await self.db.connection()).get_raw_connection()
-        db = raw.driver_connection
-        await (db.transaction().start() if "asyncpg" in VARIANT else db.execute("BEGIN"))
+        await raw.driver_connection.execute("BEGIN")
 
 
 class Django(Steps):
@@ -237,8 +231,10 @@ class Django(Steps):
 
 if LIBRARY == "sqlalchemy":
     steps = AsyncSqlalchemy() if VARIANT[0] == "async" else Sqlalchemy()
+elif LIBRARY == "django":
+    steps = Django()
 else:
-    steps = {"django": Django, "asyncpg": Asyncpg}.get(LIBRARY, Plain)()
+    steps = AsyncPsycopg() if "async" in VARIANT else Plain()
 IS_ASYNC = isinstance(steps, AsyncSteps) or "async" in VARIANT or MODE == "concurrent"
 with open("jobs.json") as file:
     JOBS = {job["label"]: job for job in json.load(file)}

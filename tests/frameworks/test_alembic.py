@@ -15,10 +15,15 @@ import sqlalchemy as sa
 from alembic import context
 
 metadata = sa.MetaData()
-for name in "orders", "jobqueue_notes":
+for name in "orders", "notes":
     sa.Table(name, metadata, sa.Column("id", sa.Integer, primary_key=True))
 with sa.create_engine({url!r}).connect() as connection:
-    context.configure(connection, target_metadata=metadata, include_schemas={all_schemas})
+    context.configure(
+        connection,
+        target_metadata=metadata,
+        include_schemas={all_schemas},
+        include_name=jobqueue.alembic.include_name,
+    )
     with context.begin_transaction():
         context.run_migrations()
 """
@@ -43,7 +48,7 @@ def test_autogenerate_sees_only_the_tables_of_the_application(tmp_path, kind, op
     with empty_database(kind, tmp_path) as url, Queue(url + option) as queue:
         id = queue.push("a")
         query(url, "CREATE TABLE old (n int)")
-        query(url, "CREATE TABLE jobqueue_notes (id integer NOT NULL PRIMARY KEY)")
+        query(url, "CREATE TABLE notes (id integer NOT NULL PRIMARY KEY)")
         alembic("init", "migrations")
         engine_url = re.sub(r"^\w+:", lambda scheme: DRIVERS[scheme[0]], url)
         env = ENV.format(url=engine_url, all_schemas="schema" in option)

@@ -263,6 +263,47 @@ def test_every_push_method_follows_the_transaction(project, options):
     )
 
 
+def test_enqueue_works_inside_an_iterator(project):
+    project.run(
+        """
+        from shop.models import Note
+        Note.objects.bulk_create(Note(text="old") for _ in range(3))
+        for row in Note.objects.iterator(chunk_size=1):
+            echo.enqueue()
+            Note.objects.filter(pk=row.pk).update(text="new")
+        assert backend.queue.stats("mail").ready == 3
+        """
+    )
+
+
+def test_the_store_does_not_follow_the_connection_to_a_tenant(project):
+    project.run(
+        """
+        db, home = transaction.get_connection(), connection.settings_dict["NAME"]
+        def select(name):
+            db.close()
+            db.settings_dict["NAME"] = name
+
+        if db.vendor == "postgresql":
+            db.cursor().execute("SET search_path = tenant")
+        note.enqueue("search path")
+        central = bill.enqueue(7)
+        select("postgres" if db.vendor == "postgresql" else "tenant.db")
+        note.enqueue("plain")
+        assert central.id != bill.enqueue(7).id == bill.enqueue(7).id
+        for text in "committed", "rolled back":
+            with transaction.atomic():
+                note.enqueue(text)
+                transaction.set_rollback(text == "rolled back")
+        joining = jobqueue.django.Backend("default", {"OPTIONS": {"ENQUEUE": "in_transaction"}})
+        pytest.raises(jobqueue.StoreError, joining.push, "lost")
+        select(home)
+        work()
+        assert notes() == ["search path", "plain", "committed"], notes()
+        """
+    )
+
+
 def test_added_members_follow_the_transaction(project):
     project.run(
         """
@@ -465,6 +506,17 @@ def test_children_never_share_a_connection(project):
     )
 
 
+@on_sqlite
+def test_a_project_that_connects_while_loading_is_loaded_in_each_child(project):
+    project.run("note.enqueue('a')")
+    project.options["IMPORTS"] = ["shop.connects"]
+    work = "jobqueue", "work", "--stop-when-empty"
+    refusal = project.manage(*work, "--preload=true", code=1)
+    assert "error: cannot start the worker" in refusal and "Traceback" not in refusal
+    assert project.manage(*work).count("Loading the application in each child") == 1
+    project.run("assert notes() == ['a']")
+
+
 def test_an_unfinished_atomic_block_does_not_swallow_later_writes(project):
     project.run(
         """
@@ -481,16 +533,16 @@ def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
     project.run(
         f"""
         results = [leave_atomic_open.enqueue(), aleave_atomic_open.enqueue()]
-        results.append(write_without_autocommit.enqueue(commit=False))
+        implicit = write_without_autocommit.enqueue(commit=False)
         native_leave_atomic_open.delay()
         native_aleave_atomic_open.delay()
         write_without_autocommit.enqueue(commit=True)
         work("--processes={processes}")
         errors = [str(job.last_error) for job in backend.queue.dead()]
-        assert len(errors) == 5 and all("transaction open on the Django" in e for e in errors), errors
+        assert len(errors) == 4 and all("transaction open on the Django" in e for e in errors), errors
         for result in results:
             assert [status for _, status in signals_of(result)] == ["READY", "RUNNING", "FAILED"]
-        assert notes() == ["commit=True"]
+        assert notes() == ["commit=True"] and refreshed(implicit).status == "SUCCESSFUL"
         """
     )
 
@@ -507,7 +559,7 @@ def test_without_autocommit_a_task_must_commit(project, processes):
     project.database = {**database, "AUTOCOMMIT": False, "CONN_MAX_AGE": 600}
     project.manage("jobqueue", "work", "--stop-when-empty", "--tries=1", f"--processes={processes}")
     project.database = database
-    project.run('assert notes() == ["commit=True"] and len(backend.queue.dead()) == 3, notes()')
+    project.run('assert notes() == ["commit=True"] and len(backend.queue.dead()) == 1, notes()')
 
 
 def test_native_async_tasks_use_the_orm_concurrently(project):
@@ -524,14 +576,17 @@ def test_native_async_tasks_use_the_orm_concurrently(project):
 @pytest.mark.parametrize("options", [[], ["--parallel=2"]], ids=["serial", "parallel"])
 def test_tests_share_no_jobs_with_each_other_or_the_real_database(project, options):
     project.run("")
-    assert "Ran 7 tests" in project.manage("test", "shop", "--noinput", *options)
+    in_memory = "sqlite" in project.database["ENGINE"]
+    options = options if in_memory else [*options, "--exclude-tag=memory"]
+    output = project.manage("test", "shop", "--noinput", *options)
+    assert f"Ran {8 if in_memory else 5} tests" in output
     project.run("assert backend.queue.queues() == [] and notes() == []")
 
 
 @on_sqlite
 def test_tests_share_no_jobs_in_a_sqlite_file(project):
     project.database["TEST"] = {"NAME": "test.db"}
-    assert "Ran 4 tests" in project.manage("test", "shop", "--noinput", "--exclude-tag=delay")
+    assert "Ran 5 tests" in project.manage("test", "shop", "--noinput", "--exclude-tag=memory")
 
 
 def test_flush_keeps_the_jobs(project):
@@ -701,7 +756,6 @@ def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
     section = guide.split("\n## ")[1]
     environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     output = ""
-    subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
     for language, code in re.findall(r"^```(\w+).*?\n(.*?)^```", section, re.DOTALL | re.MULTILINE):
         if language == "python":  # its first line is a comment that names the file
             with open(tmp_path / code.split()[1], "a") as file:
@@ -710,8 +764,7 @@ def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
             command = ["bash", "-ec", code]
             output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
     assert output.splitlines()[-1] == "SUCCESSFUL Hello, Ada"
-    untracked = subprocess.check_output(["git", "status", "--short"], cwd=tmp_path, text=True)
-    assert "manage.py" in untracked and "sqlite3" not in untracked
+    assert "add db.sqlite3* to .gitignore" in output
 
 
 @on_sqlite

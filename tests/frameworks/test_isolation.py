@@ -17,51 +17,62 @@ HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "isolation"))
 import misbehaving_jobs  # noqa: E402
 
-# The database, the library and its variant, and the worker's mode.
+# The database, the library and its variant, the worker's mode, and the steps whose transactions the
+# client reports as explicit: all of them, only the framework's `begin`, or none.
 CASES = """
-    sqlite    sqlite3                              pool
-    sqlite    sqlite3-autocommit                   concurrent
-    sqlite    sqlite3-manual                       inline
-    postgres  psycopg                              pool
-    postgres  psycopg-autocommit                   inline
-    postgres  psycopg2                             inline
-    postgres  psycopg2-autocommit                  pool
-    postgres  asyncpg                              pool
-    postgres  asyncpg                              concurrent
-    mariadb   pymysql                              pool
-    mariadb   pymysql-autocommit                   concurrent
-    mariadb   MySQLdb                              inline
-    mariadb   MySQLdb-autocommit                   pool
-    sqlite    sqlalchemy-session-pysqlite          pool
-    sqlite    sqlalchemy-connection-pysqlite       inline
-    sqlite    sqlalchemy-async-aiosqlite           pool
-    postgres  sqlalchemy-session-psycopg2          pool
-    postgres  sqlalchemy-connection-psycopg        inline
-    postgres  sqlalchemy-async-asyncpg             concurrent
-    postgres  sqlalchemy-async-psycopg             pool
-    mariadb   sqlalchemy-session-pymysql           inline
-    mariadb   sqlalchemy-connection-mysqldb        pool
-    mariadb   sqlalchemy-session-pymysql-debian    pool
-    sqlite    django-tasks                         pool
-    sqlite    django-persistent-manual-debian      inline
-    sqlite    django-tasks-async                   concurrent
-    postgres  django-tasks-persistent              pool
-    postgres  django-manual                        inline
-    postgres  django-tasks-async                   pool
-    postgres  django-async-persistent-manual       concurrent
-    mariadb   django-tasks-persistent-manual       pool
-    mariadb   django-persistent-debian             inline
-    mariadb   django-tasks-async                   concurrent
+    sqlite    sqlite3                              pool        none
+    sqlite    sqlite3-autocommit                   concurrent  all
+    sqlite    sqlite3-manual                       inline      none
+    postgres  psycopg                              pool        none
+    postgres  psycopg-autocommit                   inline      all
+    postgres  psycopg-async                        pool        all
+    postgres  psycopg-async                        concurrent  all
+    postgres  psycopg2                             inline      none
+    postgres  psycopg2-autocommit                  pool        all
+    mariadb   pymysql                              pool        none
+    mariadb   pymysql-autocommit                   concurrent  all
+    mariadb   MySQLdb                              inline      none
+    mariadb   MySQLdb-autocommit                   pool        none
+    sqlite    sqlalchemy-scoped-pysqlite           pool        begin
+    sqlite    sqlalchemy-session-pysqlite          inline      begin
+    sqlite    sqlalchemy-async-aiosqlite           pool        begin
+    postgres  sqlalchemy-scoped-psycopg2           pool        begin
+    postgres  sqlalchemy-session-psycopg           inline      begin
+    postgres  sqlalchemy-async-psycopg             concurrent  begin
+    mariadb   sqlalchemy-scoped-pymysql            inline      begin
+    mariadb   sqlalchemy-session-mysqldb           pool        none
+    mariadb   sqlalchemy-scoped-pymysql-debian     pool        none
+    sqlite    django-tasks                         pool        all
+    sqlite    django-persistent-manual-debian      inline      begin
+    sqlite    django-tasks-async                   concurrent  all
+    postgres  django-tasks-persistent              pool        all
+    postgres  django-manual                        inline      begin
+    postgres  django-tasks-async                   pool        all
+    postgres  django-async-persistent-manual       concurrent  begin
+    mariadb   django-tasks-persistent-manual       pool        begin
+    mariadb   django-persistent-debian             inline      begin
+    mariadb   django-tasks-async                   concurrent  all
 """
 KEYS = {"sqlite": "integer", "postgres": "serial", "mariadb": "int AUTO_INCREMENT"}
 
 
-@pytest.mark.parametrize("kind, library, mode", [c.split() for c in CASES.strip().splitlines()])
-def test_misbehaving_jobs_harm_no_other_job(tmp_path, kind, library, mode):
-    features = {"orm"} if library.startswith(("sqlalchemy-session", "sqlalchemy-async")) else set()
+def expected(job, explicit):
+    """A transaction that counts as implicit is rolled back too, but its job is done."""
+    is_reported = explicit == "all" or explicit in job.steps.split()
+    if job.outcome == misbehaving_jobs.UNCOMMITTED and not is_reported:
+        return dataclasses.replace(job, outcome=misbehaving_jobs.DONE)
+    return job
+
+
+@pytest.mark.parametrize(
+    "kind, library, mode, explicit", [case.split() for case in CASES.strip().splitlines()]
+)
+def test_misbehaving_jobs_harm_no_other_job(tmp_path, kind, library, mode, explicit):
+    features = {"orm"} if library.startswith("sqlalchemy") else set()
     jobs = misbehaving_jobs.jobs(kind, features | ({"pool"} if "tasks" in library else set()))
+    jobs = [expected(job, explicit) for job in jobs]
     (tmp_path / "jobs.json").write_text(json.dumps([dataclasses.asdict(job) for job in jobs]))
-    python = SYSTEM_PYTHON if re.search("(?i)asyncpg|mysqldb|debian", library) else sys.executable
+    python = SYSTEM_PYTHON if re.search("(?i)mysqldb|debian", library) else sys.executable
     with empty_database(kind, tmp_path) as url:
         query(url, f"CREATE TABLE note (id {KEYS[kind]} PRIMARY KEY, label text NOT NULL)")
         dsn = url if mode == "pool" else f"sqlite:{tmp_path}/queue.db?synchronous=normal"
@@ -97,7 +108,7 @@ def test_sqlalchemy_transaction_of_a_test_is_left_alone(tmp_path):
         connection = sa.create_engine("sqlite://").connect()
         connection.execute(sa.text("CREATE TABLE t (n)"))
         session, queue = sa.orm.Session(connection), jobqueue.Queue("memory:")
-        worker = jobqueue.Worker(queue)
+        worker = jobqueue.Worker(queue).add_connection(session)
         worker.handle("a", lambda *_: session.execute(sa.text("INSERT INTO t VALUES (1)")) and None)
         queue.push("a"), worker.run_next()
         assert connection.scalar(sa.text("SELECT count(*) FROM t")) == 1 and not queue.dead()
@@ -106,7 +117,6 @@ def test_sqlalchemy_transaction_of_a_test_is_left_alone(tmp_path):
 
 
 def test_django_transaction_of_a_test_is_left_alone(tmp_path):
-    """Django's and pytest-django's test cases replace ensure_connection(), and later restore it."""
     source = """
         import os, django, jobqueue, psycopg
         from django.conf import settings
@@ -115,32 +125,13 @@ def test_django_transaction_of_a_test_is_left_alone(tmp_path):
         settings.configure(DATABASES={"default": dict(database, OPTIONS=server)})
         django.setup()
         from django.db import connection, transaction
-        from django.test import SimpleTestCase
         queue = jobqueue.Queue("memory:")
         worker = jobqueue.Worker(queue)
         worker.handle("a", lambda *_: connection.cursor().execute("CREATE TEMP TABLE t ()") and None)
-        SimpleTestCase.setUpClass(), worker.run_next(), SimpleTestCase.doClassCleanups()
         with transaction.atomic():
             queue.push("a"), worker.run_next()
             assert not queue.dead()
             connection.cursor().execute("SELECT * FROM t")
-        """
-    run_script(tmp_path, source)
-
-
-def test_text_in_a_mysql_query_is_not_taken_for_a_write(tmp_path):
-    source = """
-        import os, jobqueue, pymysql
-        from urllib.parse import urlsplit
-        url = urlsplit(os.environ["JOBQUEUE_TEST_MARIADB"])
-        db = pymysql.connect(host=url.hostname, port=url.port, user=url.username, db=url.path[1:])
-        db.cursor().execute("CREATE TEMPORARY TABLE t (n text)"), db.commit()
-        queue, text = jobqueue.Queue("memory:"), "it's late; delete it"
-        worker = jobqueue.Worker(queue).handle("a", lambda _, sql: db.cursor().execute(sql, [text]))
-        write = "/* it's */ INSERT INTO t VALUES (%s)"
-        for sql in "SELECT %s FROM t", "WITH a AS (SELECT %s `update` FROM t) SELECT * FROM a", write:
-            queue.push("a", sql), worker.run_next()
-        assert [job.payload for job in queue.dead()] == [write]
         """
     run_script(tmp_path, source)
 
@@ -156,7 +147,8 @@ def test_mysql_transaction_is_rolled_back_after_a_failed_commit(tmp_path):
             with db.cursor(MySQLdb.cursors.SSCursor) as cursor:
                 cursor.execute("INSERT INTO t VALUES (1)"), cursor.execute("SELECT 1"), db.commit()
         queue = jobqueue.Queue("memory:")
-        queue.push("a"), jobqueue.Worker(queue).handle("a", commit_while_reading).run_next()
+        worker = jobqueue.Worker(queue).add_connection(db).handle("a", commit_while_reading)
+        queue.push("a"), worker.run_next()
         assert db.cursor().execute("SELECT * FROM t") == 0
         """
     run_script(tmp_path, source, SYSTEM_PYTHON)
@@ -175,7 +167,7 @@ def test_each_job_has_its_own_scope_in_the_current_sentry(tmp_path):
     run_script(tmp_path, source)
 
 
-def test_flask_sample_of_the_guide_reports_a_missing_commit(tmp_path):
+def test_flask_sample_of_the_guide_gives_each_job_its_own_session(tmp_path):
     guide = (HERE.parents[1] / "doc/guides/python.md").read_text()
     sample = re.search(r"needs Flask.*?\n(.*?)```", guide, re.DOTALL)[1]
     source = f"""
@@ -188,11 +180,12 @@ def test_flask_sample_of_the_guide_reports_a_missing_commit(tmp_path):
         with app.app_context():
             db.create_all()
         exec({sample!r})
+        worker.add_connection(db.session)  # not needed, but harmless
         worker.handle("careless", lambda *_: db.session.add(Note(id=1)))
         worker.handle("correct", lambda *_: db.session.add(Note(id=2)) or db.session.commit())
         queue.push("careless"), queue.push("correct"), worker.run(stop_when_empty=True)
         with app.app_context():
             assert [note.id for note in Note.query] == [2]
-        assert [job.name for job in queue.dead()] == ["careless"]
+        assert not queue.dead()
         """
     run_script(tmp_path, source)

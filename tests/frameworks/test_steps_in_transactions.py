@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Durable steps refuse the open transactions of their caller, and only those."""
+"""Durable steps refuse an open transaction on a named connection, and only there."""
 import asyncio
 import os
 
@@ -19,25 +19,25 @@ URL = "postgresql+psycopg:" + DSN.partition(":")[2]
 
 def steps_until_refused(handler):
     with JobTester() as tester:
-        tester.worker.handle("a", handler)
+        tester.worker.handle("a", lambda job, payload: handler(job, tester.worker))
         id = tester.queue.push("a")
         with pytest.raises(UncommittedTransaction, match='the step "refused" cannot'):
             tester.run_pending()
         return sorted(step.name for step in tester.queue.steps(id) if step.state == "done")
 
 
-@pytest.mark.parametrize("client", ["session", "connection", "psycopg"])
+@pytest.mark.parametrize("client", ["session", "psycopg"])
 def test_a_transaction_belongs_inside_a_step(client):
     engine = create_engine(URL)
     connect = {
         "session": lambda: Session(engine),
-        "connection": engine.connect,
         "psycopg": lambda: psycopg.connect(DSN),
     }[client]
     query = str(SELECT) if client == "psycopg" else SELECT
 
-    def handler(job, payload):
+    def handler(job, worker):
         with connect() as db:
+            worker.add_connection(db)
             job.step("committed", lambda: db.execute(query) and db.commit())
             job.step("idle", lambda: None)
             db.execute(query)
@@ -48,7 +48,7 @@ def test_a_transaction_belongs_inside_a_step(client):
 
 
 def test_a_concurrent_step_may_have_its_own_transaction_but_not_share_one():
-    async def handler(job, payload):
+    async def handler(job, worker):
         engine, began, stored = create_async_engine(URL), asyncio.Event(), asyncio.Event()
 
         async def slow():
@@ -65,6 +65,7 @@ def test_a_concurrent_step_may_have_its_own_transaction_but_not_share_one():
         try:
             await asyncio.gather(job.astep("slow", slow), other())
             async with AsyncSession(engine) as session, session.begin():
+                worker.add_connection(session)
                 await session.execute(SELECT)
                 await asyncio.gather(job.astep("refused", lambda: session.scalar(SELECT)))
         finally:

@@ -10,7 +10,8 @@ use JobQueue\{Event, Job, Queue, Worker};
 function db(): PDO
 {
     static $pdo;
-    return $pdo ??= new PDO($GLOBALS['pdo_dsn']);
+    $GLOBALS['worker']->addConnection($pdo ??= new PDO($GLOBALS['pdo_dsn']));
+    return $pdo;
 }
 
 function kill_session(): void

@@ -48,7 +48,11 @@ def test_no_job_harms_another(database: str, mode: str, dsn: str, tmp_path: Path
         rows = json.loads(subprocess.check_output([php[0], "-r", code, pdo_dsn, sql]))
         return [value for row in rows for value in row]
 
-    pushed = misbehaving_jobs.jobs(database, {"pool"})
+    features = {"pool"}
+    version = int(subprocess.check_output([php[0], "-r", "echo PHP_VERSION_ID;"]))
+    if database == "sqlite" and version < 80400:
+        features.add("hides_raw_begin")
+    pushed = misbehaving_jobs.jobs(database, features)
     with Queue(dsn) as queue:
         for job in pushed:
             queue.push("steps", asdict(job))

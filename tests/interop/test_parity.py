@@ -136,8 +136,8 @@ def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
 @pytest.mark.parametrize("client", ["python", "php", "cli"])
 @pytest.mark.parametrize(
     "options",
-    [{"tries": -1}, {"id": "j0"}, {"guard": ["SELECT missing", []]}],
-    ids=["invalid option", "existing id", "invalid guard"],
+    [{"tries": -1}, {"id": "j0"}],
+    ids=["invalid option", "existing id"],
 )
 def test_a_rejected_job_in_the_second_chunk_is_reported_in_its_place(
     dsn: str, options: dict[str, Any], client: str, jobs_after: int
@@ -157,14 +157,6 @@ def test_a_rejected_job_in_the_second_chunk_is_reported_in_its_place(
         results = [row.get("id") for row in sorted(report["results"], key=lambda row: row["line"])]
     assert [id if isinstance(id, str) else None for id in results] == expected
     assert python(dsn, "stats", queue="default")["ready"] == PUSH_CHUNK + jobs_after
-
-
-@sqlite_only
-def test_a_failed_audit_is_an_error(dsn: str, queue: Queue) -> None:
-    execute(dsn, "ALTER TABLE jobqueue_delayed RENAME COLUMN rank TO broken")
-    message = python(dsn, "doctor", audit=True)["message"]
-    assert "rank" in message and php(dsn, "doctor", audit=True)["message"] == message
-    assert cli(dsn, "doctor", "--audit").returncode == 1
 
 
 def test_reserve_records_history(queue: Queue) -> None:

@@ -48,7 +48,8 @@ with open("pools.json") as file:
     pools = json.load(file)
 if sys.argv[1] == "call":
     sys.exit(jobqueue.run_pools(pools, lambda name, queues, o: worker.run(queues, **o)))
-worker.pools(pools)
+if "single" not in pools:
+    worker.pools(pools)
 if __name__ == "__main__":
     sys.exit(jobqueue.console.run(sys.argv, worker))
 """
@@ -147,10 +148,13 @@ def test_queue_on_the_command_line_runs_a_single_worker(site):
 
 
 @slow
-def test_reload_restarts_all_pools(site):
+def test_reload_restarts_all_pools_and_survives_a_syntax_error(site):
     site.start("work", "--app=app:worker", "--reload", program=[sys.executable, "-m", "jobqueue"])
-    with open(site.current / "app.py", "a") as app:
-        app.write("\n")
+    app = site.current / "app.py"
+    source = app.read_text()
+    app.write_text(source + "syntax error\n")
+    site.wait_for_log("waiting for a file change", 2)
+    app.write_text(source)
     site.wait_for_log("watching", 4)
     site.finish()
     assert site.pids() == []
@@ -225,6 +229,21 @@ def test_restart_applies_new_code_and_new_pools(site, language):
     site.queue.restart_workers(name="a")
     site.run("d")
     site.wait_until(lambda: site.names() == ["d"])
+    assert "error" not in site.log()
+    site.finish()
+
+
+@slow
+def test_restart_changes_between_pools_and_a_single_worker(site):
+    site.start("work", "--rolling-restart")
+    site.deploy(named("single"))
+    site.queue.restart_workers()
+    site.run("default")
+    site.wait_until(lambda: len(site.queue.workers()) == 1)
+    site.deploy()
+    site.queue.restart_workers()
+    site.run("a")
+    site.run("b")
     assert "error" not in site.log()
     site.finish()
 

@@ -62,6 +62,7 @@ worker.handle("restart", lambda job, _: worker.restart())
 worker.handle("stop", lambda job, _: worker.stop())
 sys.exit(jobqueue.console.run(sys.argv, worker))
 """
+RESTARTED = "starting the worker as process "
 SLOW_BOOT = 'record("loading"); wait_for("loaded")'
 PHP = [os.environ["TEST_PHP_EXECUTABLE"], f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
 COMMANDS = {
@@ -95,13 +96,11 @@ class Site:
         return release
 
     def launch(self, *options, command=COMMANDS["python"], cwd=None, env={}, **popen):
-        """Starts the worker as a supervisor does, without PWD."""
-        inherited = {name: value for name, value in os.environ.items() if name != "PWD"}
         with open(self.root / "log", "w") as log:
             self.process = subprocess.Popen(
                 [*command, self.dsn, "--rolling-restart", f"--ready-file={self.ready}", *options],
                 cwd=cwd or self.current,
-                env={**inherited, "SITE": str(self.root), **env},
+                env={**os.environ, "SITE": str(self.root), "PWD": str(self.current), **env},
                 stdout=log,
                 stderr=log,
                 **popen,
@@ -153,8 +152,8 @@ class Site:
                 pass
         return found
 
-    def successor(self):
-        return int(self.log().rsplit("Restarting: process ", 1)[1].split()[0])
+    def newest_master(self):
+        return int(self.log().rsplit(RESTARTED, 1)[1].split(",")[0])
 
     def finish(self):
         self.open_gate()
@@ -181,10 +180,10 @@ def test_new_code_takes_jobs_while_old_jobs_finish(site, language, preload):
     site.roll("long")
     site.deploy()
     site.process.send_signal(signal.SIGHUP)
-    site.wait_for_log("Restarting", 2)
+    site.wait_for_log(RESTARTED, 2)
     site.run("short")
     site.wait_until(site.ready.exists)
-    assert "hunter2" not in Path(f"/proc/{site.successor()}/cmdline").read_text()
+    assert "hunter2" not in Path(f"/proc/{site.newest_master()}/cmdline").read_text()
 
     site.open_gate()
     site.wait_for_log("Stopping: restart requested", 2)
@@ -192,10 +191,10 @@ def test_new_code_takes_jobs_while_old_jobs_finish(site, language, preload):
     shutil.rmtree(site.root / "releases/1")
     assert site.ready.exists()
     site.roll()
-    parent = Path(f"/proc/{site.successor()}/stat").read_text().split()[3]
+    parent = Path(f"/proc/{site.newest_master()}/stat").read_text().split()[3]
     assert int(parent) == site.process.pid
     site.finish()
-    assert site.log().count("Restarting") == 3
+    assert site.log().count(RESTARTED) == 3
 
 
 @pytest.mark.parametrize("language", ["php", "python"])
@@ -203,7 +202,7 @@ def test_handler_restarts_its_worker(site, language):
     site.start("--processes=2", command=COMMANDS[language])
     site.deploy()
     site.queue.push("restart")
-    site.wait_for_log("Restarting")
+    site.wait_for_log(RESTARTED)
     site.run("short")
     site.finish()
 
@@ -220,10 +219,10 @@ def test_selected_restart_happens_once(site):
     for count in (1, 2):
         site.deploy()
         site.queue.restart_workers(name="shop")
-        site.wait_for_log("Restarting", count)  # a worker may take a moment to read the request
+        site.wait_for_log(RESTARTED, count)  # a worker may take a moment to read the request
         site.run("short")
     site.finish()
-    assert site.log().count("Restarting") == 2
+    assert site.log().count(RESTARTED) == 2
 
 
 def test_old_pool_does_not_restore_its_declared_schedules(site):
@@ -260,19 +259,9 @@ def test_absolute_path_through_the_link(site):
     assert "warning" not in site.log()
 
 
-def test_pwd_names_a_link_that_is_elsewhere(site):
-    (site.root / "www").mkdir()
-    site.current = site.root / "www/shop"
+def test_link_that_pwd_does_not_name_is_reported(site):
+    site.start(env={"PWD": "/"})
     site.deploy()
-    site.start(env={"PWD": str(site.current)})
-    site.roll()
-
-
-def test_link_that_cannot_be_found_is_reported(site):
-    (site.root / "www").mkdir()
-    site.current = site.root / "www/shop"
-    site.deploy()
-    site.start()
     site.queue.restart_workers()
     site.wait_for_log("not followed. Set PWD")
 
@@ -282,20 +271,6 @@ def test_path_of_the_old_release_is_reported(site):
     site.deploy()
     site.queue.restart_workers()
     site.wait_for_log("the command line names the old release")
-
-
-def test_two_links_to_the_release_are_refused(site):
-    (site.root / "previous").symlink_to(site.current.resolve())
-    site.launch(command=COMMANDS["c"])
-    assert site.process.wait(60) == 2 and "which symbolic link to follow" in site.log()
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can create another user's link")
-def test_link_of_another_user_is_not_followed(site):
-    (site.root / "planted").symlink_to(site.current.resolve())
-    os.lchown(site.root / "planted", 65534, 65534)
-    site.start()
-    site.roll()
 
 
 @pytest.mark.parametrize("words", [["venv/bin/python", "app.py"], ["venv/bin/app"]])
@@ -317,7 +292,7 @@ def test_virtualenv_of_the_new_release_is_used(site, words):
 
 def test_signal_state_and_descriptors_are_the_original_ones(site):
     boot = """import signal
-own = os.environ.get("JOBQUEUE_SUCCESSOR", "0").split()[0]
+own = os.environ.get("JOBQUEUE_SUPERVISOR", "0").split()[0]
 fds = [fd for fd in range(3, 101) if str(fd) != own and os.path.exists(f"/proc/self/fd/{fd}")]
 blocked = signal.pthread_sigmask(signal.SIG_BLOCK, [])
 print("state", fds, int(signal.getsignal(signal.SIGALRM)), blocked, flush=True)
@@ -331,7 +306,7 @@ signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGWINCH])
     site.queue.restart_workers()
     site.run("short")
     states = [line for line in site.log().splitlines() if line.startswith("state")]
-    assert states == ["state [9] 0 set()"] * 2
+    assert states == ["state [9] 0 set()"] * 3
 
 
 # ---- new code that does not start ----------------------------------------------------------------
@@ -342,7 +317,7 @@ def test_failed_start_is_logged_and_retried_while_old_jobs_run(site, boot):
     site.start()
     site.deploy(boot)
     site.queue.restart_workers()
-    site.wait_for_log("before it started; no new jobs are taken. Trying again")
+    site.wait_for_log("before its worker started; starting it again")
     assert not site.ready.exists()
     site.deploy()
     site.run("short")
@@ -354,7 +329,7 @@ def test_failed_start_ends_the_worker_after_the_old_jobs(site):
     site.start()
     site.deploy("sys.exit(2)")
     site.queue.restart_workers()
-    site.wait_for_log("exited with code 2 before it started")
+    site.wait_for_log("exited with code 2 before its worker started")
     site.open_gate()
     assert site.process.wait(60) == 2 and site.ledger() == ["1 long", "1 end"]
 
@@ -363,7 +338,7 @@ def test_missing_release_is_reported(site):
     site.start()
     site.current.unlink()
     site.queue.restart_workers()
-    site.wait_for_log(f"in {site.current}: No such file or directory; no new jobs are taken")
+    site.wait_for_log(f"in {site.current}: No such file or directory; starting it again")
     site.deploy()
     site.run("short")
 
@@ -396,13 +371,16 @@ def test_stop_during_loading(site):
 def test_exit_of_the_new_worker_does_not_wait_for_old_jobs(site):
     site.start()
     site.roll()
-    os.kill(site.successor(), signal.SIGKILL)
+    os.kill(site.newest_master(), signal.SIGKILL)
     site.wait_for_log("exited with code 137")
     site.run("short")
-    site.queue.push("stop")  # unlike a crash, this is final
-    site.wait_for_log("Stopping: shutdown requested")
-    site.open_gate()
-    assert site.process.wait(60) == 0
+    site.finish()
+
+
+def test_command_ends_with_its_worker(site):
+    site.launch()
+    site.queue.push("stop")
+    assert site.process.wait(60) == 0 and site.log().count("watching") == 1
 
 
 # ---- signals and service managers ----------------------------------------------------------------
@@ -411,7 +389,7 @@ def test_exit_of_the_new_worker_does_not_wait_for_old_jobs(site):
 def test_first_term_lets_all_jobs_finish_even_if_every_process_gets_it(site):
     site.start()
     site.roll("long")
-    os.kill(site.successor(), signal.SIGTERM)
+    os.kill(site.newest_master(), signal.SIGTERM)
     site.process.terminate()
     site.wait_for_log("Waiting for 1 running job", 2)
     site.process.send_signal(signal.SIGUSR1)
@@ -456,7 +434,7 @@ def test_pause_by_signal_outlasts_a_restart(site):
     site.wait_until(lambda: site.ledger() == ["1 long", "2 short"])
 
 
-def test_systemd_sees_one_service_and_a_hung_successor(site):
+def test_systemd_sees_one_service_and_a_hung_master(site):
     def received(seconds):
         listener.settimeout(seconds)
         try:
@@ -474,9 +452,9 @@ def test_systemd_sees_one_service_and_a_hung_successor(site):
         messages = list(iter(lambda: received(0), None))
         assert [message for message in messages if message != "WATCHDOG=1"] == ["READY=1"]
         assert received(30) == "WATCHDOG=1"
-        os.kill(site.successor(), signal.SIGSTOP)
+        os.kill(site.newest_master(), signal.SIGSTOP)
         site.wait_until(lambda: received(2) is None)
-        os.kill(site.successor(), signal.SIGCONT)
+        os.kill(site.newest_master(), signal.SIGCONT)
         assert received(30) == "WATCHDOG=1"
         site.finish()
         assert "STOPPING=1" in iter(lambda: received(0), None)

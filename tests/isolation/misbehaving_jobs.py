@@ -52,13 +52,8 @@ MISBEHAVING = [
     Job("returns after a raw BEGIN", "raw_begin insert", UNCOMMITTED),
     Job("returns in a native transaction", "native_begin insert", UNCOMMITTED),
     Job("commits and then returns in a transaction", "write begin insert", UNCOMMITTED, rows=1),
-    Job("only reads in a transaction", "begin select", databases=("sqlite", "postgres")),
-    Job(
-        "only reads after a raw BEGIN",
-        "write raw_begin select",
-        rows=1,
-        databases=("sqlite", "postgres"),
-    ),
+    Job("only reads in a transaction", "begin select", UNCOMMITTED),
+    Job("only reads after a raw BEGIN", "write raw_begin select", UNCOMMITTED, rows=1),
     Job("reads after its commit", "write select", rows=1),
     Job(
         "returns in an aborted transaction",
@@ -95,9 +90,14 @@ def jobs(database, features):
     """Returns the misbehaving jobs that apply, each followed by two correct ones.
 
     `features` contains "orm" if there is a unit of work, and "pool" if the worker is jobqueue's.
+    It contains "hides_raw_begin" if the client does not report a transaction that the statement
+    BEGIN started, like PDO's SQLite driver before PHP 8.4.
     """
     result = []
     for job in MISBEHAVING:
+        all_steps = f"{job.steps} {job.cleanup} {job.listener} {job.on_failure}"
+        if "hides_raw_begin" in features and "raw_begin" in all_steps:
+            continue
         if database in job.databases and (not job.needs or job.needs in features):
             first = "pause write" if "alarm" in job.steps else "write"
             result += [

@@ -64,13 +64,6 @@ bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
     return true;
 }
 
-int core_bool_arg_read(PyObject *value, void *arg)
-{
-    core_bool_arg *out = arg;
-    out->value = value == Py_True;
-    return PyBool_Check(value) || core_reject_type(out->name, value, "True or False");
-}
-
 int core_str_arg_read(PyObject *value, void *arg)
 {
     core_str_arg *out = arg;
@@ -113,43 +106,34 @@ static PyObject *split_names(PyObject *string)
     return parts;
 }
 
-static bool read_names(core_names *names, const char *name)
+bool core_strings_read(core_names *names, PyObject *list, const char *name)
 {
-    const Py_ssize_t n = PyList_Size(names->list);
-    names->names = PyMem_Calloc((size_t)n + 1, sizeof(char *));
+    const size_t n = list ? (size_t)PyList_Size(list) : 0;
+    *names = (core_names){.list = list, .names = PyMem_Calloc(n + 1, sizeof(char *))};
     if (!names->names) {
         PyErr_NoMemory();
-        return false;
     }
-    for (Py_ssize_t i = 0; i < n; i++) {
-        const char *item = core_read_cstring(PyList_GetItem(names->list, i), name);
-        if (!item) {
-            return false;
-        }
-        if (!*item) {
-            PyErr_Format(PyExc_ValueError, "%s: the list contains an empty string", name);
-            return false;
-        }
-        names->names[names->count++] = item;
+    for (; names->names && names->count < n && !PyErr_Occurred(); names->count++) {
+        PyObject *item = PyList_GetItem(list, (Py_ssize_t)names->count);
+        names->names[names->count] = core_read_cstring(item, name);
     }
-    return true;
+    if (PyErr_Occurred()) {
+        core_names_free(names);
+    }
+    return names->list != NULL;
 }
 
 bool core_names_read(core_names *names, PyObject *value, const char *name)
 {
-    memset(names, 0, sizeof(*names));
+    *names = (core_names){0};
     if (!value || value == Py_None) {
-        names->list = PyList_New(0);
-    } else if (PyType_GetSlot(Py_TYPE(value), Py_tp_iter) || PySequence_Check(value)) {
-        names->list = PyUnicode_Check(value) ? split_names(value) : PySequence_List(value);
-    } else {
+        return core_strings_read(names, PyList_New(0), name);
+    }
+    if (!PyType_GetSlot(Py_TYPE(value), Py_tp_iter) && !PySequence_Check(value)) {
         return core_reject_type(name, value, "a string or an iterable of strings");
     }
-    if (names->list && read_names(names, name)) {
-        return true;
-    }
-    core_names_free(names);
-    return false;
+    return core_strings_read(
+        names, PyUnicode_Check(value) ? split_names(value) : PySequence_List(value), name);
 }
 
 void core_names_free(core_names *names)

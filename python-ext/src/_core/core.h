@@ -19,31 +19,23 @@
 #include <string.h>
 
 #include <jobqueue/jobqueue.h>
-#include <jobqueue/sys/fields.h>
+#include <jobqueue/sys/admin.h>
 #include <jobqueue/sys/worker.h>
 
 /* Python objects that the C code uses. The table in module.c lists their modules. */
 typedef enum {
-    CORE_QUEUE_ERROR,
-    CORE_STORE_ERROR,
-    CORE_OUTCOME_UNKNOWN,
-    CORE_DUPLICATE_JOB,
-    CORE_LEASE_LOST,
+    CORE_MAKE_ERROR,
+    CORE_INTERRUPTION,
     CORE_PAYLOAD_ERROR,
-    CORE_NOT_FOUND,
-    CORE_QUEUE_FULL,
-    CORE_GUARD_FAILED,
-    CORE_JOB_DEAD,
-    CORE_WAIT_TIMEOUT,
-    CORE_JOB_TIMEOUT,
-    CORE_JOB_STOP,
+    CORE_AS_DICT,
+    CORE_UNIX_TIME,
     CORE_JOB_STATE_ENUM,
     CORE_JOB_INFO,
     CORE_STATS,
     CORE_FLOW_INFO,
     CORE_STEP_INFO,
-    CORE_DESCRIBE_ERROR, /* exception -> (class, message, location, trace) */
-    CORE_EXIT_FORK,      /* ends a process that a handler forked */
+    CORE_CLASS_NAME,
+    CORE_EXIT_FORK, /* ends a process that a handler forked */
     CORE_DATETIME,
     CORE_TIMEDELTA,
     CORE_EPOCH,
@@ -76,9 +68,6 @@ core_state *core_state_of_type(PyTypeObject *type);
 #define METHOD(function) ((PyCFunction)(void (*)(void))(function))
 #define KEYWORDS (METH_VARARGS | METH_KEYWORDS)
 
-/* The fork generation increases in each forked child, which lets objects detect a fork. */
-uint64_t core_fork_generation(void);
-
 /* ---- error.c --------------------------------------------------------------------------------- */
 
 /* Checks the return code of a library call. Raises the library's last error if `rc` is negative.
@@ -91,12 +80,8 @@ PyObject *core_error_make(core_state *state, const jobq_error *err);
 /* Each raises and returns NULL. */
 PyObject *core_raise_last(core_state *state);
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job);
-PyObject *core_raise_lease_lost(core_state *state);
-PyObject *core_raise_cancelled(core_state *state);
-/* These also steal their object arguments. A NULL argument means that an exception is set. */
+/* Also steals `exception`, which is NULL if another one is already set. */
 PyObject *core_raise(PyObject *exception);
-PyObject *core_raise_payload(core_state *state, PyObject *path, PyObject *message);
-PyObject *core_raise_not_found(core_state *state, PyObject *ids, PyObject *message);
 /* Clears and returns the current exception, with its traceback attached. */
 PyObject *core_exception_take(void);
 
@@ -112,11 +97,6 @@ const char *core_read_cstring(PyObject *value, const char *name);
 bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out);
 
 /* Converters for the "O&" format of PyArg_ParseTuple(). */
-typedef struct {
-    const char *name;
-    bool value; /* only True and False are accepted, not truthy values such as "no" */
-} core_bool_arg;
-int core_bool_arg_read(PyObject *value, void *arg);
 typedef struct {
     const char *name;
     bool optional; /* None is accepted and leaves `p` NULL */
@@ -135,6 +115,8 @@ typedef struct {
     PyObject *list; /* owns the strings */
     size_t count;
 } core_names;
+/* Reads a list of strings, which may be NULL after an error, and steals it. */
+bool core_strings_read(core_names *names, PyObject *list, const char *name);
 /* Reads a comma-separated string or an iterable of strings. NULL or None gives an empty list. */
 bool core_names_read(core_names *names, PyObject *value, const char *name);
 void core_names_free(core_names *names);
@@ -143,8 +125,6 @@ void core_names_free(core_names *names);
 
 /* Sets an option from a keyword argument. None keeps the default. */
 bool core_conf_set(core_state *state, jobq_conf *conf, PyObject *key, PyObject *value);
-/* Sets every option in a dict, which may be NULL. */
-bool core_conf_set_all(core_state *state, jobq_conf *conf, PyObject *options);
 /* Creates options for a JOBQ_SCOPE_* from a dict, which may be NULL. The caller frees them. */
 jobq_conf *core_conf_make(core_state *state, int scope, PyObject *options);
 
@@ -153,18 +133,12 @@ jobq_conf *core_conf_make(core_state *state, int scope, PyObject *options);
 /* Decode UTF-8, replacing invalid bytes. */
 PyObject *core_str(const char *p, size_t n);
 PyObject *core_str_or_none(const char *string);
-/* Returns str(value) as UTF-8 bytes, with lone surrogates escaped. */
-PyObject *core_str_bytes(PyObject *value);
 /* These steal `value`, and fail if it is NULL. On failure, core_list_add() also clears *list. */
 bool core_dict_set(PyObject *dict, const char *key, PyObject *value);
-bool core_attribute_set(PyObject *object, const char *name, PyObject *value);
 void core_list_add(PyObject **list, PyObject *value);
 /* Replaces the object in *slot. None is stored as NULL. */
 void core_replace(PyObject **slot, PyObject *value);
-/* Build a dict by calling next(source, 0, ...), next(source, 1, ...) until no entry is left. */
-typedef bool (*core_context_entry)(const void *source, size_t i, const char **key, size_t *key_n,
-                                   const char **value, size_t *value_n);
-PyObject *core_context_make(core_context_entry next, const void *source);
+/* Builds a dict by calling next(source, 0, ...), next(source, 1, ...) until no entry is left. */
 typedef int64_t (*core_counter_entry)(const void *source, size_t i, const char **name);
 PyObject *core_counters_make(core_counter_entry next, const void *source);
 

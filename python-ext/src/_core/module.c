@@ -8,7 +8,6 @@
 
 #include <dlfcn.h>
 #include <jobqueue/sys/array.h>
-#include <pthread.h>
 
 static struct PyModuleDef definition;
 
@@ -17,29 +16,21 @@ static struct PyModuleDef definition;
 static const struct {
     const char *module, *name;
 } imports[CORE_IMPORTS] = {
-    [CORE_QUEUE_ERROR] = {"jobqueue.errors", "QueueError"},
-    [CORE_STORE_ERROR] = {"jobqueue.errors", "StoreError"},
-    [CORE_OUTCOME_UNKNOWN] = {"jobqueue.errors", "OutcomeUnknown"},
-    [CORE_DUPLICATE_JOB] = {"jobqueue.errors", "DuplicateJob"},
-    [CORE_LEASE_LOST] = {"jobqueue.errors", "LeaseLost"},
-    [CORE_PAYLOAD_ERROR] = {"jobqueue.errors", "PayloadError"},
-    [CORE_NOT_FOUND] = {"jobqueue.errors", "NotFound"},
-    [CORE_QUEUE_FULL] = {"jobqueue.errors", "QueueFull"},
-    [CORE_GUARD_FAILED] = {"jobqueue.errors", "GuardFailed"},
-    [CORE_JOB_DEAD] = {"jobqueue.errors", "JobDead"},
-    [CORE_WAIT_TIMEOUT] = {"jobqueue.errors", "WaitTimeout"},
-    [CORE_JOB_TIMEOUT] = {"jobqueue.errors", "JobTimeout"},
-    [CORE_JOB_STOP] = {"jobqueue.errors", "JobStop"},
+    [CORE_MAKE_ERROR] = {"jobqueue.errors", "_make"},
+    [CORE_INTERRUPTION] = {"jobqueue.errors", "_interruption"},
+    [CORE_PAYLOAD_ERROR] = {"jobqueue.errors", "_payload_error"},
+    [CORE_AS_DICT] = {"jobqueue._values", "as_dict"},
+    [CORE_UNIX_TIME] = {"jobqueue._values", "unix_time"},
     [CORE_JOB_STATE_ENUM] = {"jobqueue.records", "State"},
     [CORE_JOB_INFO] = {"jobqueue.records", "JobInfo"},
     [CORE_STATS] = {"jobqueue.records", "Stats"},
     [CORE_FLOW_INFO] = {"jobqueue.records", "FlowInfo"},
     [CORE_STEP_INFO] = {"jobqueue.records", "StepInfo"},
-    [CORE_DESCRIBE_ERROR] = {"jobqueue._reporting", "describe_error"},
+    [CORE_CLASS_NAME] = {"jobqueue._reporting", "class_name"},
     [CORE_EXIT_FORK] = {"jobqueue._process", "exit_fork"},
     [CORE_DATETIME] = {"datetime", "datetime"},
     [CORE_TIMEDELTA] = {"datetime", "timedelta"},
-    [CORE_EPOCH] = {"jobqueue.records", "EPOCH"},
+    [CORE_EPOCH] = {"jobqueue._values", "EPOCH"},
     [CORE_ENUM] = {"enum", "Enum"},
     /* avoids the Enum conversion in signal.getsignal */
     [CORE_GETSIGNAL] = {"_signal", "getsignal"},
@@ -77,31 +68,6 @@ core_state *core_state_of_type(PyTypeObject *type)
     return NULL;
 }
 
-/* ---- fork detection -------------------------------------------------------------------------- */
-
-/* Increases in every forked process. Detecting forks with getpid() instead would cost six system
- * calls per job. */
-static uint64_t fork_generation;
-
-static void increment_fork_generation(void)
-{
-    fork_generation++;
-}
-
-static void count_forks(void)
-{
-    static bool registered;
-    if (!registered) {
-        registered = true;
-        pthread_atfork(NULL, NULL, increment_fork_generation);
-    }
-}
-
-uint64_t core_fork_generation(void)
-{
-    return fork_generation;
-}
-
 /* ---- functions ------------------------------------------------------------------------------- */
 
 static PyObject *encode(PyObject *module, PyObject *value)
@@ -119,30 +85,23 @@ static PyObject *decode(PyObject *module, PyObject *bytes)
     return core_decode(core_state_of(module), JOBQ_FORMAT_MSGPACK, p, (size_t)n, NULL);
 }
 
-static PyObject *list_names(const char *(*name_at)(size_t))
+static PyObject *drivers(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
 {
     PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && name_at(i); i++) {
-        core_list_add(&list, PyUnicode_FromString(name_at(i)));
+    for (size_t i = 0; list && jobq_driver_name(i); i++) {
+        core_list_add(&list, PyUnicode_FromString(jobq_driver_name(i)));
     }
     return list;
 }
 
-static PyObject *events(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
+/* check_event(name, of_queue) raises ValueError unless the Queue or the Worker has that event. */
+static PyObject *check_event(PyObject *module, PyObject *args)
 {
-    return list_names(jobq_event_list);
-}
-
-static PyObject *drivers(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
-{
-    return list_names(jobq_driver_name);
-}
-
-/* Returns the event whose name is most similar to a misspelled one, or None. */
-static PyObject *suggest_event(PyObject *Py_UNUSED(module), PyObject *value)
-{
-    const char *name = core_read_cstring(value, "event");
-    return name ? core_str_or_none(jobq_event_nearest(name)) : NULL;
+    core_str_arg name = {.name = "event"};
+    int of_queue;
+    return PyArg_ParseTuple(args, "O&p", core_str_arg_read, &name, &of_queue)
+               ? core_none_or_raise(core_state_of(module), jobq_event_check(name.p, of_queue))
+               : NULL;
 }
 
 static PyObject *outcome_name(PyObject *Py_UNUSED(module), PyObject *outcome)
@@ -155,10 +114,9 @@ static PyObject *outcome_name(PyObject *Py_UNUSED(module), PyObject *outcome)
 static PyMethodDef functions[] = {
     {"encode", encode, METH_O, "encode(value, /)\n--\n\nSerializes a payload to bytes."},
     {"decode", decode, METH_O, "decode(body, /)\n--\n\nDeserializes a payload from bytes."},
-    {"events", events, METH_NOARGS, "events()\n--\n\nReturns the names of all events."},
     {"drivers", drivers, METH_NOARGS,
      "drivers()\n--\n\nReturns the names of the built-in drivers."},
-    {"suggest_event", suggest_event, METH_O, NULL},
+    {"check_event", check_event, METH_VARARGS, NULL},
     {"outcome_name", outcome_name, METH_O, NULL},
     {"preview_schedule", core_preview_schedule, METH_VARARGS, NULL},
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
@@ -230,7 +188,6 @@ static int module_exec(PyObject *module)
     if (library_is_incompatible()) {
         return -1;
     }
-    count_forks();
     if (import_all(state) < 0 || !(state->queue_type = core_queue_type(module)) ||
         !(state->worker_type = core_worker_type(module)) ||
         !(state->job_type = core_job_type(module)) ||

@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 from . import _converters as converters
 from ._annotations import Scope, class_annotations, function_scope, signature
 from ._converters import ANY, STANDARD, Converter, Lazy, Mismatch
-from .errors import PayloadError
+from .errors import PayloadError, _payload_error
 
 T = TypeVar("T")
 
@@ -63,15 +63,6 @@ def register_type(
     if not callable(encode) or not callable(decode):
         raise TypeError("register_type: expected functions encode(value) and decode(cls, stored)")
     _registered[cls] = (encode, decode)
-
-
-def payload_error(message: str, path: str = "payload", *, undecodable: bool) -> PayloadError:
-    """Builds the error for an argument. With `undecodable`, the running job is not retried."""
-    error = PayloadError(f"{path}: {message}")
-    error.error_code = "payload"
-    error.path = path
-    error._argument_mismatch = undecodable
-    return error
 
 
 def _is_form(annotation: Any, *names: str) -> bool:
@@ -316,9 +307,7 @@ def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
     problem = "got a value that contains itself or is too deep"
     if isinstance(error, Mismatch):
         problem, keys = str(error), (*keys, *error.path)
-    path = ".".join(str(key)[:200] for key in keys if key is not None)
-    path = "".join(c if c.isprintable() else "?" for c in path)
-    failure = payload_error(f"the {subject} {problem}", path, undecodable=False)
+    failure = _payload_error(f"the {subject} {problem}", [key for key in keys if key is not None])
     failure.__cause__ = error.__cause__
     return failure
 

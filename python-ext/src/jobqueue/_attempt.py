@@ -3,7 +3,7 @@
 
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
-The transactions that the handler, the listeners or the cleanups leave open are rolled back at once.
+After each stage, the worker looks for transactions that were left open (see _transactions.py).
 To settle is to record the outcome in the store. Application code runs through core.call(), which
 returns (ok, result or exception). An interrupt (a timeout or a hard stop) is raised only inside
 such a call. Attempt._handle_result turns the result of a call into the job's outcome.
@@ -14,15 +14,23 @@ import asyncio
 import contextvars
 import inspect
 import signal
-from collections.abc import Coroutine, Sequence
+from collections.abc import Coroutine, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from . import _core, _process
-from ._callbacks import await_result, check_result, is_awaitable
+from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
-from ._reporting import class_name, exception_chain, log, log_exception, log_failed_attempt
-from ._runner import Callback, is_loop_running
-from ._transactions import Scope
+from ._reporting import (
+    class_name,
+    exception_chain,
+    log,
+    log_exception,
+    log_failed_attempt,
+    log_open_transaction,
+    record_error,
+)
+from ._runner import Callback
+from ._transactions import Rollback, uncommitted
 from .errors import (
     JobStop,
     JobTimeout,
@@ -31,7 +39,6 @@ from .errors import (
     RecordedError,
     RetryAfter,
     Suspended,
-    UncommittedTransaction,
 )
 from .records import Event, JobInfo
 from .steps import has_running_steps, let_running_steps_finish
@@ -64,6 +71,7 @@ class Attempt:
         self.worker = worker
         self.core = worker._core
         self.runner = worker._runner
+        self.transactions = worker._transactions
         self.job = job
         self.handler_index = handler_index
         self.decode_error = decode_error
@@ -76,7 +84,6 @@ class Attempt:
         self.explicit_outcome = False  # set by release(), fail() or delete()
         self.exit_status: int | None = None  # the status passed to sys.exit()
         self.finished = False
-        self.scope = Scope(worker._is_child)
         self.call_next_coroutines: tuple[Coroutine[Any, Any, Any], ...] = ()
 
     def run(self) -> None:
@@ -84,18 +91,19 @@ class Attempt:
         worker = self.worker
         if _core.interrupt_handler() is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
-        with self.scope, _process.sentry_scope():
-            _process.close_old_django_connections()
+        self.runner.awaited = False
+        with _process.sentry_scope():
+            self.transactions.close_old_django_connections()
             if self._can_run() and self._find_handler():
                 self._run_handler()
                 self._freeze_outcome()
                 self._end_transactions()
                 if not _OUTCOME_EVENT_NAMES.isdisjoint(worker._listeners):
                     self._fire_outcome_event()
-                    worker._end_listener_transactions(self.scope)
+                    self._end_transactions(of_listener=True)
                 self._run_cleanups()
-            _process.close_old_django_connections()
-            self._end_transactions()  # of the resolver, or of Django's health check
+            self._end_transactions(last=True)
+            self.transactions.close_old_django_connections()
         if self.runner.cancelled:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
@@ -107,23 +115,25 @@ class Attempt:
         worker._restore_signal_handlers()
         self._settle()
 
-    def _end_transactions(self) -> None:
-        if found := self.scope.open_transactions():
-            self._handle_rollback(*self.runner.roll_back(self.scope, found))
+    def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
+        failed = self.outcome != _core.OUTCOME_DONE
+        return self.transactions.rollbacks(last=last, failed=failed, awaited=awaited)
 
-    def _handle_rollback(self, connection: str | None, is_own: bool) -> None:
+    def _end_transactions(self, last: bool = False, of_listener: bool = False) -> None:
+        for rollback in self._rollbacks(last, self.runner.awaited):
+            if connection := self.worker._after_rollback(rollback, *self.runner.call(rollback.run)):
+                self._report_transaction(connection, is_own=not of_listener)
+
+    def _report_transaction(self, connection: str, is_own: bool) -> None:
         """Fails a job that would be done without its writes. A retry would repeat its commits."""
-        if connection and is_own and self.outcome == _core.OUTCOME_DONE:
-            self.error = UncommittedTransaction(
-                f"the job left a transaction open on {connection}, so its writes were rolled "
-                "back; commit or roll back before returning"
-            )
+        if is_own and self.outcome == _core.OUTCOME_DONE:
+            self.error = uncommitted(connection)
             self.explicit_outcome = False
-            self.job._set_error(self.error)
+            record_error(self.job, self.error)
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
             self._log_failure(self.error)
-            connection = None
-        self.worker._after_rollback(self.scope, None if self.error and is_own else connection)
+        elif not is_own or self.error is None:
+            log_open_transaction(connection)
 
     # ---- outcome -----------------------------------------------------------------------------
 
@@ -137,7 +147,7 @@ class Attempt:
             self._set_outcome(_core.OUTCOME_SUSPENDED)
         elif self._interrupt()[0] and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
-        self.job._freeze_outcome(self.outcome)
+        self.job._outcome = self.outcome, self.delay_ms
 
     def _apply_explicit_outcome(self) -> bool:
         """Applies release(), fail() or delete(), which override a later return or exception."""
@@ -177,7 +187,7 @@ class Attempt:
         if self._apply_explicit_outcome():
             log_exception("a handler that had already set its job's outcome", error)
             return
-        self.job._set_error(error)
+        record_error(self.job, error)
         self._classify_exception(error, kind)
         if self.outcome != _core.OUTCOME_STOPPED:
             self._log_failure(error)
@@ -239,7 +249,7 @@ class Attempt:
         self._retire(message)
         if not self._apply_explicit_outcome() and not self.job.is_suspended():
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
-            self.job._set_error(message + detail)
+            record_error(self.job, message + detail)
             self._set_outcome(_core.OUTCOME_EXITED)
             self._log_failure(error)
 
@@ -249,7 +259,7 @@ class Attempt:
         """Ends the attempt and returns False if the payload could not be decoded."""
         if self.decode_error is None:
             return True
-        self.job._set_error(self.decode_error)
+        record_error(self.job, self.decode_error)
         out_of_memory = isinstance(self.decode_error, MemoryError)
         self._set_outcome(_core.OUTCOME_FAILED if out_of_memory else _core.OUTCOME_UNDECODABLE)
         self._log_failure(self.decode_error)
@@ -417,8 +427,8 @@ class Attempt:
 
     def _run_cleanups(self) -> None:
         """Runs deferred cleanups in reverse order. A cleanup may defer another one."""
-        while (cleanup := self.job._pop_cleanup()) is not None:
-            ok, error = self.runner.call(cleanup)
+        while self.job._cleanups:
+            ok, error = self.runner.call(self.job._cleanups.pop())
             if not ok:
                 self._handle_cleanup_error(error)
             self._end_transactions()
@@ -427,9 +437,9 @@ class Attempt:
         """Fails the job after a cleanup error, unless it already has a more severe outcome."""
         if isinstance(error, SystemExit):
             self.exit_status = _process.exit_status(error)
-            self.job._set_error(f"a deferred cleanup called sys.exit({self.exit_status})")
+            record_error(self.job, f"a deferred cleanup called sys.exit({self.exit_status})")
         else:
-            self.job._set_error(error)
+            record_error(self.job, error)
             log_exception("a deferred cleanup", error)
         self._retire("a deferred cleanup failed")
         if self.outcome in (_core.OUTCOME_DONE, _core.OUTCOME_RELEASED, _core.OUTCOME_FAILED):
@@ -495,5 +505,5 @@ class FailureHookAttempt(Attempt):
     def _fire_outcome_event(self) -> None:
         """Failure hooks have no outcome event."""
 
-    def _handle_rollback(self, connection: str | None, is_own: bool) -> None:
-        self.worker._after_rollback(self.scope, connection)
+    def _report_transaction(self, connection: str, is_own: bool) -> None:
+        log_open_transaction(connection)

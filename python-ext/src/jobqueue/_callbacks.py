@@ -7,6 +7,7 @@ so the result of every call is checked as well.
 """
 from __future__ import annotations
 
+import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncContextDecorator, ContextDecorator
@@ -31,17 +32,17 @@ def is_awaitable(value: Any) -> bool:
     return value is not None and inspect.isawaitable(value)
 
 
+def is_loop_running() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
+
+
 def check_listener(event: str, listener: Any, owner: str) -> None:
     """Validates the arguments of on(). `owner` is "Queue" or "Worker"."""
-    owners = {name: "Queue" if name == "job.pushed" else "Worker" for name in _core.events()}
-    if event not in owners:
-        allowed = [name for name in owners if owners[name] == owner]
-        similar = _core.suggest_event(event)
-        if similar in allowed:
-            raise ValueError(f'unknown event "{event}", did you mean "{similar}"?')
-        raise ValueError(f'unknown event "{event}"; a {owner} has {", ".join(allowed)}')
-    if owners[event] != owner:
-        raise ValueError(f'"{event}" is an event of a {owners[event]}, not of a {owner}')
+    _core.check_event(event, owner == "Queue")
     if not callable(listener):
         raise TypeError("on(): the listener must be callable")
     reject_generator(listener, f"a listener of {event}")

@@ -18,23 +18,16 @@ from typing import TYPE_CHECKING, Any
 
 from . import _core, _signals
 from ._attempt import Attempt
-from ._callbacks import await_result
 from ._process import sentry_scope
 from ._reload import watch_loaded_modules
-from ._reporting import log_exception
-from ._transactions import Scope
+from ._reporting import log_exception, log_open_transaction
 from .steps import let_running_steps_finish
 
 if TYPE_CHECKING:
     from .worker import Worker
 
 _POLL_SECONDS = 1.0  # needed to notice that the parent process has died, which sends no wakeup
-_FALLBACK_POLL_SECONDS = 0.02  # after a handler has closed the wakeup descriptor
-
-
-async def _end_listener_transactions(worker: Worker, scope: Scope) -> None:
-    if found := scope.open_transactions():
-        worker._after_rollback(scope, (await scope.roll_back(found, await_result))[0])
+_FALLBACK_POLL_SECONDS = 0.02  # without a wakeup descriptor
 
 
 class ConcurrentAttempt(Attempt):
@@ -45,29 +38,43 @@ class ConcurrentAttempt(Attempt):
 
     async def arun(self) -> None:
         """The async equivalent of run()."""
-        with self.scope, sentry_scope():
-            if self._can_run() and self._find_handler():
-                await self._arun_handler()
-                self._freeze_outcome()
-                self._uncancel()
-                await self._aend_transactions()
-                listeners, event = self._outcome_event()
-                if event is not None:
-                    self._handle_listener_exit(await self.runner.afire(listeners, event))
-                    await _end_listener_transactions(self.worker, self.scope)
-                while (cleanup := self.job._pop_cleanup()) is not None:
-                    ok, error = await self.runner.acall(cleanup)
-                    if not ok:
-                        self._handle_cleanup_error(error)
-                    await self._aend_transactions()
+        transactions = self.transactions
+        transactions.concurrent_jobs += 1
+        transactions.overlapped |= transactions.concurrent_jobs > 1
+        try:
+            with sentry_scope():
+                await self._arun_stages()
+        finally:
+            transactions.concurrent_jobs -= 1
+            transactions.overlapped &= transactions.concurrent_jobs > 0
         self.runner.allow_reuse(self.job)
         self.finished = True
         self.error = self.handler = None
         self._settle()
 
-    async def _aend_transactions(self) -> None:
-        if found := self.scope.open_transactions():
-            self._handle_rollback(*await self.scope.roll_back(found, await_result))
+    async def _arun_stages(self) -> None:
+        if self._can_run() and self._find_handler():
+            await self._arun_handler()
+            self._freeze_outcome()
+            self._uncancel()
+            await self._aend_transactions()
+            listeners, event = self._outcome_event()
+            if event is not None:
+                self._handle_listener_exit(await self.runner.afire(listeners, event))
+                await self._aend_transactions(of_listener=True)
+            while self.job._cleanups:
+                ok, error = await self.runner.acall(self.job._cleanups.pop())
+                if not ok:
+                    self._handle_cleanup_error(error)
+                await self._aend_transactions()
+        await self._aend_transactions(last=True)
+
+    async def _aend_transactions(self, last: bool = False, of_listener: bool = False) -> None:
+        is_own = not of_listener and not self.transactions.overlapped
+        for rollback in self._rollbacks(last, awaited=True):
+            result = await self.runner.acall(rollback.run)
+            if connection := self.worker._after_rollback(rollback, *result):
+                self._report_transaction(connection, is_own)
 
     def cancel_if_interrupted(self) -> None:
         """Cancels the task if the job has timed out or must stop."""
@@ -176,9 +183,13 @@ class ConcurrentLoop:
 
     async def _fire(self, *step: Any) -> None:
         worker = self.worker
-        with Scope(is_child=True) as scope:
-            worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step)))
-            await _end_listener_transactions(worker, scope)
+        worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step)))
+        if self.running:  # an open transaction may be theirs
+            return
+        for rollback in worker._transactions.rollbacks(last=True, failed=False, awaited=True):
+            result = await worker._runner.acall(rollback.run)
+            if connection := worker._after_rollback(rollback, *result):
+                log_open_transaction(connection)
 
     def _is_concurrent(self, handler_index: int) -> bool:
         return handler_index >= 0 and self.worker._handlers[handler_index].concurrent

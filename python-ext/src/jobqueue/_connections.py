@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 Parameters = tuple[Any, ...]
+_PQTRANS_IDLE = 0
 
 
 class Client(NamedTuple):
@@ -18,6 +19,9 @@ class Client(NamedTuple):
     paramstyle: str
     execute: Callable[[str, Parameters], Any]  # returns the rows, or an awaitable of them
     is_async: bool = False
+    # Whether the next statement may be part of a transaction. SQLAlchemy begins one by itself, and
+    # the clients of MySQL have no documented way to tell.
+    in_transaction: Callable[[], bool] = lambda: True
 
 
 def _is(value: Any, module: str, *names: str) -> bool:
@@ -42,8 +46,31 @@ def client_of(connection: Any) -> Client:
     if _is(connection, "django.db.backends.base.base", "BaseDatabaseWrapper") or _is(
         connection, "django.utils.connection", "ConnectionProxy"
     ):
-        return Client(connection.vendor, "format", partial(_execute_django, connection))
-    return _driver_client(connection)
+        return Client(
+            connection.vendor,
+            "format",
+            partial(_execute_django, connection),
+            in_transaction=partial(_django_in_transaction, connection),
+        )
+    return _driver_client(connection)._replace(in_transaction=partial(_in_transaction, connection))
+
+
+def _django_in_transaction(wrapper: Any) -> bool:
+    if wrapper.connection is None:
+        return not wrapper.settings_dict["AUTOCOMMIT"]
+    return bool(wrapper.in_atomic_block or not wrapper.get_autocommit())
+
+
+def _in_transaction(connection: Any) -> bool:
+    if _is(connection, "sqlite3", "Connection"):
+        return connection.in_transaction or _needs_begin(connection)
+    if _is(connection, "asyncpg", "Connection"):
+        return bool(connection.is_in_transaction())
+    if _is(connection, "psycopg", "Connection", "AsyncConnection") or _is(
+        connection, "psycopg2.extensions", "connection"
+    ):
+        return not connection.autocommit or connection.info.transaction_status != _PQTRANS_IDLE
+    return True
 
 
 def _driver_client(connection: Any) -> Client:
@@ -68,6 +95,17 @@ def _driver_client(connection: Any) -> Client:
         "using(): expected a connection of sqlite3, psycopg, asyncpg, PyMySQL, mysqlclient or "
         f"Django, or a session or connection of SQLAlchemy, got {kind.__module__}.{kind.__name__}"
     )
+
+
+def identity_of(connection: Any) -> Any:
+    """Returns an object that is replaced when the application selects another database."""
+    if _is(connection, "sqlalchemy.orm", "Session"):
+        return connection.get_bind()
+    if _is(connection, "django.db.backends.base.base", "BaseDatabaseWrapper") or _is(
+        connection, "django.utils.connection", "ConnectionProxy"
+    ):
+        return connection.connection
+    return connection
 
 
 def values_of(rows: Iterable[Any]) -> list[bytes | None]:

@@ -117,6 +117,13 @@ def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     return class_name(type(error)), message_of(error), _location(error), _format_traceback(error)
 
 
+def record_error(job: Job, error: str | BaseException) -> None:
+    """Sets the error that is stored with the job's outcome."""
+    parts = ("", error, "", "") if isinstance(error, str) else describe_error(error)
+    cls, message, location, trace = (part.encode(errors="backslashreplace") for part in parts)
+    job._set_error(cls or None, message, location or None, trace or None)
+
+
 def exception_chain(error: BaseException) -> list[BaseException]:
     """Returns the exception followed by its causes."""
     found: list[BaseException] = []
@@ -137,6 +144,11 @@ def log_exception(source: str, error: BaseException) -> None:
         log.error("%s raised %s: %s", source, class_name(type(error)), message, exc_info=error)
     except BaseException:  # a log handler failed, so the error cannot be reported
         pass
+
+
+def log_open_transaction(connection: str) -> None:
+    """Logs the rollback of an explicit transaction that no job's error reports."""
+    log.error("a transaction was left open on %s, so it was rolled back", connection)
 
 
 def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> None:

@@ -18,18 +18,9 @@ from ._callbacks import await_result, check_result, generator_error, is_awaitabl
 from ._core import Job
 from ._process import exit_fork
 from ._reporting import log_exception
-from ._transactions import Scope, Tracked
 from .records import Event
 
 Callback = Callable[..., Any]
-
-
-def is_loop_running() -> bool:
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return False
-    return True
 
 
 def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
@@ -40,8 +31,7 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
         warnings.simplefilter("ignore")
         if asyncio.get_event_loop() is loop:
             asyncio.set_event_loop(None)
-    with suppress(OSError, RuntimeError):  # a handler may have closed its descriptors
-        loop.close()
+    loop.close()
 
 
 def _run_in_executor(
@@ -65,6 +55,7 @@ class Runner:
         self._core = core
         self.cancelled = False  # the current job was interrupted by cancelling its task
         self.blocks_caller_loop = False  # a coroutine called run_next(), so nothing can be awaited
+        self.awaited = False  # async code has run on the private loop since this was reset
         self._loop: Any = None
         self._abandoned_thread = False  # a task was cancelled while it waited for a thread
 
@@ -99,6 +90,7 @@ class Runner:
                 "event loop; in a test, use jobqueue.testing.JobTester.arun_pending()"
             )
         loop = self.event_loop()
+        self.awaited = True
         task = loop.create_task(await_result(value), context=context)
         self._core.set_cancel_callback(lambda: self._cancel(task))
         try:
@@ -123,39 +115,17 @@ class Runner:
             job._set_cooperative()
 
     def event_loop(self) -> asyncio.AbstractEventLoop:
-        """Returns the private loop, which is replaced if a handler has broken it."""
-        if self._loop is None or self._loop.is_closed() or not self._is_selector_intact():
+        """Returns the private loop, which is replaced if a handler has closed it."""
+        if self._loop is None or self._loop.is_closed():
             loop = self._loop = asyncio.new_event_loop()  # follows the policy, such as uvloop's
             run = functools.partial(_run_in_executor, weakref.ref(self), loop.run_in_executor)
             vars(loop)["run_in_executor"] = run
             asyncio.set_event_loop(loop)
             weakref.finalize(self, _close_quietly, loop, os.getpid())
+        else:  # one iteration, so that no leftover callback of an interrupted run stops the next
+            self._loop.stop()
+            self._core.call(self._loop.run_forever, ())
         return self._loop  # type: ignore[no-any-return]
-
-    def _is_selector_intact(self) -> bool:
-        """Checks that no handler has closed or replaced the loop's epoll or kqueue descriptor."""
-        try:
-            if isinstance(self._loop, asyncio.SelectorEventLoop):
-                # This consumes nothing, because events are level-triggered.
-                vars(self._loop)["_selector"].select(0)
-        except (OSError, ValueError):
-            return False
-        return True
-
-    def roll_back(self, scope: Scope, found: list[Tracked]) -> tuple[str | None, bool]:
-        """Scope.roll_back() outside the event loop, which is started only for async clients."""
-
-        async def wait(awaitable: Awaitable[Any]) -> Any:
-            ok, value = self.wait(awaitable)
-            if not ok:
-                raise value
-            return value
-
-        try:
-            scope.roll_back(found, wait).send(None)
-        except StopIteration as end:
-            result: tuple[str | None, bool] = end.value
-        return result
 
     def forget_loop(self) -> None:
         """Keeps a forked child from using the master's loop, whose descriptors it would share."""
@@ -170,7 +140,7 @@ class Runner:
         tasks = asyncio.all_tasks(loop)
         for task in tasks:
             task.cancel()
-        with suppress(OSError, RuntimeError):  # a handler may have closed its descriptors
+        with suppress(RuntimeError):  # a handler may have stopped the loop
             if tasks:
                 loop.run_until_complete(asyncio.wait(tasks, timeout=1))
             loop.run_until_complete(loop.shutdown_asyncgens())

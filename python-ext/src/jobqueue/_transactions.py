@@ -1,264 +1,398 @@
 # SPDX-License-Identifier: MIT
-"""Finds and rolls back the database transactions that a job or a listener leaves open (rule D7).
+"""Rolls back the transactions that application code leaves open (rule D7).
 
-A process may also hold transactions of other jobs and of the application's threads. Each connection
-therefore records who has used it since it was last idle. A transaction is rolled back when all of
-those users have finished. _databases.py reports the uses, and knows the individual libraries.
+Only Django's connections and those passed to Worker.add_connection() are checked. The state comes
+from the client library, which is looked up in sys.modules and never imported.
 """
 from __future__ import annotations
 
-import asyncio
-import contextvars
-import gc
-import inspect
-import threading
+import enum
+import sys
 import weakref
-from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterator
+from functools import cache, partial
+from typing import Any, NamedTuple
 
-from ._reporting import log_exception
-
-T = TypeVar("T", bound="Tracked")
-# The scope in which a connection was used, if any, and a weak reference to the task or thread.
-User = tuple["Scope | None", Callable[[], Any]]
-
-current_scope: contextvars.ContextVar[Scope | None] = contextvars.ContextVar("scope", default=None)
-_running: set[Scope] = set()
-_tracked: dict[int, Tracked] = {}  # by the id of the object
-_unassigned: set[Tracked] = set()  # used outside any scope, or unable to report their use
+from ._callbacks import is_loop_running
+from ._connections import _is
+from ._process import django_connections
+from ._reporting import class_name, log_exception
+from .errors import UncommittedTransaction
 
 
-def _current_user() -> User:
-    scope = current_scope.get()
-    loop = scope and asyncio._get_running_loop()
-    return scope, weakref.ref(loop and asyncio.current_task(loop) or threading.current_thread())
+class State(enum.IntEnum):
+    """Whether a connection is in a transaction, and who began it."""
+
+    IDLE = 0
+    UNKNOWN = 1  # the client cannot tell; a rollback does no harm if it is idle
+    IMPLICIT = 2  # the client began it: an ORM session, or autocommit is off
+    EXPLICIT = 3  # the application began it
 
 
-class Tracked:
-    """A connection or an ORM session. Each library has a subclass.
+def _state(in_transaction: bool, autocommit: bool) -> State:
+    if not in_transaction:
+        return State.IDLE
+    return State.EXPLICIT if autocommit else State.IMPLICIT
 
-    The reference is weak, because applications rely on the garbage collector to close connections.
-    """
 
-    order = 2  # sessions are rolled back first, then a framework's connections, then a driver's
-    reports_use = True
+class _Client:
+    """One connection or session. Each library has a subclass."""
+
+    name: str  # for messages
 
     def __init__(self, db: Any) -> None:
-        self.key = id(db)
-        self.get = self._reference(db)
-        self.users: frozenset[User] = frozenset()
-        self.peers: tuple[Tracked, ...] = ()  # other layers that take part in its transaction
+        self.db = db
 
-    def _reference(self, db: Any) -> Callable[[], Any]:
-        return weakref.ref(db, self.forget)
-
-    @classmethod
-    def of(cls: type[T], db: Any) -> T:
-        """Returns the record of an object, which is created if necessary."""
-        tracked: Any = _tracked.get(id(db))
-        if tracked is None:
-            tracked = _tracked[id(db)] = cls(db)
-            if not cls.reports_use:
-                _unassigned.add(tracked)
-        return tracked  # type: ignore[no-any-return]
-
-    @classmethod
-    def use(cls: type[T], db: Any, begins: bool = False) -> T:
-        """Records that the calling code is about to use the object."""
-        if (tracked := _tracked.get(id(db))) is None:
-            tracked = cls.of(db)
-            tracked.users = _CALLER
-        user = _current_user()
-        scope = user[0]
-        if begins or user not in tracked.users or len(tracked.users) > 1:
-            earlier = frozenset() if begins or tracked.is_idle(db) else tracked.users
-            tracked.users = earlier | {user}
-        if scope is None:
-            _unassigned.add(tracked)
-        elif scope in _running:
-            scope.used.add(tracked)
-        return tracked  # type: ignore[return-value]
-
-    def forget(self, _: object = None) -> None:
-        if _tracked.get(self.key) is self:
-            del _tracked[self.key]
-        _unassigned.discard(self)
-        self.get = lambda: None
-
-    def all_users(self) -> frozenset[User]:
-        users = self.users
-        for peer in self.peers:
-            if (db := peer.get()) is not None and not peer.is_idle(db):
-                users |= peer.users
-        return users
-
-    def is_idle(self, db: Any) -> bool:
-        """Whether its next user would begin a transaction instead of joining one."""
-        return not self.is_open(db)
-
-    def is_lost(self, db: Any) -> bool:
-        """Whether the connection is known to have been lost during a transaction."""
-        return False
-
-    def reset(self, db: Any) -> None:
-        """Drops cached data at the end of a job."""
-
-    def name(self, db: Any) -> str:
+    def state(self) -> State:
         raise NotImplementedError
 
-    def is_open(self, db: Any) -> bool:
-        """Whether there is anything to roll back."""
-        raise NotImplementedError
-
-    def has_written(self, db: Any) -> bool | Awaitable[bool]:
-        """False only if the open transaction is known to have only read. An error means True."""
-        raise NotImplementedError
-
-    def roll_back(self, db: Any) -> object:
-        """Raises if the object is not usable afterwards. May return an awaitable."""
-        raise NotImplementedError
+    def roll_back(self) -> Any:
+        """Raises if the connection is not usable afterwards. May return an awaitable."""
+        return self.db.rollback()
 
 
-# The user of a transaction that began before the worker did.
-_CALLER: frozenset[User] = frozenset([(None, weakref.ref(threading.main_thread()))])
+# ---- drivers ---------------------------------------------------------------------------------
 
 
-def forget_inherited() -> None:
-    """Keeps a forked child from touching the transactions of the master."""
-    for tracked in list(_tracked.values()):
-        db = tracked.get()
-        if db is None or tracked.reports_use or tracked.is_open(db):
-            tracked.forget()
+class _Sqlite(_Client):
+    name = "a sqlite3 connection"
 
-
-class Scope:
-    """One attempt of a job, or the listeners of one event, as a context manager.
-
-    It includes its executor calls, and the tasks and threads that inherit its context variables.
-    """
-
-    def __init__(self, is_child: bool) -> None:
-        self.used: set[Tracked] = set()
-        self.thread_calls: set[Future[Any]] = set()  # submitted to a ThreadPoolExecutor
-        self.at_end: list[Callable[[], Any]] = []
-        self.is_clean = True  # False after a rollback has failed
-        self._is_child = is_child
-        self._thread = threading.current_thread()
-        self._overlapped = False  # with another scope
-
-    def __enter__(self) -> Scope:
-        if _running:
-            self._overlapped = next(iter(_running))._overlapped = True
-        elif _unassigned:
-            self._note_earlier_transactions()
-        _running.add(self)
-        self._token = current_scope.set(self)
-        return self
-
-    def __exit__(self, *exc_info: object) -> None:
+    def is_closed(self) -> bool:
         try:
-            for tracked in list(self.used):
-                if (db := tracked.get()) is not None and not self._is_in_use(tracked.all_users()):
-                    tracked.reset(db)
-            while self.at_end:
-                self.at_end.pop()()
-        except Exception as error:
-            log_exception("resetting a database connection", error)
-        finally:
-            _running.discard(self)
-            self.used.clear()
-            current_scope.reset(self._token)
-
-    def _note_earlier_transactions(self) -> None:
-        """If a connection cannot report its use, only its state shows who began a transaction."""
-        for tracked in list(_unassigned):
-            if tracked.reports_use or (db := tracked.get()) is None:
-                continue
-            actors = (actor() for _, actor in tracked.users)
-            if not any(isinstance(a, threading.Thread) and a is not self._thread for a in actors):
-                tracked.users = frozenset() if tracked.is_idle(db) else tracked.users or _CALLER
-
-    def _is_in_use(self, users: frozenset[User]) -> bool:
-        return any(self._is_active(scope, actor()) for scope, actor in users)
-
-    def _is_active(self, scope: Scope | None, actor: Any) -> bool:
-        """Whether a user may still commit."""
-        if scope is not self and scope in _running:
+            return bool(self.db.total_changes < 0)
+        except sys.modules["sqlite3"].ProgrammingError:
             return True
-        if actor is None:
-            return False
-        if not isinstance(actor, threading.Thread):
-            return not actor.done() and actor is not asyncio.current_task(actor.get_loop())
-        if scope is not None:
-            is_calling = not all(call.done() for call in list(scope.thread_calls))
-            return is_calling and actor is not scope._thread
-        # The code that started an inline worker continues afterwards. A child never returns.
-        return actor.is_alive() and not (self._is_child and actor is self._thread)
 
-    def open_transactions(self) -> list[Tracked]:
-        """Returns the objects that this scope must roll back."""
-        if not self.used and not _unassigned:
-            return []
-        found = [t for t in self.used | _unassigned if self._must_roll_back(t)]
-        if any(tracked.is_lost(tracked.get()) for tracked in found if tracked.get() is not None):
-            gc.collect()  # the application may have noticed the loss, and replaced the connection
-        return sorted(found, key=lambda tracked: tracked.order)
+    def state(self) -> State:
+        if self.is_closed():
+            return State.IDLE
+        autocommit = getattr(self.db, "autocommit", None)  # since Python 3.12
+        if autocommit is False:  # is always in a transaction
+            return State.UNKNOWN
+        return _state(self.db.in_transaction, autocommit is True or self.db.isolation_level is None)
 
-    def callers_transaction(self) -> str | None:
-        """Names a connection on which the calling task or thread is inside a transaction.
+    def roll_back(self) -> None:
+        self.db.rollback()
+        if self.state() is State.EXPLICIT:  # with autocommit=True, rollback() does nothing
+            self.db.execute("ROLLBACK")
 
-        It ignores those of the job's other tasks, and one that a test has opened around the job.
-        """
-        caller = _current_user()
-        for tracked in sorted(self.used | _unassigned, key=lambda tracked: tracked.order):
-            if (db := tracked.get()) is None:
-                continue
-            users = tracked.all_users()
-            outside = frozenset(user for user in users if user[0] is not self)
-            is_own = caller in users and not self._is_in_use(outside)
-            if (is_own or self._must_roll_back(tracked)) and not tracked.is_idle(db):
-                return tracked.name(db)
+
+class _Psycopg(_Client):
+    name = "a psycopg connection"
+    _IDLE, _ACTIVE = 0, 1  # libpq's PGTransactionStatusType
+
+    def state(self) -> State:
+        if self.db.closed:
+            return State.UNKNOWN if self._is_lost() else State.IDLE
+        return _state(self.db.info.transaction_status != self._IDLE, self.db.autocommit)
+
+    def _is_lost(self) -> bool:
+        return bool(self.db.broken)
+
+    def roll_back(self) -> Any:
+        if self.db.info.transaction_status == self._ACTIVE:  # rollback() would wait forever
+            raise RuntimeError("a stream() or copy() is unfinished")
+        return self.db.rollback()
+
+
+class _Psycopg2(_Psycopg):
+    name = "a psycopg2 connection"
+
+    def _is_lost(self) -> bool:
+        return bool(self.db.closed > 1)  # close() sets 1
+
+    def roll_back(self) -> None:
+        self.db.rollback()
+        if self.state() is State.EXPLICIT:  # with autocommit, rollback() does nothing
+            self.db.cursor().execute("ROLLBACK")
+
+
+class _PyMySQL(_Client):
+    name = "a PyMySQL connection"
+    _IN_TRANSACTION = 1  # the protocol's SERVER_STATUS_IN_TRANS
+
+    def state(self) -> State:
+        if not self.db.open:
+            return State.IDLE
+        autocommit = self.db.get_autocommit()
+        state = _state(self.db.server_status & self._IN_TRANSACTION, autocommit)
+        # A query that returns rows does not update the status.
+        return state if state or autocommit else State.UNKNOWN
+
+
+class _Mysqlclient(_Client):
+    name = "a mysqlclient connection"
+
+    def state(self) -> State:
+        return State.UNKNOWN if self.db.open else State.IDLE
+
+
+# ---- frameworks ------------------------------------------------------------------------------
+
+
+class _Session(_Client):
+    name = "a SQLAlchemy session"
+    # If begin_nested() starts the outer transaction too, SQLAlchemy reports that as a begin().
+    _had_savepoint: weakref.WeakSet[Any] = weakref.WeakSet()
+
+    @staticmethod
+    @cache
+    def watch_savepoints() -> None:
+        def created(session: Any, transaction: Any) -> None:
+            if transaction.nested:
+                _Session._had_savepoint.add(session.get_transaction())
+
+        session_class = sys.modules["sqlalchemy.orm"].Session
+        sys.modules["sqlalchemy.event"].listen(session_class, "after_transaction_create", created)
+
+    def state(self) -> State:
+        return self._state_of(self.db)
+
+    @staticmethod
+    def _state_of(session: Any) -> State:
+        transaction = session.get_transaction()
+        if transaction is None:  # a test may have bound it to a connection in a transaction
+            is_bound = _is(session.bind, "sqlalchemy.engine", "Connection")
+            return _state(is_bound and session.bind.in_transaction(), autocommit=False)
+        origin = getattr(transaction, "origin", None)  # since SQLAlchemy 2.0
+        began = origin and origin.name == "BEGIN" and transaction not in _Session._had_savepoint
+        return State.EXPLICIT if began or session.in_nested_transaction() else State.IMPLICIT
+
+    def roll_back(self) -> Any:
+        return self._roll_back(self.db)
+
+    @staticmethod
+    def _roll_back(session: Any) -> None:
+        try:
+            while session.in_transaction():  # version 1.4 ends one savepoint at a time
+                session.rollback()
+        except Exception:  # SQLAlchemy reconnects
+            session.invalidate()
+
+
+class _AsyncSession(_Session):
+    def state(self) -> State:
+        return self._state_of(self.db.sync_session)
+
+    def roll_back(self) -> Any:
+        return self.db.run_sync(self._roll_back)
+
+
+class _ScopedSession(_Session):
+    def state(self) -> State:
+        try:
+            if not self.db.registry.has():
+                return State.IDLE
+        except Exception:  # its scope has ended, such as Flask's application context
+            return State.IDLE
+        return self._state_of(self.db()) or State.UNKNOWN  # even an idle session is removed
+
+    def roll_back(self) -> None:
+        try:
+            self.db.remove()
+        except Exception:  # SQLAlchemy reconnects
+            self.db().invalidate()
+            self.db.remove()
+
+
+class _Django(_Client):
+    def __init__(self, db: Any) -> None:
+        super().__init__(db)
+        self.name = f'the Django database "{db.alias}"'
+
+    def _driver(self) -> _Client | None:
+        cls = _client_class(self.db.connection)
+        return cls(self.db.connection) if cls else None
+
+    def state(self) -> State:
+        if self.db.in_atomic_block:
+            return State.EXPLICIT
+        if self.db.connection is None:
+            return State.IDLE
+        if driver := self._driver():
+            return driver.state()
+        return State.IDLE if self.db.get_autocommit() else State.UNKNOWN
+
+    def roll_back(self) -> None:
+        atomic = sys.modules["django.db.transaction"].atomic(self.db.alias)
+        while self.db.in_atomic_block:  # leaves each block as an exception would
+            atomic.__exit__(UncommittedTransaction, None, None)
+        try:
+            if self.state() is State.EXPLICIT and (driver := self._driver()):
+                driver.roll_back()
+            self.db.rollback()
+        except Exception:  # Django reconnects
+            self.db.close()
+
+
+_CLIENTS: list[tuple[str, str, type[_Client]]] = [
+    ("sqlite3", "Connection", _Sqlite),
+    ("psycopg", "Connection", _Psycopg),
+    ("psycopg", "AsyncConnection", _Psycopg),
+    ("psycopg2.extensions", "connection", _Psycopg2),
+    ("pymysql.connections", "Connection", _PyMySQL),
+    ("MySQLdb.connections", "Connection", _Mysqlclient),
+    ("sqlalchemy.orm", "Session", _Session),
+    ("sqlalchemy.orm", "scoped_session", _ScopedSession),
+    ("sqlalchemy.ext.asyncio", "AsyncSession", _AsyncSession),
+]
+
+
+def _client_class(db: Any) -> type[_Client] | None:
+    return next((cls for module, name, cls in _CLIENTS if _is(db, module, name)), None)
+
+
+def in_manual_django_transaction(connection: Any) -> bool:
+    """Whether autocommit is off and a transaction may be open."""
+    return not connection.autocommit and _Django(connection).state() is not State.IDLE
+
+
+def end_django_transactions(implicit: bool = True) -> str | None:
+    """Rolls back in the calling thread. Names a connection that had an explicit transaction."""
+    name = None
+    for client in map(_Django, django_connections()):
+        state = client.state()
+        if state is State.EXPLICIT:
+            name = client.name
+        if state is State.EXPLICIT or (state and implicit):
+            client.roll_back()
+    return name
+
+
+# ---- the worker's check ----------------------------------------------------------------------
+
+
+def uncommitted(connection: str) -> UncommittedTransaction:
+    """Returns the error of a job that has returned inside an explicit transaction."""
+    return UncommittedTransaction(
+        f"the job left a transaction open on {connection}, so it was rolled back; commit or roll "
+        "back before returning"
+    )
+
+
+class Rollback(NamedTuple):
+    """A rollback that the worker must run as application code, because it may block or be async."""
+
+    run: Callable[[], Any]  # may return the name of a connection with an explicit transaction
+    explicit: str | None  # the name of the connection, if that is known in advance
+
+
+def _refuse_rollback(name: str) -> None:
+    raise RuntimeError(
+        f"the failed job shares its transaction on {name} with the code that set up this process, "
+        "so a rollback could undo session settings; commit at the end of child.started"
+    )
+
+
+class Transactions:
+    """The connections that one worker checks."""
+
+    active: Transactions | None = None  # of the worker that runs jobs in this process
+
+    def __init__(self) -> None:
+        self.concurrent_jobs = 0  # running now
+        self.overlapped = False  # so an open transaction may be that of another job
+        self._named: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}  # by id
+        self._recent: list[Any] = []  # keeps new connections alive until they have been checked
+        # The ids of the connections that were in a transaction before the first job, and have not
+        # been seen idle since. The caller of an inline worker or child.started began it.
+        self._of_caller: set[int] = set()
+        self._of_setup: set[int] = set()
+
+    def add(self, db: Any) -> None:
+        cls = _client_class(db)
+        if cls is None:
+            raise TypeError(
+                "add_connection(): expected a connection of sqlite3, psycopg, psycopg2, PyMySQL or "
+                "mysqlclient, or a Session, scoped_session or AsyncSession of SQLAlchemy, got "
+                f"{class_name(type(db))}"
+            )
+        if issubclass(cls, _Session):
+            _Session.watch_savepoints()
+        key, named = id(db), self._named
+        if cls is _Sqlite:  # does not support weak references, so it is kept until it is closed
+            named[key] = cls, lambda: db
+        else:
+            named[key] = cls, weakref.ref(db, lambda _: named.pop(key, None))
+        if self.concurrent_jobs <= 1:
+            self._recent.append(db)
+
+    def _clients(self) -> Iterator[_Client]:
+        if self.concurrent_jobs <= 1:
+            for key, (cls, reference) in list(self._named.items()):
+                client = cls(reference())
+                if client.db is None or (isinstance(client, _Sqlite) and client.is_closed()):
+                    self._named.pop(key, None)
+                else:
+                    yield client
+        if "django.db" in sys.modules and not is_loop_running():  # where Django forbids queries
+            yield from map(_Django, django_connections())
+
+    def _open(self) -> Iterator[tuple[_Client, State]]:
+        """Yields the connections that are not idle, except for those of the worker's caller."""
+        for client in self._clients():
+            state, key = client.state(), id(client.db)
+            if state < State.IMPLICIT:
+                self._of_caller.discard(key)
+                self._of_setup.discard(key)
+            if state and key not in self._of_caller:
+                yield client, state
+
+    def note_caller(self) -> None:
+        """Leaves the transactions that are open now, such as a test's, to the worker's caller."""
+        self._of_caller = {id(c.db) for c in self._clients() if c.state() >= State.IMPLICIT}
+
+    def note_setup(self) -> None:
+        """Keeps a driver's implicit transaction, because a rollback would undo `SET search_path`."""
+        self._of_setup = {
+            id(client.db)
+            for client, state in self._open()
+            if state is State.IMPLICIT and not isinstance(client, _Session)
+        }
+
+    def find_open(self) -> str | None:
+        """Names a connection on which the running job is known to have a transaction."""
+        for client, state in self._open():
+            if state >= State.IMPLICIT and id(client.db) not in self._of_setup:
+                return client.name
         return None
 
-    def _must_roll_back(self, tracked: Tracked) -> bool:
-        if (db := tracked.get()) is None:
-            return False
-        users = tracked.all_users()
-        scopes = {scope for scope, _ in users}
-        # If no scope is known to have used it, any running one may have.
-        if self not in scopes and (len(_running) > 1 or any(scopes)):
-            return False
-        return not self._is_in_use(users) and tracked.is_open(db)
+    def rollbacks(self, *, last: bool, failed: bool, awaited: bool) -> Iterator[Rollback]:
+        """Yields what must be rolled back after application code has returned.
 
-    async def roll_back(
-        self, found: list[Tracked], wait: Callable[[Any], Awaitable[Any]]
-    ) -> tuple[str | None, bool]:
-        """Returns the name of a connection that had written, and whether this scope wrote.
-
-        `wait` awaits the calls of async clients.
+        Listeners and cleanups may still commit an implicit transaction, so it stays open until the
+        `last` check, unless the job has `failed`. `awaited` means that async code has run.
         """
+        if not self._named and "django.db" not in sys.modules:
+            return
+        found = list(self._open())
+        failed = failed or any(state is State.EXPLICIT for _, state in found)
+        for client, state in found:
+            if self.concurrent_jobs > 1:  # another one has started during a rollback
+                return
+            if id(client.db) in self._of_setup:
+                if failed:
+                    self._of_setup.discard(id(client.db))
+                    yield Rollback(partial(_refuse_rollback, client.name), None)
+            elif last or failed:
+                yield Rollback(client.roll_back, client.name if state is State.EXPLICIT else None)
+        if self.concurrent_jobs > 1:
+            return
+        if awaited and "django.db" in sys.modules and "asgiref.sync" in sys.modules:
+            # Async code uses Django in the thread of sync_to_async(), which has its own connections.
+            end = sys.modules["asgiref.sync"].sync_to_async(end_django_transactions)
+            yield Rollback(partial(end, last or failed), None)
+        if last:
+            self._recent.clear()
 
-        async def call(method: Callable[[Any], Any], db: Any) -> Any:
-            result = method(db)
-            return await wait(result) if inspect.isawaitable(result) else result
-
-        name, is_own = None, not self._overlapped
-        objects = [(tracked, db) for tracked in found if (db := tracked.get()) is not None]
-        for tracked, db in objects:  # first, because a rollback also affects the other layers
-            try:
-                written = await call(tracked.has_written, db)
-            except BaseException:  # aborted, disconnected or interrupted
-                written = True
-            if written:
-                name = name or tracked.name(db)
-                is_own = is_own or tracked in self.used
-        for tracked, db in objects:
-            try:
-                if self._must_roll_back(tracked):  # a pool may have lent it to another job by now
-                    await call(tracked.roll_back, db)
-            except BaseException as error:
-                log_exception(f"rolling back the transaction on {tracked.name(db)}", error)
-                tracked.forget()
-                self.is_clean = False
-        return name, is_own
+    def close_old_django_connections(self) -> None:
+        """Closes broken and expired connections, as Django does before and after each request."""
+        if "django.db" not in sys.modules:
+            return
+        try:
+            for connection in django_connections():
+                connection.queries_log.clear()
+                if id(connection) not in self._of_caller and not connection.in_atomic_block:
+                    connection.close_if_unusable_or_obsolete()
+        except Exception as error:
+            log_exception("closing Django's database connections", error)

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import itertools
 import threading
 from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import suppress
 from typing import Any, TypeVar
+from weakref import WeakKeyDictionary
 
 from . import _core
-from ._connections import Parameters, client_of, values_of
+from ._connections import Parameters, client_of, identity_of, values_of
+from ._values import placeholders_of
 from .queue import Message, PushResult, Queue, _Flow
 
 R = TypeVar("R")
@@ -21,6 +24,17 @@ _forward: contextvars.ContextVar[Callable[[str, Parameters], Any]] = contextvars
     "forward"
 )
 
+_ids: WeakKeyDictionary[Any, int] = WeakKeyDictionary()
+_new_ids = itertools.count(1)
+
+
+def _id_of(connection: Any) -> int:
+    """Lets the library check each connection only once. The result of id() would be reused."""
+    try:
+        return _ids.get(connection) or _ids.setdefault(connection, next(_new_ids))
+    except TypeError:  # the class does not allow weak references
+        return next(_new_ids)
+
 
 class View:
     """Has the push methods of a Queue. All other attributes are those of the Queue itself."""
@@ -28,6 +42,7 @@ class View:
     def __init__(self, queue: Queue, connection: Any) -> None:
         self._queue = queue
         self._client = client_of(connection)
+        self._connection_id = _id_of(identity_of(connection))
         self.native()  # rejects a store that is not an SQL database
         if self._client.driver != queue.driver:
             raise ValueError(
@@ -43,14 +58,19 @@ class View:
 
     def native(self) -> _core.Queue:
         """Returns a new native view. Each call needs its own, because calls can overlap."""
-        return self._queue._view(self._execute, self._client.paramstyle)
+        return self._queue._view(
+            self._execute,
+            placeholders_of(self._client.paramstyle),
+            self._connection_id,
+            self._client.in_transaction(),
+        )
 
     def _execute(self, sql: str, parameters: Parameters) -> list[bytes | None]:
         execute = _forward.get(None) if self._client.is_async else self._client.execute
         if execute is None:
             raise TypeError(
                 "cannot push synchronously through an async connection; await apush(), "
-                "apush_many(), abatch(), achain() or agraph()"
+                "apush_many(), abatch(), achain(), agraph() or asignal()"
             )
         return values_of(execute(sql, parameters))
 
@@ -63,16 +83,21 @@ class View:
     def _create_flow(self, flow: _Flow) -> str:
         return self.native()._store_flow(*flow, None, False)
 
+    def _signal(self, id: str, name: str, value: Any, /) -> None:
+        self.native()._signal(id, name, value)
+
     # These methods of Queue rely only on those above, and on _thread().call().
     push_many: Any = Queue.push_many
     batch: Any = Queue.batch
     chain: Any = Queue.chain
     graph: Any = Queue.graph
+    signal: Any = Queue.signal
     apush: Any = Queue.apush
     apush_many: Any = Queue.apush_many
     abatch: Any = Queue.abatch
     achain: Any = Queue.achain
     agraph: Any = Queue.agraph
+    asignal: Any = Queue.asignal
 
     def _thread(self, purpose: str) -> View:
         return self

@@ -10,9 +10,9 @@ import signal
 import sys
 from typing import Any
 
-from . import _core, _databases
+from . import _core
 from ._reload import watch_loaded_modules, watch_traceback
-from .queue import Queue
+from .errors import QueueError
 from .worker import Worker
 
 
@@ -22,10 +22,8 @@ def _usage_error(message: str) -> int:
     return 2
 
 
-def _load(source: str | None) -> Worker | int:
+def _import_worker(source: str) -> Worker | int:
     """Imports the Worker at MODULE:ATTR. Returns an exit code after a usage error."""
-    if not source:
-        return _usage_error("work: use --app=MODULE:ATTR to name the jobqueue.Worker to run")
     name, colon, attribute = source.partition(":")
     if not name or not colon or not attribute:
         return _usage_error(f'--app: expected MODULE:ATTR, got "{source}"')
@@ -46,65 +44,16 @@ def _load(source: str | None) -> Worker | int:
     return worker
 
 
-class _SelectedStore:
-    """The store that the command line or the environment selects.
-
-    Its restart mark is read before the application is loaded, so that a restart requested during
-    loading is not missed.
-    The schema is not created here, and connection errors are left for the worker to handle.
-    """
-
-    def __init__(self, dsn: str | None) -> None:
-        self.explicit = dsn is not None
-        self.masked_dsn: str | None = None
-        self.mark = (-1, -1)  # unknown
-        try:
-            queue = Queue(dsn, migrate=False)
-        except ValueError:
-            if dsn is not None:
-                raise
-        else:
-            self.masked_dsn = queue.dsn
-            self.mark = queue._restart_mark()
-        if dsn is not None:  # becomes the default for Queue() in the application
-            os.environ["JOBQUEUE_DSN"] = dsn
-
-    def apply_to(self, worker: Worker) -> int:
-        """Passes the mark to the worker. Returns an exit code if it uses another store."""
-        if self.masked_dsn == worker.queue.dsn:
-            if self.mark[0] >= 0:
-                worker._core.set_restart_mark(self.mark)
-        elif self.explicit:
-            return _usage_error(
-                "work: the connection on the command line differs from the one that the "
-                f"application's worker uses ({worker.queue.dsn})"
-            )
-        return 0
-
-
 def _run_worker(worker: Worker, queues: list[str], overrides: Any) -> int:
     try:
         return worker._run(queues, overrides, worker._output)
     except ValueError as error:  # options that contradict each other are found only now
         return _usage_error(str(error))
-
-
-def _work(source: str | None, dsn: str | None, queues: list[str], overrides: Any) -> int:
-    try:
-        store = _SelectedStore(dsn)
-    except ValueError as error:
-        return _usage_error(str(error))
-    _databases.watch()  # to learn which threads own the connections that the application opens
-    try:
-        worker = _load(source)
-    except BaseException as error:
-        watch_traceback(error)
-        raise
-    finally:
-        watch_loaded_modules()
-    if isinstance(worker, int):
-        return worker
-    return store.apply_to(worker) or _run_worker(worker, queues, overrides)
+    except QueueError as error:
+        if error.error_code != "unsupported":  # such as --preload=true with an open connection
+            raise
+        print(f"error: {error}", file=sys.stderr)
+        return 1
 
 
 def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
@@ -113,27 +62,43 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
     If `worker` is given, the `work` command runs it. To give an application its own command line,
     call sys.exit(jobqueue.console.run(sys.argv, worker)).
     """
-    if argv is None:
-        argv = list(sys.argv)
+    given = worker
 
-    def work(source: str | None, dsn: str | None, queues: list[str], overrides: Any) -> int:
-        _restore_python_signals()
-        if worker is None:
-            return _work(source, dsn, queues, overrides)
-        if dsn is not None:
-            os.environ["JOBQUEUE_DSN"] = dsn  # for queues that handlers create
-            worker.queue.close()  # drops spare connections to the previous store
-        watch_loaded_modules()
+    def load(source: str, dsn: str | None) -> _core.Worker | int:
+        nonlocal worker
+        _prepare_work(dsn)
+        try:
+            loaded = _import_worker(source)
+        except BaseException as error:
+            watch_traceback(error)
+            raise
+        finally:
+            watch_loaded_modules()
+        if isinstance(loaded, int):
+            return loaded
+        worker = loaded
+        return worker._core
+
+    def work(dsn: str | None, queues: list[str], overrides: Any) -> int:
+        assert worker is not None
+        if given is not None:
+            _prepare_work(dsn)
+            if dsn is not None:
+                given.queue.close()  # drops spare connections to the previous store
+            watch_loaded_modules()
         return _run_worker(worker, queues, overrides)
 
+    argv = sys.argv if argv is None else argv
     runtime = f"python {platform.python_version()}"
-    if worker is None:
-        return _core.console(argv, None, work, runtime, False)
-    return _core.console(argv, worker._core, work, runtime, worker._limits_per_child)
+    if given is None:
+        return _core.console(argv, None, load, work, runtime, False)
+    return _core.console(argv, given._core, load, work, runtime, given._limits_per_child)
 
 
-def _restore_python_signals() -> None:
-    """Restores Python's usual SIGPIPE and SIGINT handling, which job handlers expect."""
+def _prepare_work(dsn: str | None) -> None:
+    """Makes `dsn` the default of Queue(), and restores the signal handling that handlers expect."""
+    if dsn is not None:
+        os.environ["JOBQUEUE_DSN"] = dsn
     if signal.getsignal(signal.SIGPIPE) == signal.SIG_DFL:
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     if signal.getsignal(signal.SIGINT) == signal.SIG_DFL:

@@ -2,6 +2,7 @@
 """Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors."""
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -128,7 +129,7 @@ class NotRetryable(Exception):
 
 
 class UncommittedTransaction(QueueError, NotRetryable):
-    """The error of a job that returned with uncommitted writes, which the worker rolled back.
+    """The error of a job that returned inside a transaction that it had begun explicitly.
 
     It is also raised by a durable step inside an open transaction.
     """
@@ -175,3 +176,69 @@ class ChildFailed(QueueError):
     reason: str = ""
     results: dict[Any, Any] = {}
     errors: dict[Any, str] = {}
+
+
+# ---- the exceptions of the extension module --------------------------------------------------
+
+_STORE_CODES = "connect", "io", "timeout", "busy", "protocol", "interrupted", "configuration"
+# By error_code: the class, and the attribute that receives the error's subject.
+_CLASSES: dict[str, tuple[type[QueueError], str | None]] = {
+    **dict.fromkeys(_STORE_CODES, (StoreError, None)),
+    "outcome_unknown": (OutcomeUnknown, "id"),
+    "duplicate": (DuplicateJob, "id"),
+    "lease_lost": (LeaseLost, None),
+    "payload": (PayloadError, "path"),
+    "limit": (PayloadError, "path"),
+    "not_found": (NotFound, None),
+    "queue_full": (QueueFull, "queue"),
+    "guard_failed": (GuardFailed, None),
+    "job_dead": (JobDead, "id"),
+    "pending": (WaitTimeout, "id"),
+    "timed_out": (JobTimeout, None),
+    "stopped": (JobStop, None),
+    "cancelled": (JobStop, None),
+}
+
+
+def _make(
+    code: str,
+    message: str,
+    subject: str = "",
+    native: int = 0,
+    retryable: bool = False,
+    driver: str = "",
+) -> Exception:
+    """Returns the exception for the parts of a jobq_error."""
+    # A driver's configuration error (wrong password, newer schema) is not a usage error.
+    if code == "invalid_argument" or (code == "configuration" and not driver):
+        return ValueError(message)
+    if code == "out_of_memory":
+        return MemoryError(message)
+    cls, attribute = _CLASSES.get(code, (QueueError, None))
+    error = cls(message)
+    error.error_code, error._retryable = code, retryable
+    if attribute:
+        setattr(error, attribute, subject or ("payload" if cls is PayloadError else ""))
+    if isinstance(error, QueueFull):
+        error.capacity = native
+    return error
+
+
+def _interruption(code: str, timeout_ms: int = 0) -> Exception:
+    """Returns the exception that tells a handler to end."""
+    messages = {
+        "timed_out": f"the job exceeded its timeout of {timeout_ms / 1000:g} s",
+        "stopped": "the worker is stopping and cannot wait for the job",
+        "cancelled": "the job was cancelled",
+        "lease_lost": "the job's lease was lost, so its outcome cannot be stored",
+    }
+    return _make(code, messages[code])
+
+
+def _payload_error(problem: str, keys: Iterable[Any], undecodable: bool = False) -> PayloadError:
+    """`keys` lead to the value. With `undecodable`, the running job is not retried."""
+    path = ".".join(str(key)[:200] for key in keys)
+    path = "".join(c if c.isprintable() else "?" for c in path)
+    error = PayloadError(f"{path}: {problem}")
+    error.error_code, error.path, error._argument_mismatch = "payload", path, undecodable
+    return error

@@ -35,7 +35,7 @@ _push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPA
 
 
 def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None) -> Queue:
-    """Traces the queue's push(), push_many(), push_statement() and flows, and returns the queue.
+    """Traces the queue's push(), push_many() and flows, and returns the queue.
 
     This includes their asyncio variants, tasks and using(). Each push, flow or chunk of a
     bulk push creates a producer span. Its trace context is stored with each job unless the job's
@@ -43,16 +43,13 @@ def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None
     Queue.
     """
     tracer = trace.get_tracer("jobqueue", version, tracer_provider)
-    vars(queue).update(
-        push_statement=_traced_push(tracer, "create", queue.push_statement),
-        _instrument=functools.partial(_trace_pushes, tracer),
-    )
+    vars(queue).update(_instrument=functools.partial(_trace_pushes, tracer))
     return _trace_pushes(tracer, queue).on("job.pushed", _describe_pushed_job)
 
 
 def _trace_pushes(tracer: Tracer, queue: Queue) -> Queue:
     vars(queue).update(
-        push=_traced_push(tracer, "send", queue.push),
+        push=_traced_push(tracer, queue.push),
         _push_chunk=functools.partial(_traced_chunk, tracer, queue._push_chunk),
         _create_flow=functools.partial(_traced_flow, tracer, queue._create_flow),
     )
@@ -99,11 +96,11 @@ def _record_error(span: Span, error: BaseException) -> None:
 
 
 @contextmanager
-def _producer_span(tracer: Tracer, operation: str) -> Iterator[Span]:
+def _producer_span(tracer: Tracer) -> Iterator[Span]:
     with tracer.start_as_current_span(
-        operation,
+        "send",
         kind=SpanKind.PRODUCER,
-        attributes=_attributes(operation),
+        attributes=_attributes("send"),
         record_exception=False,
         set_status_on_exception=False,
     ) as span:
@@ -124,10 +121,10 @@ def _with_trace_context(options: dict[str, Any]) -> dict[str, Any]:
     return {**options, "context": carrier}
 
 
-def _traced_push(tracer: Tracer, operation: str, push: Callable[..., Any]) -> Callable[..., Any]:
+def _traced_push(tracer: Tracer, push: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(push)
     def traced(*args: Any, **options: Any) -> Any:
-        with _producer_span(tracer, operation) as span:
+        with _producer_span(tracer) as span:
             token = _push_span.set(span)
             try:
                 return push(*args, **_with_trace_context(options))
@@ -147,7 +144,7 @@ def _describe_pushed_job(event: Event) -> None:
 
 
 def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: list[Any]) -> Any:
-    with _producer_span(tracer, "send") as span:
+    with _producer_span(tracer) as span:
         span.set_attribute("messaging.batch.message_count", len(jobs))
         return push_chunk([_traced_job(job) for job in jobs])
 
@@ -158,7 +155,7 @@ def _traced_flow(tracer: Tracer, create_flow: Callable[[_Flow], str], flow: _Flo
             span.set_attribute("messaging.batch.message_count", count)
             yield member
 
-    with _producer_span(tracer, "send") as span:
+    with _producer_span(tracer) as span:
         return create_flow(flow._replace(members=counted(flow.members)).map_jobs(_traced_job))
 
 

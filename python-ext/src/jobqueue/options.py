@@ -53,7 +53,7 @@ class WorkerOptions(TypedDict, total=False):
     force: bool | None
     prefetch: int | Literal["auto"] | None
     record_starts_from: int | None
-    preload: bool | None
+    preload: bool | Literal["auto"] | None
     check_connections: bool | None
     shared_sockets: str | None
     ready_file: str | None
@@ -141,4 +141,3 @@ class UsingOptions(TypedDict, total=False):
     context: dict[str, str] | None
     guard: Statement | None
     after: Sequence[str] | None
-    paramstyle: str | None

@@ -22,3 +22,12 @@ def job_tester(job_worker: Worker) -> Iterator[JobTester]:
     """A jobqueue.testing.JobTester. Task.delay() pushes to its in-memory queue."""
     with JobTester(job_worker) as tester:
         yield tester
+
+
+@pytest.fixture
+def empty_job_stores(db: None) -> Iterator[None]:
+    """With pytest-django: calls jobqueue.django.testing.empty_stores() after the test."""
+    from .django.testing import empty_stores
+
+    yield
+    empty_stores()

@@ -12,12 +12,13 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar, Union, cast
 
 from . import _core
+from ._admin import AdminMethods
 from ._annotations import Scope
 from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import check_listener, synchronous
-from ._reporting import log_exception
-from .errors import StoreError, WaitTimeout
+from ._reporting import log_exception, record_error
+from .errors import PayloadError, QueueError, StoreError, WaitTimeout
 from .records import Event, JobInfo
 
 P = ParamSpec("P")
@@ -146,7 +147,7 @@ def _async_variant(
     return variant
 
 
-class Queue(_core.Queue):
+class Queue(AdminMethods):
     """A client for a job store: Queue("sqlite:queue.db", read_timeout=5).
 
     The first argument is a DSN or a connection name. It defaults to $JOBQUEUE_DSN, then to
@@ -191,14 +192,20 @@ class Queue(_core.Queue):
     def using(self, connection: Any) -> Queue:
         """Returns a view that pushes through your connection: using(session).push("a").
 
-        Its jobs and flows commit or roll back with your open transaction. The store must be in that
-        database. `connection` is a connection of sqlite3, psycopg, asyncpg, PyMySQL, mysqlclient or
-        Django, or a Session, AsyncSession, Connection or AsyncConnection of SQLAlchemy.
+        Its jobs and flows commit or roll back with your open transaction. If the store is not in
+        that database, a push raises StoreError. `connection` is a connection of sqlite3, psycopg,
+        asyncpg, PyMySQL, mysqlclient or Django, or a Session, AsyncSession, Connection or
+        AsyncConnection of SQLAlchemy.
 
-        push(), push_many(), batch(), chain() and graph() return, raise and fire events as usual. An
-        async connection requires their asyncio variants. A rejected push leaves the transaction
-        usable, and a push cannot have a guard. If a statement fails, the connection's own exception
-        is raised. All other methods act on this Queue.
+        push(), push_many(), batch(), chain(), graph() and signal() return, raise and fire events as
+        usual. An async connection requires their asyncio variants. A rejected push leaves the
+        transaction usable. If a statement fails, the connection's own exception is raised. All
+        other methods act on this Queue.
+
+        In a transaction, a push with `unique` or `idempotent` is applied after the commit, even if
+        the queue is full. It cannot report a duplicate: it returns its own id, which no job gets if
+        the push turns out to be one, and on_duplicate="error" raises ValueError. SQLAlchemy,
+        PyMySQL and mysqlclient are always assumed to be in a transaction.
         """
         from ._view import View
 
@@ -207,6 +214,26 @@ class Queue(_core.Queue):
     def _instrument(self, view: Queue) -> Queue:
         """The tracing replaces this method."""
         return view
+
+    def reserve(self, queues: str | Iterable[str] = (), lease: Seconds = 30) -> _core.Job | None:
+        """Reserves one job for `lease` seconds (0.1 to 86400), or returns None if none is ready.
+
+        queues is a name, "high,default" or an iterable, in priority order, and defaults to the
+        connection's queue. Finish the job with done(), retry(), release(), fail() or delete(), and
+        renew its lease with extend(). The call also runs any store maintenance that is due, such as
+        recovering jobs whose lease has expired.
+        """
+        queues = list(queues) if isinstance(queues, Iterator) else queues
+        while reserved := self._reserve(queues, lease):
+            job, error = reserved
+            if error is None:
+                return job
+            if not isinstance(error, PayloadError):  # it is redelivered when its lease expires
+                raise error
+            record_error(job, error)
+            with suppress(QueueError):  # the job's next owner then marks it as dead
+                job._set_outcome(_core.OUTCOME_UNDECODABLE, None, None)
+        return None
 
     # ---- listeners ---------------------------------------------------------------------------
 
@@ -257,9 +284,9 @@ class Queue(_core.Queue):
                 remaining = max(0.0, deadline - time.monotonic())
                 interval = _MEMORY_POLL_SECONDS if handle is self else min(remaining, 1.0)
                 try:
-                    return handle._wait(id, 0 if handle is self else interval)
+                    return handle._administer("wait", id, 0 if handle is self else interval)
                 except WaitTimeout as error:
-                    if remaining <= interval:
+                    if remaining == 0:  # a signal can end an earlier wait
                         raise _wait_timeout(error.id, seconds) from None
                 if handle is self:
                     time.sleep(interval)
@@ -292,7 +319,8 @@ class Queue(_core.Queue):
             async with asyncio.timeout(deadline - started + _LAST_CHECK_SECONDS):
                 # The first check does not queue behind the polls of other waits.
                 with suppress(WaitTimeout):
-                    return await self._thread("calls").call(lambda: self._wait(id, 0))
+                    check = functools.partial(self._administer, "wait", id, 0)
+                    return await self._thread("calls").call(check)
                 while (now := time.monotonic()) < deadline:
                     interval = min(max((now - started) / 10, _MIN_POLL_SECONDS), _MAX_POLL_SECONDS)
                     await asyncio.sleep(min(interval, deadline - now))
@@ -335,6 +363,8 @@ class Queue(_core.Queue):
             try:
                 sent = await self._thread("calls").call(functools.partial(self._push_chunk, chunk))
             except StoreError as error:
+                if error.error_code == "configuration":  # such as a view of another database
+                    raise
                 sent = [error] * len(chunk)
             deliver(sent)
         return results
@@ -482,43 +512,42 @@ class Queue(_core.Queue):
         await self._thread("calls").call(self.close, uses_store=False)
 
     apush = _async_variant(_core.Queue.push)
-    apush_statement = _async_variant(_core.Queue.push_statement)
-    areserve = _async_variant(_core.Queue.reserve, undo=_release)
-    astats = _async_variant(_core.Queue.stats)
-    aall_stats = _async_variant(_core.Queue.all_stats)
-    aset_capacity = _async_variant(_core.Queue.set_capacity)
-    alimit = _async_variant(_core.Queue.limit)
-    aremove_limit = _async_variant(_core.Queue.remove_limit)
-    alimits = _async_variant(_core.Queue.limits)
+    areserve = _async_variant(reserve, undo=_release)
+    astats = _async_variant(AdminMethods.stats)
+    aall_stats = _async_variant(AdminMethods.all_stats)
+    aset_capacity = _async_variant(AdminMethods.set_capacity)
+    alimit = _async_variant(AdminMethods.limit)
+    aremove_limit = _async_variant(AdminMethods.remove_limit)
+    alimits = _async_variant(AdminMethods.limits)
     abatch = _async_variant(batch)
     achain = _async_variant(chain)
     agraph = _async_variant(graph)
-    afind_flow = _async_variant(_core.Queue.find_flow)
-    aflows = _async_variant(_core.Queue.flows)
-    aflow_members = _async_variant(_core.Queue.flow_members)
-    aflow_result = _async_variant(_core.Queue.flow_result)
+    afind_flow = _async_variant(AdminMethods.find_flow)
+    aflows = _async_variant(AdminMethods.flows)
+    aflow_members = _async_variant(AdminMethods.flow_members)
+    aflow_result = _async_variant(AdminMethods.flow_result)
     asignal = _async_variant(signal)
-    asteps = _async_variant(_core.Queue.steps)
-    aqueues = _async_variant(_core.Queue.queues)
-    afind = _async_variant(_core.Queue.find)
-    ajobs = _async_variant(_core.Queue.jobs)
-    adead = _async_variant(_core.Queue.dead)
-    aretry = _async_variant(_core.Queue.retry)
-    aforget = _async_variant(_core.Queue.forget)
-    aprune = _async_variant(_core.Queue.prune)
-    apause = _async_variant(_core.Queue.pause)
-    aresume = _async_variant(_core.Queue.resume)
-    arestart_workers = _async_variant(_core.Queue.restart_workers)
-    acancel = _async_variant(_core.Queue.cancel)
-    aclear = _async_variant(_core.Queue.clear)
+    asteps = _async_variant(AdminMethods.steps)
+    aqueues = _async_variant(AdminMethods.queues)
+    afind = _async_variant(AdminMethods.find)
+    ajobs = _async_variant(AdminMethods.jobs)
+    adead = _async_variant(AdminMethods.dead)
+    aretry = _async_variant(AdminMethods.retry)
+    aforget = _async_variant(AdminMethods.forget)
+    aprune = _async_variant(AdminMethods.prune)
+    apause = _async_variant(AdminMethods.pause)
+    aresume = _async_variant(AdminMethods.resume)
+    arestart_workers = _async_variant(AdminMethods.restart_workers)
+    acancel = _async_variant(AdminMethods.cancel)
+    aclear = _async_variant(AdminMethods.clear)
     aschedule = _async_variant(schedule)
-    apause_schedule = _async_variant(_core.Queue.pause_schedule)
-    aresume_schedule = _async_variant(_core.Queue.resume_schedule)
-    arun_schedule = _async_variant(_core.Queue.run_schedule)
-    aremove_schedule = _async_variant(_core.Queue.remove_schedule)
-    aschedules = _async_variant(_core.Queue.schedules)
-    anext_runs = _async_variant(_core.Queue.next_runs)
-    aworkers = _async_variant(_core.Queue.workers)
-    adoctor = _async_variant(_core.Queue.doctor)
-    amigrate = _async_variant(_core.Queue.migrate)
-    aping = _async_variant(_core.Queue.ping)
+    apause_schedule = _async_variant(AdminMethods.pause_schedule)
+    aresume_schedule = _async_variant(AdminMethods.resume_schedule)
+    arun_schedule = _async_variant(AdminMethods.run_schedule)
+    aremove_schedule = _async_variant(AdminMethods.remove_schedule)
+    aschedules = _async_variant(AdminMethods.schedules)
+    anext_runs = _async_variant(AdminMethods.next_runs)
+    aworkers = _async_variant(AdminMethods.workers)
+    adoctor = _async_variant(AdminMethods.doctor)
+    amigrate = _async_variant(AdminMethods.migrate)
+    aping = _async_variant(AdminMethods.ping)

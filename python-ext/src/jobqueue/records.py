@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
-from datetime import datetime, timezone
+from datetime import datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from ._core import Job
-
-EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)  # the extension converts times relative to this
 
 
 class State(StrEnum):

@@ -31,8 +31,9 @@ from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import await_result, check_result, is_awaitable
 from ._core import Job, decode, encode
+from ._job import add_methods
 from ._reporting import class_name, message_of
-from ._transactions import current_scope
+from ._transactions import Transactions
 from .errors import (
     ChildFailed,
     InvalidStepValue,
@@ -118,8 +119,7 @@ class _Run:
 
 
 def _check_no_transaction(name: str, consequence: str) -> None:
-    scope = current_scope.get()
-    if scope and (connection := scope.callers_transaction()):
+    if Transactions.active and (connection := Transactions.active.find_open()):
         raise UncommittedTransaction(
             f'the step "{name}" {consequence} while a transaction is open on {connection}; '
             "commit or roll back first, and put each transaction inside a step's function"
@@ -459,7 +459,7 @@ def _run_step(begin: Callable[[], Any], finish: Callable[[Any], Any]) -> Any:
 
 
 class StepMethods:
-    """The part of Job that is written in Python. Its functions are copied to that class."""
+    """A part of Job."""
 
     __slots__ = ()
 
@@ -632,7 +632,4 @@ class StepMethods:
         return await _await_step(self, *_call(self, name, children))
 
 
-for _name, _method in vars(StepMethods).items():
-    if inspect.isfunction(_method) and not _name.startswith("_"):
-        _method.__qualname__ = f"Job.{_name}"
-        setattr(Job, _name, _method)
+add_methods(StepMethods)

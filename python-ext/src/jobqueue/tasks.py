@@ -18,14 +18,14 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar,
 
 from . import _core
 from ._annotations import function_scope, signature
-from ._arguments import Arguments, payload_error
+from ._arguments import Arguments
 from ._core import Job
 from ._callbacks import is_async, reject_generator
 from ._task_options import SCHEDULE_OPTIONS, DeclaredPush
-from .errors import PayloadError
+from .errors import PayloadError, _payload_error
 from .handles import JobHandle
 from .options import TaskOptions, UsingOptions
-from .queue import Message, Queue, Value
+from .queue import Message, Queue
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -116,9 +116,9 @@ def split_options(
     return failed, concurrent, options
 
 
-def _mismatch(message: str, path: str = "payload") -> PayloadError:
+def _mismatch(message: str, *keys: str) -> PayloadError:
     """Builds the error for an argument mismatch. The job then fails without retries."""
-    return payload_error(message, path, undecodable=True)
+    return _payload_error(message, ["payload", *keys], undecodable=True)
 
 
 class TaskMessage(tuple[str, Any, dict[str, Any]]):
@@ -147,7 +147,6 @@ class Task(Generic[P, R]):
         self.options = dict(options or {})  # reduced to the handler options below
         version = self.options.pop("version", None)
         self.version: int = 1 if version is None else version
-        self._paramstyle: str | None = None
         self.schedule_options = {
             key: value
             for key in SCHEDULE_OPTIONS
@@ -238,16 +237,6 @@ class Task(Generic[P, R]):
         id = queue.push(name, payload, **options)
         return JobHandle(id, queue, self, tracked=bool(options.get("track")))
 
-    def push_statement(
-        self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs
-    ) -> tuple[str, tuple[Value, ...]]:
-        """Returns the (SQL, parameters) that push the job inside your own transaction.
-
-        To choose the placeholders, call using(paramstyle="numeric").push_statement(...).
-        """
-        name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
-        return queue.push_statement(name, payload, paramstyle=self._paramstyle, **options)
-
     async def apush(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> JobHandle[R]:
         """push() for asyncio."""
         name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
@@ -265,16 +254,11 @@ class Task(Generic[P, R]):
     def using(self, **options: Unpack[UsingOptions]) -> Task[P, R]:
         """Returns a copy with other push options: using(queue="mail", delay=10).push(...).
 
-        `paramstyle` is also accepted. It affects only push_statement(). So is `after`, for a
-        member of Queue.graph().
+        `after` is also accepted, for a member of Queue.graph().
         """
         other = copy.copy(self)
-        other._paramstyle = options.pop("paramstyle", self._paramstyle)
         other._overrides = {**self._overrides, **options}
-        validated = {
-            key: value for key, value in options.items() if key not in ("context", "guard", "after")
-        }
-        _core.validate_task(self.name, validated, {})
+        _core.validate_task(self.name, {k: v for k, v in options.items() if k != "after"}, {})
         return other
 
     # ---- results -----------------------------------------------------------------------------
@@ -297,10 +281,10 @@ class Task(Generic[P, R]):
             raise _mismatch(f'the task "{self.name}" requires a map of argument names to values')
         names = payload.keys()
         for name in self._required - names:
-            raise _mismatch(f'the task "{self.name}" requires this argument', f"payload.{name}")
+            raise _mismatch(f'the task "{self.name}" requires this argument', name)
         if not self._accepts_any_name and not names <= self._names:
             unknown = min(str(name) for name in names - self._names)
-            raise _mismatch(f'the task "{self.name}" has no such parameter', f"payload.{unknown}")
+            raise _mismatch(f'the task "{self.name}" has no such parameter', unknown)
         if self._accepts_any_name and not all(isinstance(name, str) for name in names):
             raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
         payload = self._arguments.decode(payload)

@@ -17,8 +17,8 @@ from typing import Any
 
 from . import _core, tasks
 from ._attempt import Attempt
-from ._callbacks import await_result
-from ._runner import Runner, is_loop_running
+from ._callbacks import await_result, is_loop_running
+from ._runner import Runner
 from .queue import Queue, Seconds
 from .records import Event, JobInfo
 from .tasks import Task

@@ -18,15 +18,15 @@ from itertools import chain
 from types import ModuleType
 from typing import Any, NamedTuple, NoReturn, Unpack
 
-from . import _core, _databases, _process, _signals
+from . import _core, _process, _signals
 from ._attempt import Attempt, FailureHookAttempt
-from ._callbacks import check_listener, is_async, reject_generator, synchronous
+from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
 from ._concurrent import ConcurrentLoop
 from ._core import Job
 from ._reload import watch_loaded_modules
-from ._reporting import log, log_exception, log_killed_attempt
-from ._runner import Runner, is_loop_running
-from ._transactions import Scope, forget_inherited
+from ._reporting import log_exception, log_killed_attempt, log_open_transaction
+from ._runner import Runner
+from ._transactions import Rollback, Transactions
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
@@ -73,6 +73,7 @@ class Worker:
         self._core = _core.Worker(queue, library_options)
         self.queue = queue
         self._runner = Runner(self._core)
+        self._transactions = Transactions()
         self._handlers: list[_Handler] = []
         self._pools: Pools = {}
         self._middleware: list[Handler] = []
@@ -172,6 +173,21 @@ class Worker:
         check_listener(event, listener, "Worker")
         self._core.listen(event)
         self._listeners.setdefault(event, []).append(listener)
+        return self
+
+    def add_connection(self, connection: Any) -> Worker:
+        """Names a database connection that jobs share, so that none leaves a transaction on it.
+
+        After each job, the worker rolls back an open transaction. If the job had begun it
+        explicitly, the job fails with UncommittedTransaction. A scoped_session is also removed.
+        Django's connections are always checked, and other connections never.
+
+        `connection` is a connection of sqlite3, psycopg, psycopg2, PyMySQL or mysqlclient, or a
+        Session, scoped_session or AsyncSession of SQLAlchemy; anything else raises TypeError. It
+        must not be used by a thread or task that outlives its job. Call this before run(), in a
+        child.started listener or in a handler. Repeating the call has no effect.
+        """
+        self._transactions.add(connection)
         return self
 
     def pools(self, pools: Pools) -> Worker:
@@ -322,27 +338,28 @@ class Worker:
             listeners, Event(name, connection=self.queue.connection, data=data or {})
         )
 
-    @contextmanager
-    def _listener_scope(self) -> Iterator[None]:
+    def _end_listener_transactions(self) -> None:
         """Rolls back the transactions that listeners leave open between jobs."""
-        with Scope(self._is_child) as scope:
-            yield
-            self._end_listener_transactions(scope)
+        runner = self._runner
+        for rollback in self._transactions.rollbacks(
+            last=True, failed=False, awaited=runner.awaited
+        ):
+            if connection := self._after_rollback(rollback, *runner.call(rollback.run)):
+                log_open_transaction(connection)
+        runner.awaited = False
 
-    def _end_listener_transactions(self, scope: Scope) -> None:
-        if found := scope.open_transactions():
-            self._after_rollback(scope, self._runner.roll_back(scope, found)[0])
-
-    def _after_rollback(self, scope: Scope, connection: str | None) -> None:
-        """`connection` names a connection with lost writes that no job's error reports."""
-        if connection:
-            log.error("a transaction was left open on %s; its writes were rolled back", connection)
-        if not scope.is_clean:
+    def _after_rollback(self, rollback: Rollback, ok: bool, result: Any) -> str | None:
+        """Returns the name of the connection if its transaction was explicit."""
+        if not ok:
+            log_exception("rolling back an open transaction", result)
             self._core.abandon_transaction()
+        return rollback.explicit or (result if ok else None)
 
     def _fire_child_started(self) -> BaseException | None:
-        with self._listener_scope():
-            return self._fire("child.started")
+        error = self._fire("child.started")
+        self._transactions.note_setup()
+        self._end_listener_transactions()
+        return error
 
     def _restore_signal_handlers(self) -> None:
         _signals.restore(self._core, self._signal_handlers)
@@ -350,8 +367,8 @@ class Worker:
     def _fire_child_stopping(self) -> None:
         # After an interruption a listener could commit the transaction that the job left open.
         if not self._core.needs_restart():
-            with self._listener_scope():
-                self._fire("child.stopping")
+            self._fire("child.stopping")
+            self._end_listener_transactions()
 
     def _fire_or_exit(self, name: str, data: dict[str, Any] | None = None) -> None:
         error = self._fire(name, data)
@@ -369,8 +386,8 @@ class Worker:
             if step[0] == _core.STEP_STOP:
                 return jobs, None
             if step[0] == _core.STEP_EVENT:
-                with self._listener_scope():
-                    self._retire_on_exit(self._runner.fire(*self._step_event(*step[1:])))
+                self._retire_on_exit(self._runner.fire(*self._step_event(*step[1:])))
+                self._end_listener_transactions()
                 self._restore_signal_handlers()
                 continue
             jobs += step[0] == _core.STEP_JOB
@@ -425,6 +442,8 @@ class Worker:
         jobs, exit_status = 0, None
         self._save_directory()
         try:
+            Transactions.active = self._transactions
+            self._transactions.note_caller()
             if not single_job or not self._started:
                 self._started = True
                 error = self._fire_child_started()
@@ -435,6 +454,7 @@ class Worker:
             if not single_job:
                 self._fire_child_stopping()
         finally:
+            Transactions.active = None
             if not single_job:
                 self._runner.close()
             code = self._core.finish()
@@ -443,10 +463,10 @@ class Worker:
     def _run_child(self) -> NoReturn:
         """Runs a child until it exits. It must never return into the stack of the master."""
         self._is_child = True
+        Transactions.active = self._transactions
         try:
             if not self._core.is_spawned():  # forked, rather than started with preload=False
                 gc.freeze()  # the collector would copy the memory pages shared with the master
-                forget_inherited()
                 self._runner.forget_loop()
                 _process.reset_after_fork(self._core.finish)
             os.register_at_fork(after_in_child=_process.restore_signals)
@@ -491,7 +511,6 @@ def _running_worker(allow_loop: bool = False) -> Iterator[None]:
         )
     if _running:
         raise RuntimeError("another worker is already running in this process")
-    _databases.watch()
     previous = signal.signal(signal.SIGURG, _core.interrupt)
     _running = True
     try:
@@ -523,6 +542,6 @@ def _safe_output(output: Callable[[str], Any]) -> Callable[[str], None]:
             output(line)
         except BaseException as error:  # an output error must not stop the worker
             log_exception("the output callable", error)
-        _process.flush_output()  # or each child forked later would repeat the buffered output
+        _process.flush_files()  # or each child forked later would repeat the buffered output
 
     return write_line

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MIT
 // Usage: peer.php VENDOR_DIRECTORY DSN OUTPUT_FILE (push METHOD NAME | work PROCESSES)
 // The PHP side of test_tracing.py. It appends spans and Sentry's events to the file as JSON lines, like peer.py.
-use JobQueue\{FailureLogger, Job, Queue, Worker};
+use JobQueue\{FailureLogger, Job, Queue, SentryScope, Worker};
 use JobQueue\OpenTelemetry\{TracedQueue, WorkerTracing};
 
 [, $vendor, $dsn, $output, $command] = $argv;
@@ -38,11 +38,6 @@ if ($command === 'push') {
             'many' => $traced->pushMany([$name, [$name, 1], [$name, 2, 'context' => $context]]),
             'chain', 'batch' => $traced->$method([$name, [$name, 1]], then: $name),
             'graph' => $traced->graph(['a' => $name, 'b' => [$name, 'after' => 'a']], finally: [$name, 1]),
-            'statement' => (function () use ($traced, $name, $dsn): void {
-                $traced->queue->migrate();
-                [$sql, $parameters] = $traced->pushStatement($name);
-                (new PDO($dsn))->prepare($sql)->execute($parameters);
-            })(),
         };
     } catch (ValueError) {
     }
@@ -53,6 +48,7 @@ if ($command === 'push') {
 
 $tracer->spanBuilder('startup')->startSpan()->end();
 $worker = new Worker($queue, processes: (int) $argv[5], tries: 1, timeoutGrace: 30);
+$worker->middleware(new SentryScope());
 $worker->handle('works', fn (Job $job) => $tracer->spanBuilder('query')->setAttribute('tenant', $job->context['tenant'] ?? '')->startSpan()->end());
 $worker->handle('throws', fn () => throw new DomainException('no stock'));
 $worker->handle('fails', fn (Job $job) => $job->fail('no stock'));

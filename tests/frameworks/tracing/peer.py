@@ -66,11 +66,6 @@ def push(method, name):
     elif method == "using":
         with closing(sqlite3.connect(dsn.removeprefix("sqlite:"))) as database, database:
             queue.using(database).push(name, context=context)
-    elif method == "statement":
-        queue.migrate()
-        statement = queue.push_statement(name)
-        with closing(sqlite3.connect(dsn.removeprefix("sqlite:"))) as database, database:
-            database.execute(*statement).fetchall()
 
 
 def works(job, payload):

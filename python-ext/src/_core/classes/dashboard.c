@@ -10,11 +10,10 @@ static PyObject *make_headers(const jobq_dashboard_reply *reply)
 {
     PyObject *headers = PyDict_New();
     for (size_t i = 0; headers && i < reply->header_count; i++) {
-        PyObject *value = PyUnicode_FromString(reply->headers[i].value);
-        if (!value || PyDict_SetItemString(headers, reply->headers[i].name, value) < 0) {
+        if (!core_dict_set(headers, reply->headers[i].name,
+                           core_str_or_none(reply->headers[i].value))) {
             Py_CLEAR(headers);
         }
-        Py_XDECREF(value);
     }
     return headers;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The Job type, passed to handlers and returned by Queue.reserve(). Its methods are in
- * job_methods.c. jobqueue/steps.py adds more, so the type is mutable.
+ * job_methods.c. jobqueue/_job.py and steps.py add more, so the type is mutable.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -9,65 +9,61 @@
 #include <stddef.h>
 #include <structmember.h>
 
-/* Indexes into core_job.counters and counter_fields. */
-enum {
-    COUNTER_VERSION,
-    COUNTER_ATTEMPT,
-    COUNTER_FAILURES,
-    COUNTER_CRASHES,
-    COUNTER_RELEASES,
-    COUNTER_DELIVERIES,
-    COUNTER_STALLS,
-    COUNTER_FENCE
-};
-static const jobq_job_number counter_fields[CORE_JOB_COUNTERS] = {
-    JOBQ_JOB_VERSION,  JOBQ_JOB_ATTEMPT,    JOBQ_JOB_FAILURES, JOBQ_JOB_CRASHES,
-    JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES, JOBQ_JOB_STALLS,   JOBQ_JOB_FENCE};
-
 /* ---- the object ------------------------------------------------------------------------------ */
 
-static bool context_entry(const void *job, size_t i, const char **key, size_t *key_n,
-                          const char **value, size_t *value_n)
+static PyObject *make_context(const jobq_job *job)
 {
-    return jobq_job_context(job, i, key, key_n, value, value_n);
+    const char *key, *value;
+    size_t key_n, value_n;
+    PyObject *context = PyDict_New();
+    for (size_t i = 0; context && jobq_job_context(job, i, &key, &key_n, &value, &value_n); i++) {
+        PyObject *key_object = core_str(key, key_n);
+        PyObject *value_object = core_str(value, value_n);
+        if (!key_object || !value_object || PyDict_SetItem(context, key_object, value_object) < 0) {
+            Py_CLEAR(context);
+        }
+        Py_XDECREF(key_object);
+        Py_XDECREF(value_object);
+    }
+    return context;
 }
 
-PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject *payload)
+static PyObject *decode_payload(core_state *state, const jobq_job *job, PyObject **error_out)
 {
     size_t n;
+    int format;
+    const void *body = jobq_job_body(job, &n, &format);
+    PyObject *payload = core_decode(state, format, body, n, NULL);
+    *error_out = payload ? Py_NewRef(Py_None) : core_exception_take();
+    return payload ? payload : Py_NewRef(Py_None);
+}
+
+PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out)
+{
     core_state *state = queue->state;
-    core_job *self = PyObject_GC_New(core_job, state->job_type);
+    core_job *self = (core_job *)PyType_GenericAlloc(state->job_type, 0);
     if (!self) {
-        Py_XDECREF(payload);
+        jobq_job_free(job);
         return NULL;
     }
-    memset((char *)self + sizeof(PyObject), 0, sizeof(*self) - sizeof(PyObject));
     self->state = state;
     self->module = Py_NewRef(PyType_GetModule(state->job_type));
     self->queue = (core_queue *)Py_NewRef((PyObject *)queue);
     self->job = job;
     self->kind = kind;
     self->needs_lock = kind == CORE_JOB_RESERVED;
-    self->delay_ms = -1;
-    self->payload = payload;
-    self->id = PyUnicode_FromString(jobq_job_id(job));
-    const char *name = jobq_job_name(job, &n);
-    self->name = core_str(name, n);
-    name = jobq_job_queue(job, &n);
-    self->queue_name = core_str(name, n);
-    self->flow_id = core_str_or_none(jobq_job_flow_id(job));
-    self->context = core_context_make(context_entry, job);
-    for (size_t i = 0; i < CORE_JOB_COUNTERS; i++) {
-        self->counters[i] = jobq_job_get(job, counter_fields[i]);
+    for (int i = 0; i <= JOBQ_JOB_ENQUEUED_AT_MS; i++) {
+        self->numbers[i] = jobq_job_get(job, (jobq_job_number)i);
     }
-    self->enqueued_at_ms = jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS);
-    PyObject_GC_Track(self);
-    if (!self->payload || !self->id || !self->name || !self->queue_name || !self->flow_id ||
-        !self->context) {
-        self->kind = CORE_JOB_EVENT; /* the caller keeps ownership of `job` */
+    if (!(self->id = PyUnicode_FromString(jobq_job_id(job))) ||
+        !(self->name = core_str_or_none(jobq_job_name(job, NULL))) ||
+        !(self->queue_name = core_str_or_none(jobq_job_queue(job, NULL))) ||
+        !(self->flow_id = core_str_or_none(jobq_job_flow_id(job))) ||
+        !(self->context = make_context(job))) {
         Py_DECREF(self);
         return NULL;
     }
+    self->payload = error_out ? decode_payload(state, job, error_out) : Py_NewRef(Py_None);
     return (PyObject *)self;
 }
 
@@ -118,6 +114,7 @@ static void job_dealloc(core_job *self)
     Py_XDECREF(self->name);
     Py_XDECREF(self->queue_name);
     Py_XDECREF(self->flow_id);
+    Py_XDECREF(self->outcome);
     Py_XDECREF((PyObject *)self->queue);
     Py_XDECREF(self->module);
     PyObject_GC_Del(self);
@@ -127,36 +124,24 @@ static void job_dealloc(core_job *self)
 static PyObject *job_repr(core_job *self)
 {
     return PyUnicode_FromFormat("<Job %U %U, attempt %lld>", self->name, self->id,
-                                (long long)self->counters[COUNTER_ATTEMPT]);
+                                self->numbers[JOBQ_JOB_ATTEMPT]);
 }
 
 /* ---- attributes ------------------------------------------------------------------------------ */
 
-/* (outcome, delay in ms or -1) after release(), fail() or delete(), otherwise None. */
-static PyObject *job_outcome(core_job *self, void *Py_UNUSED(closure))
+/* Returns the name of the job's core_job_kind. Raises if the job has ended. */
+static PyObject *job_kind(core_job *self, void *Py_UNUSED(closure))
 {
-    if (!self->has_outcome) {
-        Py_RETURN_NONE;
-    }
-    return Py_BuildValue("(iL)", (int)self->outcome, (long long)self->delay_ms);
-}
-
-static PyObject *job_counter(core_job *self, void *index)
-{
-    return PyLong_FromLongLong(self->counters[(intptr_t)index]);
-}
-
-/* For a job run with async_concurrency: the JOBQ_INTERRUPT_* (timeout or stop) received, or 0. */
-static PyObject *job_interrupt(core_job *self, void *Py_UNUSED(closure))
-{
-    return PyLong_FromLong(self->interrupt);
+    static const char *const names[] = {"handler", "reserved", "event"};
+    return core_job_check_not_ended(self) ? PyUnicode_FromString(names[self->kind]) : NULL;
 }
 
 static PyObject *job_enqueued_at(core_job *self, void *Py_UNUSED(closure))
 {
-    return core_time_from_ms(self->state, self->enqueued_at_ms);
+    return core_time_from_ms(self->state, self->numbers[JOBQ_JOB_ENQUEUED_AT_MS]);
 }
 
+#define NUMBER(which) T_LONGLONG, offsetof(core_job, numbers[which]), READONLY
 static PyMemberDef members[] = {
     {"id", T_OBJECT_EX, offsetof(core_job, id), READONLY, "The job's id."},
     {"name", T_OBJECT_EX, offsetof(core_job, name), READONLY, "The name that selects the handler."},
@@ -167,34 +152,30 @@ static PyMemberDef members[] = {
     {"payload", T_OBJECT_EX, offsetof(core_job, payload), READONLY, "The decoded payload."},
     {"context", T_OBJECT_EX, offsetof(core_job, context), READONLY,
      "The dict of strings that was pushed as `context`."},
+    {"version", NUMBER(JOBQ_JOB_VERSION), "The version of the payload format."},
+    {"attempt", NUMBER(JOBQ_JOB_ATTEMPT), "The number of this attempt: failures + crashes + 1."},
+    {"failures", NUMBER(JOBQ_JOB_FAILURES), "How many earlier attempts failed."},
+    {"crashes", NUMBER(JOBQ_JOB_CRASHES),
+     "How many earlier attempts ended with the death of their process."},
+    {"releases", NUMBER(JOBQ_JOB_RELEASES), "How many times release() was called."},
+    {"deliveries", NUMBER(JOBQ_JOB_DELIVERIES), "How many times the job was reserved."},
+    {"stalls", NUMBER(JOBQ_JOB_STALLS),
+     "How many consecutive deliveries ended with an expired lease, without using a try."},
+    {"fence", NUMBER(JOBQ_JOB_FENCE),
+     "A fencing token. It increases with each delivery and is not comparable between jobs."},
+    {"_queue", T_OBJECT, offsetof(core_job, queue), READONLY, NULL},
+    {"_interrupt", T_INT, offsetof(core_job, interrupt), READONLY, NULL},
+    {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},
+    {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
+    {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},
     {"_run", T_OBJECT, offsetof(core_job, run), 0, NULL},
     {NULL, 0, 0, 0, NULL},
 };
 
-#define INDEX(i) ((void *)(intptr_t)(i))
 static PyGetSetDef getters[] = {
-    {"version", (getter)job_counter, NULL, "The version of the payload format.",
-     INDEX(COUNTER_VERSION)},
-    {"attempt", (getter)job_counter, NULL, "The number of this attempt: failures + crashes + 1.",
-     INDEX(COUNTER_ATTEMPT)},
-    {"failures", (getter)job_counter, NULL, "How many earlier attempts failed.",
-     INDEX(COUNTER_FAILURES)},
-    {"crashes", (getter)job_counter, NULL,
-     "How many earlier attempts ended with the death of their process.", INDEX(COUNTER_CRASHES)},
-    {"releases", (getter)job_counter, NULL, "How many times release() was called.",
-     INDEX(COUNTER_RELEASES)},
-    {"deliveries", (getter)job_counter, NULL, "How many times the job was reserved.",
-     INDEX(COUNTER_DELIVERIES)},
-    {"stalls", (getter)job_counter, NULL,
-     "How many consecutive deliveries ended with an expired lease, without using a try.",
-     INDEX(COUNTER_STALLS)},
-    {"fence", (getter)job_counter, NULL,
-     "A fencing token. It increases with each delivery and is not comparable between jobs.",
-     INDEX(COUNTER_FENCE)},
     {"enqueued_at", (getter)job_enqueued_at, NULL,
      "When the job was first pushed, as a datetime in UTC.", NULL},
-    {"_outcome", (getter)job_outcome, NULL, NULL, NULL},
-    {"_interrupt", (getter)job_interrupt, NULL, NULL, NULL},
+    {"_kind", (getter)job_kind, NULL, NULL, NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 

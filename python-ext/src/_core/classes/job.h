@@ -13,37 +13,34 @@ typedef enum {
     CORE_JOB_EVENT     /* passed to a listener; read-only */
 } core_job_kind;
 
-enum { CORE_JOB_COUNTERS = 8 };
-
 typedef struct {
     PyObject_HEAD core_state *state;
     PyObject *module; /* keeps `state` alive */
     jobq_job *job;    /* NULL once it has ended */
     core_job_kind kind;
-    bool has_outcome; /* `outcome` and `delay_ms` are final */
-    bool lease_lost;  /* only for CORE_JOB_RESERVED */
-    bool needs_lock;  /* calls lock `queue`: the job came from Queue.reserve() or runs inline */
-    bool used_store;  /* the handler used `queue`'s connection, so settling must lock it */
-    bool concurrent;  /* runs as an asyncio task alongside other jobs (async_concurrency) */
-    int interrupt;    /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
-    jobq_outcome outcome;
-    int64_t delay_ms, enqueued_at_ms;
-    int64_t counters[CORE_JOB_COUNTERS]; /* copied, so that they stay readable without `job` */
+    bool lease_lost; /* only for CORE_JOB_RESERVED */
+    bool needs_lock; /* calls lock `queue`: the job came from Queue.reserve() or runs inline */
+    bool used_store; /* the handler used `queue`'s connection, so settling must lock it */
+    bool concurrent; /* runs as an asyncio task alongside other jobs (async_concurrency) */
+    int interrupt;   /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
+    /* Indexed by jobq_job_number. Copied, so that they stay readable without `job`. */
+    long long numbers[JOBQ_JOB_ENQUEUED_AT_MS + 1];
     PyObject *id, *name, *queue_name, *flow_id, *payload, *context;
+    PyObject *outcome;  /* (outcome, delay in ms or -1) once it is final, or NULL */
     PyObject *cleanups; /* list of callables from defer(), or NULL */
     PyObject *run;      /* the state of jobqueue/steps.py, or NULL */
     core_queue *queue;  /* the Queue that the job belongs to */
 } core_job;
 
 PyTypeObject *core_job_type(PyObject *module);
-/* Creates a Job and steals `payload`. The object owns `job` only if `kind` is CORE_JOB_RESERVED. */
-PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject *payload);
+/* Creates a Job, which owns `job` only if `kind` is CORE_JOB_RESERVED. If the payload cannot be
+ * decoded, it is None and *error_out is the exception. Otherwise *error_out is None. If error_out
+ * is NULL, the payload is not decoded. */
+PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void core_job_detach(core_job *job);
 /* Raises RuntimeError and returns false if the job has ended. */
 bool core_job_check_not_ended(core_job *self);
 extern PyMethodDef core_job_methods[];
-
-PyObject *core_info_make(core_state *state, const jobq_info *info);
 
 #endif

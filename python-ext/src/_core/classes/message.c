@@ -43,15 +43,15 @@ static bool set_context(core_state *state, jobq_message *message, PyObject *cont
 
 static bool set_guard(core_state *state, jobq_message *message, PyObject *value)
 {
-    core_statement guard;
     if (value == Py_None) {
         return true;
     }
-    if (!core_statement_read(&guard, value, "guard")) {
-        return false;
-    }
-    const int rc = jobq_message_set_guard(message, &guard.statement); /* copies */
-    core_statement_free(&guard);
+    PyObject *guard = core_encode_bytes(state, value, "guard");
+    const int rc =
+        guard ? jobq_message_set_encoded_guard(message, JOBQ_FORMAT_MSGPACK,
+                                               PyBytes_AsString(guard), (size_t)PyBytes_Size(guard))
+              : 0;
+    Py_XDECREF(guard);
     return core_check(state, rc);
 }
 
@@ -110,6 +110,59 @@ bool core_message_fill(core_state *state, jobq_message *message, PyObject *name,
     return set_options(state, message, options, from_kwargs);
 }
 
+static bool fill_from_tuple(core_state *state, jobq_message *message, PyObject *item)
+{
+    PyObject *name, *payload = NULL, *options = NULL;
+    if (!PyTuple_Check(item)) {
+        return core_reject_type("job", item, "a name, a task or (name, payload, {option: value})");
+    }
+    return PyArg_ParseTuple(item, "O|OO!;job: expected a tuple (name, payload, {option: value})",
+                            &name, &payload, &PyDict_Type, &options) &&
+           core_message_fill(state, message, name, payload, options, /* from_kwargs */ false);
+}
+
+bool core_member_fill(core_state *state, jobq_message *message, PyObject *item)
+{
+    if (!message) {
+        core_raise_last(state);
+        return false;
+    }
+    if (PyUnicode_Check(item)) {
+        return core_message_fill(state, message, item, NULL, NULL, /* from_kwargs */ false);
+    }
+    if (PyTuple_Check(item) || !PyObject_HasAttrString(item, "message")) {
+        return fill_from_tuple(state, message, item);
+    }
+    PyObject *tuple = PyObject_CallMethod(item, "message", NULL); /* a task without arguments */
+    const bool ok = tuple && fill_from_tuple(state, message, tuple);
+    Py_XDECREF(tuple);
+    return ok;
+}
+
+jobq_message **core_messages_new(core_state *state, PyObject *items)
+{
+    jobq_message **messages = PyMem_Calloc((size_t)PyTuple_Size(items) + 1, sizeof(jobq_message *));
+    if (!messages) {
+        PyErr_NoMemory();
+    }
+    for (Py_ssize_t i = 0; messages && i < PyTuple_Size(items); i++) {
+        messages[i] = jobq_message_new();
+        if (!core_member_fill(state, messages[i], PyTuple_GetItem(items, i))) {
+            core_messages_free(messages);
+            return NULL;
+        }
+    }
+    return messages;
+}
+
+void core_messages_free(jobq_message **messages)
+{
+    for (size_t i = 0; messages && messages[i]; i++) {
+        jobq_message_free(messages[i]);
+    }
+    PyMem_Free(messages);
+}
+
 PyObject *core_validate_task(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
@@ -122,8 +175,7 @@ PyObject *core_validate_task(PyObject *module, PyObject *args)
     if (!message) {
         return core_raise_last(state);
     }
-    if (set_name(state, message, name) &&
-        core_conf_set_all(state, jobq_message_options(message), push_options)) {
+    if (core_message_fill(state, message, name, NULL, push_options, /* from_kwargs */ false)) {
         jobq_conf_free(core_conf_make(state, JOBQ_SCOPE_HANDLER, handler_options));
     }
     jobq_message_free(message);

@@ -19,10 +19,7 @@ PyObject *core_check_pool(PyObject *module, PyObject *args)
     }
     jobq_conf *conf = core_conf_make(state, JOBQ_SCOPE_WORKER, options);
     if (conf && core_check(state, jobq_pool_check(name, names.names, names.count, conf))) {
-        list = PyList_New(0);
-    }
-    for (size_t i = 0; list && i < names.count; i++) {
-        core_list_add(&list, core_str_or_none(names.names[i]));
+        list = Py_NewRef(names.list);
     }
     jobq_conf_free(conf);
     core_names_free(&names);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.push(), push_statement() and the chunks of push_many(). Each job is described by a
+ * Queue.push() and the chunks of push_many(). Each job is described by a
  * jobq_message, which is filled while holding the GIL (message.c) and sent without it. Each Queue
  * caches one message for reuse.
  */
@@ -86,47 +86,6 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
     return id;
 }
 
-/* ---- in the caller's transaction ------------------------------------------------------------- */
-
-/* Copies the options without "paramstyle", which is returned in *style_out as a borrowed
- * reference. */
-static bool split_paramstyle(PyObject *options, PyObject **copy_out, PyObject **style_out)
-{
-    *style_out = options ? PyDict_GetItemString(options, "paramstyle") : NULL;
-    *copy_out = options ? PyDict_Copy(options) : PyDict_New();
-    return *copy_out && (!*style_out || PyDict_DelItemString(*copy_out, "paramstyle") == 0);
-}
-
-static PyObject *make_statement(core_queue *self, jobq_message *message, int placeholders)
-{
-    const jobq_statement *statement = NULL;
-    int rc = 0;
-    CORE_CALL(self, rc, jobq_queue_push_statement(self->queue, message, placeholders, &statement));
-    return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
-}
-
-PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *options)
-{
-    PyObject *name = NULL, *payload = NULL, *style, *push_options = NULL, *result = NULL;
-    jobq_message *message = NULL;
-    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_initialized(self)) {
-        return NULL;
-    }
-    if (split_paramstyle(options, &push_options, &style)) {
-        const int placeholders = core_paramstyle(style, jobq_queue_driver(self->queue));
-        message = placeholders < 0 ? NULL : acquire_message(self);
-        if (message && core_message_fill(self->state, message, name, payload, push_options,
-                                         /* from_kwargs */ true)) {
-            result = make_statement(self, message, placeholders);
-        }
-    }
-    if (message) {
-        release_message(self, message);
-    }
-    Py_XDECREF(push_options);
-    return result;
-}
-
 /* ---- push_many() ----------------------------------------------------------------------------- */
 
 /* One item is (name,), (name, payload) or (name, payload, {option: value}). */
@@ -135,17 +94,6 @@ typedef struct {
     PyObject *items, *results; /* lists of the same length */
     jobq_bulk *bulk;
 } push_chunk;
-
-static bool fill_item(core_queue *self, jobq_message *message, PyObject *item)
-{
-    PyObject *name, *payload = NULL, *options = NULL;
-    if (!PyArg_ParseTuple(item,
-                          "O|OO!;push_many(): expected a tuple (name, payload, {option: value})",
-                          &name, &payload, &PyDict_Type, &options)) {
-        return false;
-    }
-    return core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ false);
-}
 
 /* Pushes the collected messages and stores their results. Raises only if the whole call fails. */
 static bool send_pending(push_chunk *chunk)
@@ -171,11 +119,7 @@ static bool send_pending(push_chunk *chunk)
 static bool add_item(push_chunk *chunk, Py_ssize_t i)
 {
     jobq_message *message = jobq_bulk_next(chunk->bulk);
-    if (!message) {
-        core_raise_last(chunk->queue->state);
-        return false;
-    }
-    if (fill_item(chunk->queue, message, PyList_GetItem(chunk->items, i))) {
+    if (core_member_fill(chunk->queue->state, message, PyList_GetItem(chunk->items, i))) {
         return !jobq_bulk_add(chunk->bulk, i) || send_pending(chunk);
     }
     /* KeyboardInterrupt and MemoryError abort the whole call. */

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * The Queue type and its lock. Most methods are in the other files of this directory.
- * jobqueue/queue.py adds listeners and asyncio support.
+ * jobqueue/_admin.py adds the administrative methods, and jobqueue/queue.py listeners and asyncio.
  *
  * The handle (jobq_queue) is the library's connection to the store. It is not thread-safe, so each
- * call holds the lock. The fork generation is a counter that increases in every forked process.
+ * call holds the lock. The fork generation is different in every forked process.
  */
 #include "classes/queue.h"
-#include "classes/flows.h"
 #include "classes/queue_doc.h"
 #include "classes/schedules.h"
 #include "classes/steps.h"
@@ -29,7 +28,7 @@ bool core_queue_check_initialized(core_queue *self)
 static bool recreate_lock(core_queue *self)
 {
     self->lock = PyThread_allocate_lock();
-    self->fork_generation = core_fork_generation();
+    self->fork_generation = jobq_fork_generation();
     self->owner = 0;
     self->depth = 0;
     self->idle_worker = NULL;
@@ -49,7 +48,7 @@ bool core_queue_lock(core_queue *self)
 {
     self = self->parent ? self->parent : self;
     if (!core_queue_check_initialized(self) ||
-        (self->fork_generation != core_fork_generation() && !recreate_lock(self))) {
+        (self->fork_generation != jobq_fork_generation() && !recreate_lock(self))) {
         return false;
     }
     if (self->owner == PyThread_get_thread_ident()) {
@@ -68,7 +67,7 @@ bool core_queue_lock(core_queue *self)
 void core_queue_unlock(core_queue *self)
 {
     self = self->parent ? self->parent : self;
-    if (self->fork_generation != core_fork_generation() ||
+    if (self->fork_generation != jobq_fork_generation() ||
         self->owner != PyThread_get_thread_ident() || --self->depth > 0) {
         return;
     }
@@ -206,32 +205,6 @@ static PyObject *queue_repr(core_queue *self)
 
 /* ---- other methods --------------------------------------------------------------------------- */
 
-static PyObject *queue_migrate(core_queue *self, PyObject *Py_UNUSED(args))
-{
-    int rc = 0;
-    CORE_CALL(self, rc, jobq_queue_migrate(self->queue));
-    return core_none_or_raise(self->state, rc);
-}
-
-static PyObject *queue_ping(core_queue *self, PyObject *Py_UNUSED(args))
-{
-    int64_t microseconds = 0;
-    CORE_CALL(self, microseconds, jobq_queue_ping(self->queue));
-    return core_check(self->state, microseconds) ? PyFloat_FromDouble((double)microseconds / 1e6)
-                                                 : NULL;
-}
-
-static PyObject *queue_advance_time(core_queue *self, PyObject *seconds)
-{
-    int64_t ms;
-    int rc = 0;
-    if (!core_read_duration(seconds, "seconds", &ms)) {
-        return NULL;
-    }
-    CORE_CALL(self, rc, jobq_queue_advance_time(self->queue, ms));
-    return core_none_or_raise(self->state, rc);
-}
-
 static PyObject *queue_close(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -309,56 +282,19 @@ static PyGetSetDef getters[] = {
 
 static PyMethodDef methods[] = {
     {"push", METHOD(core_queue_push), KEYWORDS, DOC_PUSH},
-    {"push_statement", METHOD(core_queue_push_statement), KEYWORDS, DOC_PUSH_STATEMENT},
     {"uses_database", METHOD(core_queue_uses_database), METH_O, DOC_USES_DATABASE},
     {"_view", METHOD(core_queue_view), METH_VARARGS, NULL},
     {"_join_with", METHOD(core_queue_join_with), METH_O, NULL},
     {"_push_chunk", METHOD(core_queue_push_chunk), METH_O, NULL},
     {"_on_pushed", METHOD(queue_on_pushed), METH_O, NULL},
-    {"reserve", METHOD(core_queue_reserve), KEYWORDS, DOC_RESERVE},
-    {"stats", METHOD(core_queue_stats), KEYWORDS, DOC_STATS},
-    {"all_stats", METHOD(core_queue_all_stats), KEYWORDS, DOC_ALL_STATS},
-    {"set_capacity", METHOD(core_queue_set_capacity), KEYWORDS, DOC_SET_CAPACITY},
-    {"limit", METHOD(core_queue_limit), KEYWORDS, DOC_LIMIT},
-    {"remove_limit", METHOD(core_queue_remove_limit), KEYWORDS, DOC_REMOVE_LIMIT},
-    {"limits", METHOD(core_queue_limits), KEYWORDS, DOC_LIMITS},
-    {"queues", METHOD(core_queue_queues), METH_NOARGS, DOC_QUEUES},
+    {"_reserve", METHOD(core_queue_reserve), METH_VARARGS, NULL},
     {"counters", METHOD(queue_counters), METH_NOARGS, DOC_COUNTERS},
-    {"find", METHOD(core_queue_find), KEYWORDS, DOC_FIND},
     {"_store_flow", METHOD(core_queue_store_flow), METH_VARARGS, NULL},
-    {"find_flow", METHOD(core_queue_find_flow), KEYWORDS, DOC_FIND_FLOW},
-    {"flows", METHOD(core_queue_flows), KEYWORDS, DOC_FLOWS},
-    {"flow_members", METHOD(core_queue_flow_members), KEYWORDS, DOC_FLOW_MEMBERS},
-    {"flow_result", METHOD(core_queue_flow_result), KEYWORDS, DOC_FLOW_RESULT},
     {"_signal", METHOD(core_queue_signal), METH_VARARGS, NULL},
-    {"steps", METHOD(core_queue_steps), KEYWORDS, DOC_STEPS},
-    {"_wait", METHOD(core_queue_wait), METH_VARARGS, NULL},
     {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
-    {"jobs", METHOD(core_queue_jobs), KEYWORDS, DOC_JOBS},
-    {"dead", METHOD(core_queue_dead), KEYWORDS, DOC_DEAD},
-    {"retry", METHOD(core_queue_retry), KEYWORDS, DOC_RETRY},
-    {"forget", METHOD(core_queue_forget), KEYWORDS, DOC_FORGET},
-    {"prune", METHOD(core_queue_prune), KEYWORDS, DOC_PRUNE},
-    {"pause", METHOD(core_queue_pause), KEYWORDS, DOC_PAUSE},
-    {"resume", METHOD(core_queue_resume), KEYWORDS, DOC_RESUME},
-    {"restart_workers", METHOD(core_queue_restart_workers), METH_VARARGS | METH_KEYWORDS,
-     DOC_RESTART_WORKERS},
-    {"cancel", METHOD(core_queue_cancel), KEYWORDS, DOC_CANCEL},
-    {"clear", METHOD(core_queue_clear), KEYWORDS, DOC_CLEAR},
     {"_schedule", METHOD(core_queue_schedule), METH_VARARGS, NULL},
-    {"pause_schedule", METHOD(core_queue_pause_schedule), KEYWORDS, DOC_PAUSE_SCHEDULE},
-    {"resume_schedule", METHOD(core_queue_resume_schedule), KEYWORDS, DOC_RESUME_SCHEDULE},
-    {"run_schedule", METHOD(core_queue_run_schedule), KEYWORDS, DOC_RUN_SCHEDULE},
-    {"remove_schedule", METHOD(core_queue_remove_schedule), KEYWORDS, DOC_REMOVE_SCHEDULE},
-    {"schedules", METHOD(core_queue_schedules), KEYWORDS, DOC_SCHEDULES},
-    {"next_runs", METHOD(core_queue_next_runs), KEYWORDS, DOC_NEXT_RUNS},
-    {"_restart_mark", METHOD(core_queue_restart_mark), METH_NOARGS, NULL},
-    {"workers", METHOD(core_queue_workers), METH_NOARGS, DOC_WORKERS},
+    {"_administer", METHOD(core_queue_administer), METH_VARARGS, NULL},
     {"_dashboard", METHOD(core_queue_dashboard), METH_VARARGS, NULL},
-    {"doctor", METHOD(core_queue_doctor), KEYWORDS, DOC_DOCTOR},
-    {"migrate", METHOD(queue_migrate), METH_NOARGS, DOC_MIGRATE},
-    {"ping", METHOD(queue_ping), METH_NOARGS, DOC_PING},
-    {"_advance_time", METHOD(queue_advance_time), METH_O, NULL},
     {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},
 };

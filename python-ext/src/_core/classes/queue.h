@@ -15,7 +15,7 @@ struct core_queue {
     core_queue *next, **link;    /* position in state->queues */
     jobq_message *message;       /* reused by the next push; NULL while in use */
     PyThread_type_lock lock;     /* library handles are not thread-safe */
-    uint64_t fork_generation;    /* core_fork_generation() when the lock was created */
+    int64_t fork_generation;     /* jobq_fork_generation() when the lock was created */
     _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
     unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
     jobq_worker *idle_worker;    /* inline worker to wake after the handle is used, or NULL */
@@ -58,39 +58,24 @@ void core_queues_disconnect(core_state *state);
 /* If `from_kwargs` is set, the keys "name" and "payload" in `options` are skipped. */
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
                        PyObject *options, bool from_kwargs);
+/* Fills a message from a name, a task without arguments, or an item like those of push_many(). If
+ * `message` is NULL, raises the error of the library call that should have returned it. */
+bool core_member_fill(core_state *state, jobq_message *message, PyObject *item);
+/* Returns a NULL-terminated array with a message for each such item of a tuple. */
+jobq_message **core_messages_new(core_state *state, PyObject *items);
+void core_messages_free(jobq_message **messages); /* accepts NULL */
 /* validate_task(name, push_options, handler_options): raises if any of them is invalid. */
 PyObject *core_validate_task(PyObject *module, PyObject *args);
 
 /* The methods of Queue. They are documented in queue_doc.h. */
-PyObject *core_queue_reserve(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_stats(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_queues(core_queue *self, PyObject *unused);
-PyObject *core_queue_wait(core_queue *self, PyObject *args);
-PyObject *core_queue_set_capacity(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_limit(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_remove_limit(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_limits(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_reserve(core_queue *self, PyObject *args);
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
-PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *options);
+PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
 PyObject *core_queue_view(core_queue *self, PyObject *args);
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items);
-PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_pause(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_resume(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_restart_workers(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_restart_mark(core_queue *self, PyObject *unused);
-PyObject *core_queue_cancel(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_clear(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_prune(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_administer(core_queue *self, PyObject *args);
 PyObject *core_queue_dashboard(core_queue *self, PyObject *args);
-PyObject *core_queue_workers(core_queue *self, PyObject *unused);
-PyObject *core_queue_doctor(core_queue *self, PyObject *args, PyObject *kwargs);
 
 #endif

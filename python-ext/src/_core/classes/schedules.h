@@ -16,12 +16,4 @@ PyObject *core_worker_store_schedules(core_worker *self, PyObject *unused);
 /* preview_schedule(options, after, count) -> a list of datetimes */
 PyObject *core_preview_schedule(PyObject *module, PyObject *args);
 
-/* These are documented in queue_doc.h. */
-PyObject *core_queue_pause_schedule(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_resume_schedule(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_remove_schedule(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_run_schedule(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_schedules(core_queue *self, PyObject *args, PyObject *kwargs);
-PyObject *core_queue_next_runs(core_queue *self, PyObject *args, PyObject *kwargs);
-
 #endif

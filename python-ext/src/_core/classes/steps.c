@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private methods of Job for jobqueue/steps.py, and the methods of Queue for steps and signals.
+ * Private methods of Job for jobqueue/steps.py, and the native part of Queue.signal().
  *
  * The methods of Job return a jobq_step as the tuple (state name, handle, has a value, value, error
  * class, error message, child id).
  */
 #include "classes/steps.h"
 
-#include "classes/flows.h"
 #include "codec/codec.h"
 
 static PyObject *make_value(core_state *state, jobq_step_value value)
@@ -48,9 +47,10 @@ static bool lock_job(core_job *self)
     if (!core_queue_lock(self->queue)) {
         return false;
     }
-    if (core_job_check_not_ended(self) && self->has_outcome) {
-        PyErr_Format(PyExc_RuntimeError, "cannot run a step: the job's outcome is already set (%s)",
-                     jobq_outcome_name(self->outcome));
+    if (core_job_check_not_ended(self) && self->outcome) {
+        PyErr_Format(
+            PyExc_RuntimeError, "cannot run a step: the job's outcome is already set (%s)",
+            jobq_outcome_name((jobq_outcome)PyLong_AsLong(PyTuple_GetItem(self->outcome, 0))));
     }
     if (PyErr_Occurred()) {
         core_queue_unlock(self->queue);
@@ -157,20 +157,6 @@ PyObject *core_job_wait_for(core_job *self, PyObject *args)
     return result;
 }
 
-static bool fill_messages(core_state *state, PyObject *items, jobq_message **messages)
-{
-    for (Py_ssize_t i = 0; i < PyTuple_Size(items); i++) {
-        if (!(messages[i] = jobq_message_new())) {
-            core_raise_last(state);
-            return false;
-        }
-        if (!core_member_fill(state, messages[i], PyTuple_GetItem(items, i))) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static PyObject *call_children(core_job *self, const char *name, jobq_message **messages, size_t n,
                                jobq_step *children)
 {
@@ -194,22 +180,18 @@ static PyObject *call_children(core_job *self, const char *name, jobq_message **
 PyObject *core_job_call(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
-    PyObject *items, *result = NULL;
+    PyObject *items;
     if (!PyArg_ParseTuple(args, "O&O!", core_str_arg_read, &name, &PyTuple_Type, &items)) {
         return NULL;
     }
     const size_t n = (size_t)PyTuple_Size(items);
-    jobq_message **messages = PyMem_Calloc(n + 1, sizeof(jobq_message *));
     jobq_step *children = PyMem_Calloc(n + 1, sizeof(*children));
-    if (!messages || !children) {
-        PyErr_NoMemory();
-    } else if (fill_messages(self->state, items, messages)) {
-        result = call_children(self, name.p, messages, n, children);
+    if (!children) {
+        return PyErr_NoMemory();
     }
-    for (size_t i = 0; messages && i < n; i++) {
-        jobq_message_free(messages[i]);
-    }
-    PyMem_Free(messages);
+    jobq_message **messages = core_messages_new(self->state, items);
+    PyObject *result = messages ? call_children(self, name.p, messages, n, children) : NULL;
+    core_messages_free(messages);
     PyMem_Free(children);
     return result;
 }
@@ -237,64 +219,4 @@ PyObject *core_queue_signal(core_queue *self, PyObject *args)
     CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value));
     Py_DECREF(bytes);
     return core_none_or_raise(self->state, rc);
-}
-
-static PyObject *time_or_none(core_state *state, int64_t ms)
-{
-    return ms ? core_time_from_ms(state, ms) : Py_NewRef(Py_None);
-}
-
-static PyObject *make_step_info(core_state *state, const jobq_step_info *info)
-{
-    core_record record;
-    core_record_begin(&record, state);
-    PyObject *dict = record.dict;
-    const jobq_step *step = &info->step;
-    if (!(dict && core_dict_set(dict, "name", core_str_or_none(info->name)) &&
-          core_dict_set(dict, "occurrence", PyLong_FromLongLong(info->occurrence)) &&
-          core_dict_set(dict, "kind", core_str_or_none(jobq_step_kind_name(info->kind))) &&
-          core_dict_set(dict, "state", core_str_or_none(jobq_step_state_name(step->state))) &&
-          core_dict_set(dict, "value", make_value(state, step->value)) &&
-          core_dict_set(dict, "error_class", core_str_or_none(step->error_class)) &&
-          core_dict_set(dict, "error_message", core_str_or_none(step->error_message)) &&
-          core_dict_set(dict, "started_at", time_or_none(state, info->started_at_ms)) &&
-          core_dict_set(dict, "ended_at", time_or_none(state, info->ended_at_ms)) &&
-          core_dict_set(dict, "due_at", time_or_none(state, info->due_at_ms)) &&
-          core_dict_set(dict, "flow_id", core_str_or_none(info->flow_id)))) {
-        Py_CLEAR(record.dict);
-    }
-    return core_record_to_object(&record, CORE_STEP_INFO);
-}
-
-typedef struct {
-    core_state *state;
-    PyObject *list; /* NULL after an error */
-} step_list;
-
-/* Called by the library without the GIL. */
-static void add_step_info(const jobq_step_info *info, void *user_data)
-{
-    step_list *steps = user_data;
-    PyGILState_STATE gil = PyGILState_Ensure();
-    if (steps->list) {
-        core_list_add(&steps->list, make_step_info(steps->state, info));
-    }
-    PyGILState_Release(gil);
-}
-
-PyObject *core_queue_steps(core_queue *self, PyObject *args, PyObject *kwargs)
-{
-    static char *keys[] = {"id", NULL};
-    core_str_arg id = {.name = "id"};
-    step_list steps = {.state = self->state};
-    int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&:steps", keys, core_str_arg_read, &id) ||
-        !(steps.list = PyList_New(0))) {
-        return NULL;
-    }
-    CORE_CALL(self, rc, jobq_queue_steps(self->queue, id.p, add_step_info, &steps));
-    if (!core_check(self->state, rc)) {
-        Py_CLEAR(steps.list);
-    }
-    return steps.list;
 }

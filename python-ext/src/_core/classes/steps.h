@@ -17,6 +17,5 @@ PyObject *core_job_call(core_job *self, PyObject *args);
 PyObject *core_job_is_suspended(core_job *self, PyObject *unused);
 
 PyObject *core_queue_signal(core_queue *self, PyObject *args);
-PyObject *core_queue_steps(core_queue *self, PyObject *args, PyObject *kwargs);
 
 #endif

@@ -31,6 +31,14 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     core_queue *view = user_data;
     const PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *type, *value, *traceback;
+    if (!statement) {
+        const bool may_discard = PyErr_ExceptionMatches(PyExc_Exception);
+        if (may_discard) {
+            PyErr_Clear();
+        }
+        PyGILState_Release(gil);
+        return may_discard;
+    }
     PyErr_Fetch(&type, &value, &traceback);
     core_queue_unlock(view);
     PyObject *arguments = core_statement_make(statement);
@@ -46,13 +54,14 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     return ok;
 }
 
-/* Queue._view(execute, paramstyle). Use the result in one thread. */
+/* Queue._view(execute, placeholders, connection_id, in_transaction). Use it in one thread. */
 PyObject *core_queue_view(core_queue *self, PyObject *args)
 {
-    PyObject *callable, *style;
-    int placeholders;
-    if (!PyArg_ParseTuple(args, "OU", &callable, &style) || !core_queue_check_initialized(self) ||
-        (placeholders = core_paramstyle(style, jobq_queue_driver(self->queue))) < 0) {
+    PyObject *callable;
+    unsigned long long id;
+    int placeholders, in_transaction;
+    if (!PyArg_ParseTuple(args, "OiKp", &callable, &placeholders, &id, &in_transaction) ||
+        !core_queue_check_initialized(self)) {
         return NULL;
     }
     core_queue *view = core_queue_alloc(self->state);
@@ -62,10 +71,12 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
     view->parent = (core_queue *)Py_NewRef((PyObject *)self);
     view->execute = Py_NewRef(callable);
     view->on_pushed = Py_XNewRef(self->on_pushed);
-    if (jobq_view_new(self->queue, placeholders, execute, view, &view->queue) < 0) {
+    if (jobq_view_new(self->queue, placeholders, execute, view, id, &view->queue) < 0) {
         core_raise_last(self->state);
-        Py_CLEAR(view);
+        Py_DECREF((PyObject *)view);
+        return NULL;
     }
+    jobq_view_set_in_transaction(view->queue, in_transaction);
     return (PyObject *)view;
 }
 

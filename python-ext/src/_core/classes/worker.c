@@ -105,13 +105,9 @@ static PyObject *worker_handle(core_worker *self, PyObject *args)
                           &version, &PyDict_Type, &options)) {
         return NULL;
     }
-    if (version.value < 1 || version.value > INT32_MAX) {
-        return PyErr_Format(PyExc_ValueError, "version must be between 1 and 2147483647, got %lld",
-                            version.value);
-    }
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
     const int rc =
-        conf ? jobq_worker_handle(self->worker, name.p, name.n, (int)version.value, conf) : -1;
+        conf ? jobq_worker_handle(self->worker, name.p, name.n, version.value, conf) : -1;
     PyObject *result = core_none_or_raise(self->state, rc);
     jobq_conf_free(conf);
     return result;
@@ -134,17 +130,6 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     const bool ok = core_check(self->state, rc);
     jobq_conf_free(conf);
     return ok ? PyBool_FromLong(rc == 0) : NULL;
-}
-
-/* Sets the restart mark as it was before the application was loaded. */
-static PyObject *worker_set_restart_mark(core_worker *self, PyObject *args)
-{
-    long long generation, control_version;
-    if (!PyArg_ParseTuple(args, "(LL)", &generation, &control_version)) {
-        return NULL;
-    }
-    jobq_worker_set_restart_mark(self->worker, (jobq_restart_mark){generation, control_version});
-    Py_RETURN_NONE;
 }
 
 /* Subscribes to an event, so that the library delivers it as a step. */
@@ -184,14 +169,10 @@ static PyObject *worker_may_retry(core_worker *self, PyObject *args)
  * error includes `reason`. */
 static PyObject *worker_retire(core_worker *self, PyObject *reason)
 {
-    Py_ssize_t n;
-    const char *p = PyUnicode_Check(reason) ? PyUnicode_AsUTF8AndSize(reason, &n) : NULL;
-    if (!p) {
-        PyErr_Clear();
-        n = 0;
-    }
-    jobq_worker_retire(self->worker, p, (size_t)n);
-    Py_RETURN_NONE;
+    size_t n = 0;
+    const char *p = core_read_utf8(reason, "reason", &n);
+    jobq_worker_retire(self->worker, p, n);
+    return p ? Py_NewRef(Py_None) : NULL;
 }
 
 /* Reports that a database transaction could not be rolled back, so the child must be replaced. */
@@ -312,7 +293,6 @@ static PyMethodDef methods[] = {
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
     {"configure", METHOD(core_worker_configure), METH_O, NULL},
-    {"set_restart_mark", METHOD(worker_set_restart_mark), METH_VARARGS, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
     {"may_retry", METHOD(worker_may_retry), METH_VARARGS, NULL},
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},

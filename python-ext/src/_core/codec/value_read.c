@@ -12,37 +12,15 @@ bool core_is_datetime(core_state *state, PyObject *value)
     return PyObject_IsInstance(value, core_imported(state, CORE_DATETIME)) == 1;
 }
 
-static bool read_int_attribute(PyObject *object, const char *name, long long *out)
+bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
 {
-    PyObject *value = PyObject_GetAttrString(object, name);
-    *out = value ? PyLong_AsLongLong(value) : -1;
-    Py_XDECREF(value);
-    return !PyErr_Occurred();
-}
-
-bool core_time_read(core_state *state, PyObject *value, int64_t *seconds_out,
-                    uint32_t *microseconds_out)
-{
-    long long days, seconds, microseconds;
-    PyObject *offset = PyObject_CallMethod(value, "utcoffset", NULL);
-    if (!offset) {
-        return false;
-    }
-    const bool naive = offset == Py_None;
-    Py_DECREF(offset);
-    if (naive) {
-        PyErr_SetString(PyExc_ValueError, "the datetime has no time zone");
-        return false;
-    }
-    PyObject *since_epoch = PyNumber_Subtract(value, core_imported(state, CORE_EPOCH));
-    const bool ok = since_epoch && read_int_attribute(since_epoch, "days", &days) &&
-                    read_int_attribute(since_epoch, "seconds", &seconds) &&
-                    read_int_attribute(since_epoch, "microseconds", &microseconds);
-    Py_XDECREF(since_epoch);
-    if (ok) {
-        *seconds_out = days * 86400 + seconds;
-        *microseconds_out = (uint32_t)microseconds;
-    }
+    long long seconds = 0;
+    PyObject *parts =
+        PyObject_CallFunctionObjArgs(core_imported(state, CORE_UNIX_TIME), value, NULL);
+    const bool ok = parts && PyArg_ParseTuple(parts, "LI", &seconds, &out->as.time.nanoseconds);
+    Py_XDECREF(parts);
+    out->kind = JOBQ_TIME;
+    out->as.time.seconds = seconds;
     return ok;
 }
 
@@ -117,10 +95,9 @@ static PyObject *read_time(decoder *d, int64_t seconds, uint32_t nanoseconds)
     PyObject *time = core_time_make(d->state, seconds, nanoseconds / 1000);
     if (!time && PyErr_ExceptionMatches(PyExc_OverflowError)) {
         PyErr_Clear();
-        core_raise_payload(
-            d->state, PyUnicode_FromString("payload"),
-            PyUnicode_FromString(
-                "payload: the timestamp is outside the range of datetime (years 1 to 9999)"));
+        core_raise(PyObject_CallFunction(
+            core_imported(d->state, CORE_PAYLOAD_ERROR), "s(s)",
+            "the timestamp is outside the range of datetime (years 1 to 9999)", "payload"));
         d->invalid = true;
     }
     return time;
@@ -179,12 +156,4 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
         *invalid_out = !value && d.invalid;
     }
     return value;
-}
-
-PyObject *core_decode_payload(core_state *state, jobq_job *job, bool *invalid_out)
-{
-    size_t n;
-    int format;
-    const void *body = jobq_job_body(job, &n, &format);
-    return core_decode(state, format, body, n, invalid_out);
 }

@@ -27,50 +27,19 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path);
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* Truncates a key and replaces control characters and lone surrogates. Steals `string`. */
-static PyObject *sanitize_key(PyObject *string)
-{
-    PyObject *bytes = string ? PyUnicode_AsEncodedString(string, "utf-8", "replace") : NULL;
-    Py_XDECREF(string);
-    Py_ssize_t n;
-    char *p;
-    if (!bytes || PyBytes_AsStringAndSize(bytes, &p, &n) < 0) {
-        Py_XDECREF(bytes);
-        return NULL;
-    }
-    char sanitized[201];
-    Py_ssize_t used = 0;
-    for (; used < n && used < 200; used++) {
-        sanitized[used] = (unsigned char)p[used] < ' ' || p[used] == 127 ? '?' : p[used];
-    }
-    Py_DECREF(bytes);
-    return PyUnicode_DecodeUTF8(sanitized, used, "ignore");
-}
-
-static PyObject *format_path(const encoder *enc, const value_path *path)
-{
-    if (!path->parent) {
-        return PyUnicode_FromString(enc->root);
-    }
-    PyObject *prefix = format_path(enc, path->parent);
-    PyObject *component = !path->key
-                              ? PyUnicode_FromFormat("%zd", path->index)
-                              : sanitize_key(PyUnicode_Check(path->key) ? Py_NewRef(path->key)
-                                                                        : PyObject_Repr(path->key));
-    PyObject *string =
-        prefix && component ? PyUnicode_FromFormat("%U.%U", prefix, component) : NULL;
-    Py_XDECREF(prefix);
-    Py_XDECREF(component);
-    return string;
-}
-
 /* Steals the reference to `reason`. */
 static bool reject_with_message(encoder *enc, const value_path *path, PyObject *reason)
 {
-    PyObject *location = reason ? format_path(enc, path) : NULL;
-    core_raise_payload(enc->state, location,
-                       location ? PyUnicode_FromFormat("%U: %U", location, reason) : NULL);
-    Py_XDECREF(reason);
+    PyObject *keys = reason ? Py_BuildValue("[s]", enc->root) : NULL;
+    for (; keys && path->parent; path = path->parent) {
+        PyObject *key = path->key ? Py_NewRef(path->key) : PyLong_FromSsize_t(path->index);
+        if (!key || PyList_Insert(keys, 1, key) < 0) {
+            Py_CLEAR(keys);
+        }
+        Py_XDECREF(key);
+    }
+    core_raise(
+        PyObject_CallFunction(core_imported(enc->state, CORE_PAYLOAD_ERROR), "NN", reason, keys));
     return false;
 }
 
@@ -153,16 +122,16 @@ static bool write_float(encoder *enc, PyObject *value, const value_path *path)
 
 static bool write_time(encoder *enc, PyObject *value, const value_path *path)
 {
-    int64_t seconds;
-    uint32_t microseconds;
-    if (!core_time_read(enc->state, value, &seconds, &microseconds)) {
+    jobq_token time;
+    if (!core_time_read(enc->state, value, &time)) {
         if (!PyErr_ExceptionMatches(PyExc_ValueError)) {
             return false;
         }
         PyErr_Clear();
         return reject_value(enc, path, "cannot serialize a naive datetime; add a time zone");
     }
-    return check(enc, jobq_writer_time(enc->writer, seconds, microseconds * 1000), path);
+    return check(enc, jobq_writer_time(enc->writer, time.as.time.seconds, time.as.time.nanoseconds),
+                 path);
 }
 
 static bool write_enum(encoder *enc, PyObject *value, const value_path *path)
@@ -281,55 +250,6 @@ static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const va
     return true;
 }
 
-/* Excludes ClassVar and InitVar entries, which __dataclass_fields__ also contains. */
-static int is_field(PyObject *field)
-{
-    PyObject *kind = field ? PyObject_GetAttrString(field, "_field_type") : NULL;
-    PyObject *kind_name = kind ? PyObject_GetAttrString(kind, "name") : NULL;
-    const int is_stored =
-        !kind_name ? -1 : PyUnicode_CompareWithASCIIString(kind_name, "_FIELD") == 0;
-    Py_XDECREF(kind_name);
-    Py_XDECREF(kind);
-    return is_stored;
-}
-
-/* Copies a dataclass's fields to `map` in declaration order. */
-static bool collect_fields(PyObject *value, PyObject *fields, PyObject *map)
-{
-    Py_ssize_t position = 0;
-    PyObject *name, *field;
-    while (PyDict_Next(fields, &position, &name, &field)) {
-        const int is_stored = is_field(field);
-        PyObject *item = is_stored > 0 ? PyObject_GetAttr(value, name) : NULL;
-        const bool ok = is_stored == 0 || (item && PyDict_SetItem(map, name, item) == 0);
-        Py_XDECREF(item);
-        if (!ok) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool write_fields(encoder *enc, PyObject *value, PyObject *fields, const value_path *path)
-{
-    PyObject *map = PyDict_New();
-    const bool ok = map && collect_fields(value, fields, map) && write_dict(enc, map, value, path);
-    Py_XDECREF(map);
-    return ok;
-}
-
-/* A subclass such as OrderedDict has its own order, which PyDict_Next() ignores. */
-static bool write_dict_subclass(encoder *enc, PyObject *value, const value_path *path)
-{
-    PyObject *items = PyMapping_Items(value);
-    PyObject *map = items ? PyDict_New() : NULL;
-    const bool ok = map && PyDict_MergeFromSeq2(map, items, /* override */ 1) == 0 &&
-                    write_dict(enc, map, value, path);
-    Py_XDECREF(map);
-    Py_XDECREF(items);
-    return ok;
-}
-
 /* ---- any value ------------------------------------------------------------------------------- */
 
 static bool write_other(encoder *enc, PyObject *value, const value_path *path)
@@ -340,16 +260,13 @@ static bool write_other(encoder *enc, PyObject *value, const value_path *path)
     if (core_is_datetime(enc->state, value)) {
         return write_time(enc, value, path);
     }
-    PyObject *fields = PyType_Check(value) ? NULL
-                                           : PyObject_GetAttrString((PyObject *)Py_TYPE(value),
-                                                                    "__dataclass_fields__");
-    if (fields) {
-        const bool ok = PyDict_Check(fields) && write_fields(enc, value, fields, path);
-        Py_DECREF(fields);
-        return ok;
-    }
-    PyErr_Clear();
-    return reject_type(enc, path, "cannot serialize a value of type %U", value);
+    PyObject *map =
+        PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_AS_DICT), value, NULL);
+    const bool ok = map == Py_None
+                        ? reject_type(enc, path, "cannot serialize a value of type %U", value)
+                        : map && write_dict(enc, map, value, path);
+    Py_XDECREF(map);
+    return ok;
 }
 
 static bool write_value(encoder *enc, PyObject *value, const value_path *path)
@@ -387,11 +304,7 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path)
     if (PyFloat_Check(value)) {
         return write_float(enc, value, path);
     }
-    if (PyBytes_Check(value)) {
-        return write_bytes(enc, value, path);
-    }
-    return PyDict_Check(value) ? write_dict_subclass(enc, value, path)
-                               : write_other(enc, value, path);
+    return PyBytes_Check(value) ? write_bytes(enc, value, path) : write_other(enc, value, path);
 }
 
 bool core_encode(core_state *state, jobq_writer *writer, PyObject *value, const char *root)

@@ -99,14 +99,14 @@ PyObject *core_worker_call(core_worker *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "OO!:call", &function, &PyTuple_Type, &positional)) {
         return NULL;
     }
-    const uint64_t generation = core_fork_generation();
+    const int64_t generation = jobq_fork_generation();
     state->protected_depth++;
     if (core_interrupt_deliver(state)) {
         result = PyObject_Call(function, positional, NULL);
     }
     state->protected_depth--;
     PyObject *exception = result ? NULL : core_exception_take();
-    if (core_fork_generation() != generation) {
+    if (jobq_fork_generation() != generation) {
         exit_forked_process(state, exception);
     }
     if (result) {

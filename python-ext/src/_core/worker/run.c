@@ -226,82 +226,41 @@ static PyObject *event_data(const jobq_event *event)
     return data;
 }
 
-/* Creates the read-only Job of an event. An undecodable payload becomes None. */
-static PyObject *event_job(core_worker *self, jobq_job *job)
-{
-    bool invalid = false;
-    if (!job) {
-        Py_RETURN_NONE;
-    }
-    PyObject *payload = core_decode_payload(self->state, job, &invalid);
-    if (!payload && invalid) {
-        PyErr_Clear();
-        payload = Py_NewRef(Py_None);
-    }
-    return payload ? core_job_make(self->queue, job, CORE_JOB_EVENT, payload) : NULL;
-}
-
 /* Returns (STEP_EVENT, name, Job or None, queue name or None, data). */
 static PyObject *make_event_step(core_worker *self, const jobq_event *event)
 {
-    PyObject *job = event_job(self, jobq_event_job(event));
-    PyObject *data = job ? event_data(event) : NULL;
-    if (!data) {
-        Py_XDECREF(job);
+    jobq_job *source = jobq_event_job(event);
+    PyObject *error = NULL;
+    if (source && !(self->job = core_job_make(self->queue, source, CORE_JOB_EVENT, &error))) {
         return NULL;
     }
-    if (job != Py_None) {
-        self->job = Py_NewRef(job);
-    }
+    Py_XDECREF(error); /* an undecodable payload is None */
     size_t n = 0;
     const char *queue = jobq_event_queue(event, &n);
-    return Py_BuildValue("(isNz#N)", JOBQ_STEP_EVENT, jobq_event_name(event), job, queue,
-                         (Py_ssize_t)n, data);
+    return Py_BuildValue("(isOz#N)", JOBQ_STEP_EVENT, jobq_event_name(event),
+                         source ? self->job : Py_None, queue, (Py_ssize_t)n, event_data(event));
 }
 
-static void set_current_job(core_worker *self, PyObject *object, jobq_job *job)
+/* Returns (STEP_JOB, Job, handler index or -1, decoding error or None). A failure hook runs as an
+ * internal job of its own: (STEP_HOOK, that Job, handler index or -1, the dead job's JobInfo). */
+static PyObject *make_job_step(core_worker *self, int step, jobq_job *job)
 {
-    ((core_job *)object)->needs_lock = !self->in_pool;
-    self->job = Py_NewRef(object);
+    PyObject *detail = NULL;
+    self->job =
+        core_job_make(self->queue, job, CORE_JOB_HANDLER, step == JOBQ_STEP_JOB ? &detail : NULL);
+    if (!self->job) {
+        return NULL;
+    }
+    if (step == JOBQ_STEP_HOOK) {
+        const jobq_info *dead = jobq_worker_dead_job(self->worker);
+        detail = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
+    }
+    ((core_job *)self->job)->needs_lock = !self->in_pool;
     self->state->job = job;
     self->state->job_queue = self->in_pool ? NULL : self->queue;
     self->state->interrupt = JOBQ_INTERRUPT_NONE;
-}
-
-/* Returns (STEP_JOB, Job, handler index or -1, decoding error or None). */
-static PyObject *make_job_step(core_worker *self, jobq_job *job)
-{
-    PyObject *payload = core_decode_payload(self->state, job, NULL);
-    PyObject *decode_error = payload ? Py_NewRef(Py_None) : core_exception_take();
-    if (!payload) {
-        payload = Py_NewRef(Py_None);
-    }
-    PyObject *object =
-        decode_error ? core_job_make(self->queue, job, CORE_JOB_HANDLER, payload) : NULL;
-    if (!object) {
-        Py_XDECREF(decode_error);
-        return NULL;
-    }
-    set_current_job(self, object, job);
-    return Py_BuildValue("(iNiN)", JOBQ_STEP_JOB, object,
-                         jobq_worker_handler_index(self->worker, job), decode_error);
-}
-
-/* A failure hook runs as an internal job of its own. Returns (STEP_HOOK, that Job, handler index or
- * -1, the dead job's JobInfo). */
-static PyObject *make_failure_hook_step(core_worker *self, jobq_job *job)
-{
-    const jobq_info *dead = jobq_worker_dead_job(self->worker);
-    PyObject *info = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
-    PyObject *object =
-        info ? core_job_make(self->queue, job, CORE_JOB_HANDLER, Py_NewRef(Py_None)) : NULL;
-    if (!object) {
-        Py_XDECREF(info);
-        return NULL;
-    }
-    set_current_job(self, object, job);
-    return Py_BuildValue("(iNiN)", JOBQ_STEP_HOOK, object,
-                         jobq_worker_handler_index(self->worker, job), info);
+    return Py_BuildValue("(iOiN)", step, self->job, jobq_worker_handler_index(self->worker, job),
+                         detail);
 }
 
 /* Invalidates the Job of the previous step. */
@@ -331,9 +290,8 @@ static PyObject *next_step(core_worker *self,
     case JOBQ_STEP_EVENT:
         return make_event_step(self, event);
     case JOBQ_STEP_JOB:
-        return make_job_step(self, job);
     case JOBQ_STEP_HOOK:
-        return make_failure_hook_step(self, job);
+        return make_job_step(self, step, job);
     default:
         return Py_BuildValue("(i)", step);
     }

@@ -22,6 +22,42 @@ _CLIENT_OPTIONS = {
     "server_side_binding",
 }
 
+# By alias: the database that the settings named at start-up, and the DSN of the store.
+_configured: dict[str, tuple[Any, ...]] = {}
+_store_dsns: dict[str, str] = {}
+
+
+def store_dsn_of(connection: Any) -> str:
+    """Like dsn_of(), but for the database that workers read, whatever tenant is selected now.
+
+    That is the database which the alias named at the first call, or its test database.
+    """
+    alias, settings = connection.alias, connection.settings_dict
+    now = settings["NAME"], settings["HOST"], settings["PORT"], settings["OPTIONS"].get("service")
+    first = _configured.setdefault(alias, now)
+    if now == first or alias not in _store_dsns or _is_test_database(connection, first[0]):
+        _store_dsns[alias] = dsn_of(connection)  # the password may have changed
+    return _store_dsns[alias]
+
+
+def tenant_of(connection: Any) -> str:
+    """Identifies the database that the application has repointed the connection to, or is empty."""
+    settings = connection.settings_dict
+    name, host = _configured.get(connection.alias, ("", ""))[:2]
+    if (settings["NAME"], settings["HOST"]) == (name, host) or _is_test_database(connection, name):
+        return ""
+    return f"{settings['HOST']}/{settings['NAME']}"
+
+
+def _is_test_database(connection: Any, real_name: Any) -> bool:
+    """Parallel test runs add a suffix to the name, before any file extension."""
+    name, test_name = connection.settings_dict["NAME"], connection.settings_dict["TEST"]["NAME"]
+    if connection.vendor != "sqlite":
+        return str(name).startswith(test_name or f"test_{real_name}")
+    if connection.is_in_memory_db():
+        return True
+    return bool(test_name) and str(name).startswith(os.path.splitext(test_name)[0])
+
 
 def dsn_of(connection: Any) -> str:
     """Returns the DSN of a Django connection's database, or raises ImproperlyConfigured."""

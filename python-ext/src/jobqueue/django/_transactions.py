@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable
+from contextlib import nullcontext
 from copy import deepcopy
 from typing import Any
 
@@ -12,12 +13,10 @@ from asgiref.sync import sync_to_async
 from django.db import connections, transaction
 
 from .. import _core
-from .._databases import in_manual_django_transaction
+from .._callbacks import is_loop_running
+from .._transactions import in_manual_django_transaction
 from .._view import View
 from ..queue import Message, PushResult, Queue, _Flow
-from ._dsn import is_database_of
-
-_NOT_OPTIONS = ("context", "guard")  # arguments of push() that validate_task() does not know
 
 
 def must_wait_for_commit(database: str) -> bool:
@@ -42,10 +41,8 @@ def _in_atomic(connection: Any) -> bool:
 
 
 def _in_transaction(connection: Any) -> bool:
-    if connection.vendor == "sqlite" and connection.in_atomic_block:
-        return True  # even TestCase's block may hold the write lock
     if connection.in_atomic_block:
-        return _in_atomic(connection)
+        return True
     # get_autocommit() would connect, which Django forbids in async code.
     is_open = connection.connection is not None
     return not (connection.autocommit if is_open else connection.settings_dict["AUTOCOMMIT"])
@@ -72,14 +69,14 @@ class TransactionAwareQueue(Queue):
         self._join_with(self._current_view)
 
     def _current_view(self) -> _core.Queue | None:
-        """Outside a transaction the Queue's own connection is used, which also works in async code.
+        """Returns None if the Queue's own connection is to be used.
 
-        The exception is a DSN that names another database, as it may under the test runner.
+        Django forbids the use of its connection in async code.
         """
         if not self._joins or self.driver == "memory":
             return None
         connection = connections[self._database]
-        if _in_transaction(connection) or not is_database_of(self, connection):
+        if _in_transaction(connection) or not is_loop_running():
             return View(self, connection).native()
         return None
 
@@ -134,7 +131,11 @@ class TransactionAwareQueue(Queue):
 
     def _create_flow(self, flow: _Flow) -> str:
         if not self._must_wait():
-            return str(self._target()._store_flow(*flow, None, False))
+            view, connection = self._current_view(), connections[self._database]
+            # On a server, a flow takes several statements.
+            is_split = view and self.driver != "sqlite" and not _in_transaction(connection)
+            with transaction.atomic(self._database) if is_split else nullcontext():
+                return str(_core.Queue._store_flow(view or self, *flow, None, False))
         flow = flow.map_jobs(_copy_of)
         flow = flow._replace(members=list(flow.members))
         id = self._store_flow(*flow, None, True)
@@ -168,7 +169,7 @@ def _prepare_for_later(
     """Validates and copies a job, and gives it an id."""
     options = deepcopy(options or {})
     options["id"] = options.get("id") or str(uuid.uuid4())
-    _core.validate_task(name, {k: v for k, v in options.items() if k not in _NOT_OPTIONS}, {})
+    _core.validate_task(name, options, {})
     return name, _core.decode(_core.encode(payload)), options
 
 

@@ -2,12 +2,13 @@
 # mypy: disable-error-code="import", allow-untyped-calls
 """The worker of a Django project: runs Django tasks and native tasks, and sends Django's signals.
 
-Around each job, every Worker closes the broken and expired database connections of its main thread
-(see jobqueue/_process.py). Async code queries the database in other threads, whose connections
+Around each job, every Worker checks the database connections of its main thread (see
+jobqueue/_transactions.py). Async tasks query the database in other threads, whose connections
 _with_own_connections() closes.
 """
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from copy import copy
@@ -23,10 +24,9 @@ from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 from django.utils.json import normalize_json
 
-from .._callbacks import is_async
+from .._callbacks import is_async, is_loop_running
 from .._core import Job
-from .._runner import is_loop_running
-from .._transactions import current_scope
+from .._transactions import end_django_transactions, uncommitted
 from ..pools import _read as read_pools
 from ..queue import Queue
 from ..records import Event, JobInfo
@@ -166,19 +166,24 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
     async def call(*args: Any, **kwargs: Any) -> Any:
         async with ThreadSensitiveContext():
             try:
-                return await function(*args, **kwargs)
+                result = await function(*args, **kwargs)
             finally:
-                await sync_to_async(_close_after_job)()
+                left_open = await sync_to_async(_close_own_connections)()
+        if left_open:
+            raise uncommitted(left_open)
+        return result
 
     return call
 
 
-def _close_after_job() -> None:
-    """Closing this thread's connections now would hide a transaction that the job left open."""
-    scope = current_scope.get()
-    assert scope is not None
-    # Unlike close(), _close() may be called from the worker's thread and its event loop.
-    scope.at_end += [connection._close for connection in connections.all(initialized_only=True)]
+def _close_own_connections() -> str | None:
+    """Returns the name of a connection that was in an explicit transaction."""
+    if threading.current_thread() is threading.main_thread():  # those of an async TestCase
+        return None
+    try:
+        return end_django_transactions()
+    finally:
+        connections.close_all()
 
 
 def _report_success(sender: type, successes: dict[Job, Any], event: Event) -> Any:

@@ -3,17 +3,21 @@
 """Connects jobqueue to Django's start-up and to `manage.py migrate`."""
 from __future__ import annotations
 
+import sys
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
 from django.apps import AppConfig
 from django.core.exceptions import ImproperlyConfigured
 from django.db import connections
 from django.db.models.signals import post_migrate
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, default_task_backend, task_backends
+from django.utils.connection import ConnectionDoesNotExist
 
 from ..tasks import set_default
-from ._git import exclude_sqlite_files
+from ._dsn import store_dsn_of
 from .backend import Backend
 
 
@@ -27,6 +31,8 @@ class JobqueueConfig(AppConfig):
         post_migrate.connect(_migrate_stores, sender=self)
         for backend in task_backends.all():
             if isinstance(backend, Backend):
+                with suppress(ImproperlyConfigured, ConnectionDoesNotExist):  # see check()
+                    store_dsn_of(connections[backend.database])  # before any tenant is selected
                 _wait_for_sqlite_lock(backend)
         alias = DEFAULT_TASK_BACKEND_ALIAS
         if alias in task_backends and isinstance(task_backends[alias], Backend):
@@ -46,15 +52,15 @@ def _default_queue() -> Any:
     return default_task_backend.queue
 
 
-def _migrate_stores(using: str, **kwargs: Any) -> None:
-    """Creates or upgrades the tables that are written through Django's connection.
-
-    Also keeps an SQLite store out of git.
-    """
+def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
+    """Creates or upgrades the tables that are written through Django's connection."""
     for backend in task_backends.all():
         if not isinstance(backend, Backend) or backend.database != using:
             continue
-        exclude_sqlite_files(backend.queue)
+        if verbosity and backend.queue.driver == "sqlite" and kwargs.get("plan"):
+            name = Path(unquote(urlsplit(backend.queue.dsn).path)).name
+            hint = f"jobqueue keeps files next to its store; add {name}* to .gitignore\n"
+            kwargs.get("stdout", sys.stdout).write(hint)
         if backend.in_transaction:
             with backend.queue as queue:  # an open connection would block DROP DATABASE
                 queue.migrate()

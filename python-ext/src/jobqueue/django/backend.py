@@ -20,11 +20,10 @@ from django.tasks.signals import task_enqueued
 from ..queue import Queue
 from ..worker import Worker
 from ._discovery import declare, declared, discover
-from ._dsn import dsn_of, is_database_of
+from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
 from ._settings import checked_entry, setting
 from ._task_options import TaskOptions, has_options
-from ._testing import empty_after_test
 from ._transactions import TransactionAwareQueue
 from ._worker import DjangoWorker
 
@@ -72,7 +71,7 @@ class Backend(BaseTaskBackend):
         Its pushes and flows follow transactions as ENQUEUE specifies, and signals wait for the
         commit unless that is "immediately". Its other methods take effect at once.
         """
-        dsn = self.options.get("DSN") or dsn_of(connections[self.database])
+        dsn = self.options.get("DSN") or store_dsn_of(connections[self.database])
         key = (dsn, self.database, mode := self._mode or self._default_mode())
         if (queue := _queues.get(key)) is None:
             if mode == "immediately":
@@ -80,14 +79,15 @@ class Backend(BaseTaskBackend):
             else:
                 queue = TransactionAwareQueue(dsn, self.database, joins=mode == "in_transaction")
             queue = _queues.setdefault(key, queue)
-        if not self.options.get("DSN") or queue.driver == "memory":
-            empty_after_test(queue, self.database)
         return queue
 
     def _default_mode(self) -> str:
-        """Not cached, because the test runner switches to another database."""
-        dsn = self.options.get("DSN")
-        is_shared = not dsn or is_database_of(Queue(dsn), connections[self.database])
+        """Not cached, because a test runner or a tenant can switch to another database."""
+        connection = connections[self.database]
+        if dsn := self.options.get("DSN"):
+            is_shared = is_database_of(Queue(dsn), connection)
+        else:
+            is_shared = store_dsn_of(connection) == dsn_of(connection)
         return "in_transaction" if is_shared else "on_commit"
 
     @property
@@ -116,7 +116,8 @@ class Backend(BaseTaskBackend):
     def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
         """Stores the task as ENQUEUE specifies, and returns its TaskResult.
 
-        If a waiting job has the task's unique key, the result gets the id of that job.
+        If a waiting job has the task's unique key, the result gets the id of that job, except in a
+        transaction that the push joins.
 
         Raises TypeError for arguments that are not JSON, and otherwise the errors of push().
         """
@@ -149,6 +150,8 @@ class Backend(BaseTaskBackend):
         if overrides or has_options(result.task):
             declared_options = TaskOptions(result.task, overrides)
             options = declared_options.for_call(result.args, result.kwargs, options)
+        if "unique" in options and (tenant := tenant_of(connections[self.database])):
+            options["unique"] += f"@{tenant}"  # ids repeat among tenants
         return name, payload, options
 
     def push(self, name: str, payload: Any = None, options: dict[str, Any] | None = None) -> None:

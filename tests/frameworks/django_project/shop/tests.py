@@ -2,11 +2,13 @@
 from django.tasks import default_task_backend as backend
 from django.test import TestCase, TransactionTestCase, tag
 
+from jobqueue.django.testing import EmptyStoreMixin
+
 from .models import notes
 from .tasks import native_note, note, ship
 
 
-class TaskTest(TransactionTestCase):
+class TaskTest(EmptyStoreMixin, TransactionTestCase):
     def test_jobs_run(self):
         self.assertEqual((backend.queue.stats("default").backlog, backend.queue.limits()), (0, []))
         note.enqueue("django")
@@ -21,15 +23,23 @@ class TaskTest(TransactionTestCase):
     test_jobs_run_again = test_jobs_run
 
 
-class EnqueueTest(TestCase):
+class RollbackTest(TestCase):
+    def test_a_job_is_rolled_back_with_the_test(self):
+        if backend.in_transaction:
+            note.enqueue("rolled back")
+            self.assertEqual(backend.queue.stats("default").backlog, 0)
+            backend.queue.close()
+
+
+class EnqueueTest(EmptyStoreMixin, TestCase):
     def test_enqueue(self):
         note.enqueue("rolled back")
 
     test_enqueue_again = test_enqueue
 
 
-@tag("delay")
-class DelayTest(TestCase):
+@tag("memory")
+class MemoryStoreTest(EmptyStoreMixin, TestCase):
     def test_job_runs_inside_the_transaction_of_the_test(self):
         self.assertEqual((backend.queue.stats("default").backlog, notes()), (0, []))
         native_note.delay(text="run"), native_note.delay(text="left over")

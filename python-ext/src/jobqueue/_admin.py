@@ -1,0 +1,314 @@
+# SPDX-License-Identifier: MIT
+"""The administrative methods of Queue. Each runs the library's operation of the same name."""
+# mypy: no-warn-return-any
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import datetime
+from typing import TYPE_CHECKING, Any
+
+from . import _core
+from .records import FlowInfo, JobInfo, State, Stats, StepInfo
+
+if TYPE_CHECKING:
+    from .queue import Seconds
+
+
+class AdminMethods(_core.Queue):
+    # ---- the store and its workers -----------------------------------------------------------
+
+    def migrate(self) -> None:
+        """Creates or updates the schema. Does nothing if it is up to date."""
+        self._administer("migrate")
+
+    def ping(self) -> float:
+        """Returns the round-trip time to the store in seconds."""
+        return self._administer("ping")
+
+    def _advance_time(self, seconds: Seconds) -> None:
+        self._administer("advance_time", seconds)
+
+    def doctor(self) -> list[dict[str, str | None]]:
+        """Checks the store's configuration, the connection and the workers.
+
+        Returns a dict per finding with severity ("ok", "note" or "problem"), check (a stable name),
+        text and advice (or None). An unusable store is reported as a finding.
+        """
+        return self._administer("doctor")
+
+    def workers(self) -> list[dict[str, Any]]:
+        """Returns a dict for each live worker.
+
+        Its keys are id, host, pid, name, queues, handlers, processes, running and reserved (numbers
+        of jobs), started_at and lease_expires_at (datetimes), and lease (seconds).
+        """
+        return self._administer("workers")
+
+    def restart_workers(self, queue: str | None = None, name: str | None = None) -> None:
+        """Asks the running workers to restart: all, or those that serve `queue` and have `name`.
+
+        They finish their jobs and exit with code 0, so that their process manager starts them
+        again. A worker with rolling_restart starts the new code itself.
+        """
+        self._administer("restart_workers", queue, name)
+
+    # ---- queues ------------------------------------------------------------------------------
+
+    def queues(self) -> list[str]:
+        """Returns the sorted names of the store's queues."""
+        return self._administer("queues")
+
+    def stats(self, queue: str, minutes: int = 60) -> Stats:
+        """Returns the Stats of one queue, with metrics for the last `minutes` (0 to 1440).
+
+        All counts are 0 for an unknown queue.
+        """
+        return self._administer("stats", queue, minutes)
+
+    def all_stats(self, minutes: int = 0) -> dict[str, Stats]:
+        """Returns the Stats of every queue, keyed by name. See stats()."""
+        return self._administer("all_stats", minutes)
+
+    def pause(self, queue: str | None = None, ttl: Seconds = 0) -> None:
+        """Stops workers from reserving jobs of the queue, or of all queues if it is None.
+
+        The pause lasts until resume(), or for ttl seconds if ttl is not 0. Jobs can still be
+        pushed.
+        """
+        self._administer("pause", queue, ttl)
+
+    def resume(self, queue: str | None = None) -> None:
+        """Ends the pause of one queue, or the global pause if queue is None."""
+        self._administer("resume", queue)
+
+    def clear(self, queue: str) -> int:
+        """Deletes the ready, delayed and blocked jobs of a queue and returns their number."""
+        return self._administer("clear", queue)
+
+    def set_capacity(self, queue: str, n: int) -> None:
+        """Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit.
+
+        A push beyond the limit raises QueueFull. Existing jobs are not removed. stats() reports the
+        limit.
+        """
+        self._administer("set_capacity", queue, n)
+
+    # ---- jobs --------------------------------------------------------------------------------
+
+    def find(self, id: str) -> JobInfo | None:
+        """Returns the JobInfo of the job with this id, or None if it does not exist."""
+        return self._administer("find", id)
+
+    def jobs(
+        self, queue: str, state: State | str, limit: int = 50, after: str | None = None
+    ) -> list[JobInfo]:
+        """Returns up to `limit` (1 to 1000) JobInfos for one queue and state, in run order.
+
+        For the next page, pass the last job's cursor as `after`.
+        """
+        return self._administer("jobs", queue, state, limit, after)
+
+    def cancel(self, id: str, hard: bool = False) -> bool:
+        """Cancels a job. Returns False if no waiting or running job has this id.
+
+        A waiting job becomes dead with the reason "cancelled". For a running job,
+        Job.is_cancelled() starts to return True; hard=True also interrupts it, in the same way as a
+        timeout.
+        """
+        return self._administer("cancel", id, hard)
+
+    def steps(self, id: str) -> list[StepInfo]:
+        """Returns the job's stored steps in the order in which they began, and its unused signals.
+
+        Raises NotFound if the job does not exist.
+        """
+        return self._administer("steps", id)
+
+    # ---- dead jobs ---------------------------------------------------------------------------
+
+    def dead(
+        self,
+        queue: str | None = None,
+        name: str | None = None,
+        reason: str | None = None,
+        older_than: Seconds | None = None,
+        limit: int = 50,
+        after: str | None = None,
+    ) -> list[JobInfo]:
+        """Returns up to `limit` (1 to 1000) JobInfos of dead jobs, newest first.
+
+        older_than is in seconds since the job died. For the next page, pass the last job's cursor
+        as `after`.
+        """
+        return self._administer("dead", queue, name, reason, older_than, limit, after)
+
+    def retry(
+        self,
+        ids: str | Iterable[str] | None = None,
+        *,
+        queue: str | None = None,
+        name: str | None = None,
+        reason: str | None = None,
+        older_than: Seconds | None = None,
+        all: bool = False,
+        dry_run: bool = False,
+        fresh: bool = False,
+    ) -> int:
+        """Requeues dead jobs, resets their counters and returns their number.
+
+        Select jobs with ids (one id or an iterable), with all=True, or with the filters queue,
+        name, reason and older_than (seconds since the job died). dry_run only counts the jobs. They
+        keep their stored steps and signals unless `fresh` is set.
+
+        Raises ValueError if the selection is missing, ids is empty, or ids is combined with a
+        filter. If some jobs cannot be processed, the others still are, and NotFound lists the
+        failed ids. If all failures are unique-key conflicts, DuplicateJob is raised instead, with
+        the id of the job that owns the first key.
+        """
+        ids = [ids] if isinstance(ids, str) else ids
+        return self._administer("retry", ids, queue, name, reason, older_than, all, dry_run, fresh)
+
+    def forget(
+        self,
+        ids: str | Iterable[str] | None = None,
+        *,
+        queue: str | None = None,
+        name: str | None = None,
+        reason: str | None = None,
+        older_than: Seconds | None = None,
+        all: bool = False,
+        dry_run: bool = False,
+    ) -> int:
+        """Deletes dead jobs and returns their number. See retry() for the arguments and errors."""
+        ids = [ids] if isinstance(ids, str) else ids
+        return self._administer("forget", ids, queue, name, reason, older_than, all, dry_run)
+
+    def prune(self, dry_run: bool = False, older_than: Seconds | None = None) -> int:
+        """Deletes finished jobs whose retention has expired, and dead jobs older than older_than.
+
+        older_than is in seconds. Returns the number of dead jobs deleted. dry_run only counts them.
+        """
+        return self._administer("prune", dry_run, older_than)
+
+    # ---- limits ------------------------------------------------------------------------------
+
+    def limit(
+        self,
+        queue: str,
+        group: str | None = None,
+        *,
+        concurrency: int | None = None,
+        rate: int | None = None,
+        per: Seconds | None = None,
+        weight: int | None = None,
+        ordered: bool | None = None,
+    ) -> None:
+        """Sets a limit that applies to all workers together.
+
+        group=None limits the total of the queue's jobs, "shop:42" one group, and "shop:*" each
+        group with that prefix separately. Each option comes from the longest match setting it.
+
+        concurrency is the number of jobs that may run at once, and rate the number that may start
+        in any `per` seconds (default 1). weight is a group's share of the starts (default 1). An
+        ordered group runs one job at a time, and no job overtakes a retry.
+
+        The call replaces all options of an earlier limit for the same queue and group, and writes
+        nothing if they are unchanged. Raises ValueError if no option is given or the options
+        contradict each other.
+        """
+        options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
+        self._administer("limit", queue, group, options)
+
+    def remove_limit(self, queue: str, group: str | None = None) -> bool:
+        """Removes the limit of this queue and group. Returns False if there was none."""
+        return self._administer("remove_limit", queue, group)
+
+    def limits(self, queue: str | None = None) -> list[dict[str, Any]]:
+        """Returns a dict for each limit of one queue or of all queues.
+
+        Its keys are queue, group, concurrency, rate, per, weight and ordered (None if not set), and
+        concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
+        key unreadable is True if the limit is damaged or was written by a later version.
+        """
+        return self._administer("limits", queue)
+
+    # ---- schedules ---------------------------------------------------------------------------
+
+    def pause_schedule(self, name: str) -> None:
+        """Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
+
+        Raises NotFound if there is no such schedule.
+        """
+        self._administer("pause_schedule", name)
+
+    def resume_schedule(self, name: str) -> None:
+        """Makes a paused schedule continue with its next run. Raises NotFound if there is none."""
+        self._administer("resume_schedule", name)
+
+    def run_schedule(self, name: str) -> str:
+        """Pushes a schedule's job now, even if the schedule is paused, and returns its id.
+
+        If overlap="skip" prevents the push, returns the id of the existing job. The next run does
+        not change. Raises NotFound or QueueFull.
+        """
+        return self._administer("run_schedule", name)
+
+    def remove_schedule(self, name: str) -> bool:
+        """Removes a schedule, but not the jobs that it pushed. Returns False if there was none."""
+        return self._administer("remove_schedule", name)
+
+    def schedules(self, queue: str | None = None) -> list[dict[str, Any]]:
+        """Returns a dict for each schedule of one queue or of all queues.
+
+        Its keys are name, queue, job, cron, timezone, every (seconds), missed, overlap, declared,
+        paused, next_run_at, last_run_at, skipped_runs and held. held is None, or why a due run has
+        not been pushed: "queue_paused", "queue_full", "not_declared", "unknown_timezone", "moving"
+        or "unreadable".
+        """
+        return self._administer("schedules", queue)
+
+    def next_runs(self, name: str, count: int = 5) -> list[datetime]:
+        """Returns the times of a schedule's next runs (1 to 1000) in UTC, or [] if it is paused.
+
+        Raises NotFound if there is no such schedule.
+        """
+        return self._administer("next_runs", name, count)
+
+    # ---- flows -------------------------------------------------------------------------------
+
+    def find_flow(self, id: str) -> FlowInfo | None:
+        """Returns the FlowInfo of a flow, or None if it does not exist."""
+        return self._administer("find_flow", id)
+
+    def flows(
+        self, queue: str | None = None, limit: int = 50, after: str | None = None
+    ) -> list[FlowInfo]:
+        """Returns up to `limit` (1 to 1000) flows, newest first.
+
+        `queue` selects those whose first member is in that queue. `after` is the id of the last
+        flow of the previous page.
+        """
+        return self._administer("flows", queue, limit, after)
+
+    def flow_members(
+        self, id: str, state: str | None = None, limit: int = 50, after: int | None = None
+    ) -> list[dict[str, Any]]:
+        """Returns up to `limit` (1 to 1000) members of a flow, in the order they were added in.
+
+        Each is a dict with position, key, state, name, queue, job_id, error and after (the keys of
+        its dependencies). A batch does not record a job that is gone.
+
+        `state` selects waiting (for other members), ready, delayed, blocked, reserved, done, dead,
+        deleted (failed, and the job is gone) or skipped. `after` is the position of the last member
+        of the previous page. Raises NotFound if the flow does not exist.
+        """
+        return self._administer("flow_members", id, state, limit, after)
+
+    def flow_result(self, id: str, key: str | int | None = None) -> Any:
+        """Returns the result of a member of a flow.
+
+        `key` is the member's key in graph(), or its position in chain() or batch(). None means the
+        end of a chain. Raises NotFound if the member does not exist or is not done, and
+        PayloadError if its result could not be stored.
+        """
+        return self._administer("flow_result", id, str(key) if type(key) is int else key)
