@@ -169,7 +169,7 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Rolls back the transactions that the job has left open, and fails it if they held writes.
+     * Rolls back the transactions that the job has left open, and fails it if one of them was explicit.
      *
      * @internal
      * @throws UncommittedTransaction
@@ -328,7 +328,6 @@ final class Job extends Base implements JobContract
         if ($this->hasOutcome()) {
             throw new Suspended("Step [$step] has called release(), delete() or fail(), which ends this run. Let this exception pass.");
         }
-        // The extension does not see a savepoint inside a test's transaction.
         if ($this->transactions->isOpen()) {
             throw new \LogicException(
                 "Step [$step] cannot be used inside a database transaction, because a rollback would not undo it. Put the transaction inside the step.",

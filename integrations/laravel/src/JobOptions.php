@@ -33,7 +33,7 @@ final class JobOptions
     /** @var list<mixed> the arguments of the subject's methods: a listener's event */
     private readonly array $arguments;
 
-    public function __construct(private readonly object $job)
+    public function __construct(private readonly object $job, private readonly Store $store)
     {
         $this->subject = match (true) {
             $job instanceof CallQueuedListener => (new \ReflectionClass($job->class))->newInstanceWithoutConstructor(),
@@ -53,7 +53,7 @@ final class JobOptions
     public function payloadFields(): array
     {
         $group = self::text($this->job->messageGroup ?? $this->declared('messageGroup'));
-        $options = ['group' => $group === '' ? null : $group, 'priority' => $this->priority(), ...$this->deduplication()];
+        $options = ['group' => $group === '' ? null : $group, 'priority' => $this->priority(), ...$this->deduplication($group)];
 
         return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
     }
@@ -69,21 +69,21 @@ final class JobOptions
     }
 
     /** A job for which a batch, the rest of a chain or a chain's catch() waits is never dropped or replaced. */
-    private function deduplication(): array
+    private function deduplication(string $group): array
     {
         if (! empty($this->job->batchId) || ! empty($this->job->chained) || ! empty($this->job->chainCatchCallbacks)) {
             return [];
         }
         if ($debounce = $this->attribute(Debounce::class)) {
-            return ['unique' => $this->uniqueKey(), 'onDuplicate' => 'replace', 'delay' => $debounce->seconds, 'maxWait' => $debounce->maxWait ?: null];
+            return ['unique' => $this->uniqueKey($group), 'onDuplicate' => 'replace', 'delay' => $debounce->seconds, 'maxWait' => $debounce->maxWait ?: null];
         }
         $unique = $this->attribute(Unique::class);
 
-        return $unique ? ['unique' => $this->uniqueKey(), 'uniqueScope' => $unique->untilProcessing ? 'until_started' : null] : [];
+        return $unique ? ['unique' => $this->uniqueKey($group), 'uniqueScope' => $unique->untilProcessing ? 'until_started' : null] : [];
     }
 
-    /** Laravel queues a job for each recipient and channel, and these are not duplicates of each other. */
-    private function uniqueKey(): string
+    /** Laravel queues a job for each recipient and channel, and these are not duplicates of each other. Ids repeat among tenants. */
+    private function uniqueKey(string $group): string
     {
         $job = $this->job;
         $target = match (true) {
@@ -93,7 +93,7 @@ final class JobOptions
             default => null,
         };
 
-        return hash('sha256', serialize([$this->subject::class, self::text($this->declared('uniqueId')), $target]));
+        return hash('sha256', serialize([$this->subject::class, self::text($this->declared('uniqueId')), $target, $group, $this->store->tenant()]));
     }
 
     private static function identify(mixed $notifiable): mixed

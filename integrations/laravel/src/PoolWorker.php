@@ -49,7 +49,7 @@ final class PoolWorker extends Worker
     private NativeWorker $pool;
     private ControlFlags $flags;
     private string $connectionName;
-    private mixed $lastRestart;
+    private mixed $lastRestart = null;
     private ?int $childStartedAtNs = null;
     private int $preparedUntilNs = 0;
     private bool $restartRequested = false;
@@ -88,16 +88,16 @@ final class PoolWorker extends Worker
         if (isset(static::$popCallbacks[$this->name])) {
             throw new \ValueError("jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.");
         }
-        $connections = new ApplicationConnections($this->app);
-        $connections->disablePersistence();
-        // Read before forking: a replacement child runs code that is as old as the master's.
-        $this->lastRestart = $this->getTimestampOfLastQueueRestart();
+        foreach ($this->app['db']->getConnections() as $name => $connection) {
+            if ($connection->transactionLevel() > 0) {
+                throw new \ValueError("jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.");
+            }
+        }
 
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
             ->resolver(static fn(string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
-            ->on('worker.starting', $connections->closeBeforeFork(...))
-            ->on('child.started', fn() => $this->betweenJobs(fn() => $this->startChild($connections)))
+            ->on('child.started', fn() => $this->betweenJobs($this->startChild(...)))
             ->on('idle', fn() => $this->betweenJobs($this->prepareForJob(...)))
             ->on('looping', fn() => $this->betweenJobs($this->prepareForJob(...)))
             ->on('worker.scaled', $onScaled)
@@ -108,11 +108,7 @@ final class PoolWorker extends Worker
             WorkerTracing::flushWith($this->pool);
         }
 
-        try {
-            return $this->pool->run(array_map($this->driver->getQueue(...), explode(',', $this->queueNames)));
-        } finally {
-            rescue($connections->restore(...));
-        }
+        return $this->pool->run(array_map($this->driver->getQueue(...), explode(',', $this->queueNames)));
     }
 
     /**
@@ -187,10 +183,12 @@ final class PoolWorker extends Worker
         ], static fn($value) => $value !== null);
     }
 
-    private function startChild(ApplicationConnections $connections): void
+    private function startChild(): void
     {
-        $connections->restore();
         $this->app->make(TransactionGuard::class)->workerStarted();
+        // Reading the cache in the master would open a connection and so prevent preloading. A queue:restart that comes before
+        // this child has started reaches the master through the store (Queue::restartPools()).
+        $this->lastRestart = $this->getTimestampOfLastQueueRestart();
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
         if (class_exists(WorkerStarting::class)) {
@@ -206,11 +204,11 @@ final class PoolWorker extends Worker
     private function prepareForJob(): bool
     {
         if ($this->stopCause ??= $this->findStopCause()) {
+            $this->childStartedAtNs && rescue($this->passOnRestart(...), report: false); // The next child would not notice it.
+
             exit; // In a listener this makes the pool replace the child, unless the pool is stopping.
         }
-        if (! $this->restartRequested && $this->restartRequested = $this->queueShouldRestart($this->lastRestart)) {
-            $this->pool->restart();
-
+        if ($this->passOnRestart()) {
             return false;
         }
         if (hrtime(true) < $this->preparedUntilNs) {
@@ -228,6 +226,17 @@ final class PoolWorker extends Worker
         $this->preparedUntilNs = $probe->popped ? hrtime(true) + self::PREPARED_FOR_NS : 0;
 
         return $probe->popped;
+    }
+
+    /** Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did. */
+    private function passOnRestart(): bool
+    {
+        if ($this->restartRequested || ! $this->restartRequested = $this->queueShouldRestart($this->lastRestart)) {
+            return false;
+        }
+        $this->pool->restart();
+
+        return true;
     }
 
     private function raiseIdleEvent(): void

@@ -9,6 +9,7 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Contracts\Queue\ShouldQueue;
+use Illuminate\Database\DetectsLostConnections;
 use Illuminate\Queue\Attributes\Connection as ConnectionAttribute;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Attributes\Queue as QueueAttribute;
@@ -23,6 +24,7 @@ use JobQueue\Queue as Native;
 /** Laravel's queue driver for a jobqueue store. Laravel's JSON payload is stored unchanged, as a string. */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
+    use DetectsLostConnections;
     use InspectsJobs;
 
     /** Job names are this prefix and Laravel's display name, such as laravel:App\Jobs\SendInvoice. */
@@ -173,9 +175,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $immediate[] = [$job, $payload];
             }
         }
-        foreach ($this->producer()->pushMany($this->items($immediate, $queue)) as $i => $id) {
+        [$ids, $isRepeated] = $this->send(fn($producer, bool $isRepeated) => [$producer->pushMany($this->items($immediate, $queue)), $isRepeated]);
+        foreach ($ids as $i => $id) {
             if ($id instanceof DuplicateJob) {
-                $id = $this->store($this->message($immediate[$i][1], $queue, delay: 0));
+                $id = $isRepeated ? $id->id : $this->store($this->message($immediate[$i][1], $queue, delay: 0));
             } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
@@ -326,7 +329,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     protected function createObjectPayload($job, $queue)
     {
-        return parent::createObjectPayload($job, $queue) + (new JobOptions($job))->payloadFields();
+        return parent::createObjectPayload($job, $queue) + (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
     }
 
     /** The UUID becomes the job's id. It is chosen here, so that the hooks see it. */
@@ -354,22 +357,40 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return $this->emulatesDatabase || parent::shouldDispatchAfterCommit($job);
     }
 
-    private function producer(): Native|TracedQueue
+    /**
+     * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push outside a
+     * transaction is repeated once if the connection was lost.
+     *
+     * @param \Closure(Native|TracedQueue, bool $isRepeated): mixed $push
+     */
+    private function send(\Closure $push): mixed
     {
         $native = $this->native();
         $producer = $this->tracing ? $this->traced ??= new TracedQueue($native) : $native;
-        $transaction = $this->emulatesDatabase ? null : $this->container->make(SharedDatabase::class)->transaction($native, $this->database);
+        if ($this->emulatesDatabase || ! $connection = $this->container->make(SharedDatabase::class)->connection($native, $this->database)) {
+            return $push($producer, false);
+        }
+        $inTransaction = SharedDatabase::isInTransaction($connection);
+        try {
+            // The view is not kept, because it would keep the connection open after DB::disconnect().
+            return $push($producer->using($connection->getPdo()), false);
+        } catch (\PDOException $e) {
+            if ($inTransaction || ! $this->causedByLostConnection($e)) {
+                throw $e;
+            }
+            $connection->reconnect();
 
-        return $transaction ? $producer->using($transaction) : $producer;
+            return $push($producer->using($connection->getPdo()), true);
+        }
     }
 
     /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */
     private function store(array $message): string
     {
         try {
-            return $this->producer()->push(...$message);
+            return $this->send(fn($producer) => $producer->push(...$message));
         } catch (DuplicateJob) {
-            return $this->producer()->push(...['id' => null] + $message);
+            return $this->send(fn($producer) => $producer->push(...['id' => null] + $message));
         }
     }
 

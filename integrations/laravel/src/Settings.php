@@ -42,7 +42,7 @@ final class Settings
         'connection' => 'a string', 'queues' => 'an array', 'weights' => 'an array', 'processes' => 'a number', 'max_processes' => 'a number',
         'scale_down_after' => 'a number', 'tries' => 'a number', 'timeout' => 'a number', 'backoff' => 'a number or a list',
         'memory' => 'a number', 'max_jobs' => 'a number', 'max_time' => 'a number', 'sleep' => 'a number', 'rest' => 'a number',
-        'force' => 'a boolean', 'preload' => 'a boolean', 'grace' => 'a number', 'drain' => 'a number', 'rolling_restart' => 'a boolean',
+        'force' => 'a boolean', 'preload' => 'a boolean or "auto"', 'grace' => 'a number', 'drain' => 'a number', 'rolling_restart' => 'a boolean',
         'ready_file' => 'a string',
     ];
 
@@ -137,6 +137,7 @@ final class Settings
                 'a number' => is_numeric($value) && $value >= 0,
                 'a number or a list' => is_numeric($value) || is_array($value),
                 'a boolean' => in_array($value, [true, false, 0, 1, '0', '1'], true),
+                'a boolean or "auto"' => in_array($value, [true, false, 0, 1, '0', '1', 'auto'], true),
                 'an array' => is_array($value),
                 null => throw new \InvalidArgumentException(
                     "Invalid configuration: $path has the unknown key \"$key\" (allowed: " . implode(', ', array_keys($types)) . ')',

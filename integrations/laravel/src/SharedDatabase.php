@@ -30,33 +30,49 @@ final class SharedDatabase
     }
 
     /**
-     * Returns the client of the open transaction on the store's database, if there is one.
+     * Returns the connection through which a push goes, or null if it needs the extension's own connection.
      *
-     * @param string|null $database the connection that the store was taken from, or null to compare addresses
+     * @param string|null $database the connection that the store was taken from, or null if the store has a DSN
      */
-    public function transaction(Native $native, ?string $database): ?\PDO
+    public function connection(Native $native, ?string $database): ?Connection
     {
-        foreach ($this->app->resolved('db') ? $this->app['db']->getConnections() : [] as $connection) {
-            if (($pdo = $connection->getRawPdo()) instanceof \PDO && $pdo->inTransaction()
-                && ($database === null ? $this->holds($connection, $native) : $connection->getName() === $database)
-                && ! TransactionGuard::lacksAutocommit($connection)) { // Any SELECT begins such a transaction, and nobody may commit it.
-                return $pdo;
+        foreach ($database === null ? $this->busyConnections() : [$this->app['db']->connection($database)] as $connection) {
+            // After DB::reconnect(), only the configuration shows that the application has repointed a connection.
+            if ($this->holds($connection->getConfig(), $native) && $this->holds(config("database.connections.{$connection->getName()}") ?? $connection->getConfig(), $native)) {
+                $connection->reconnectIfMissingConnection();
+
+                // Without autocommit, nothing would commit the next job of a chain.
+                return $connection->transactionLevel() > 0 || TransactionGuard::autocommits($connection->getPdo()) ? $connection : null;
             }
         }
 
         return null;
     }
 
+    public static function isInTransaction(Connection $connection): bool
+    {
+        return $connection->transactionLevel() > 0 || TransactionGuard::isClientInTransaction($connection->getRawPdo());
+    }
+
     /** Whether the store's database is in the transaction of RefreshDatabase or DatabaseTransactions, which never commits. */
     public function isInTestTransaction(Native $native, ?string $database): bool
     {
         return $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions
-            && ($database !== null || $this->transaction($native, null));
+            && ($database !== null || $this->connection($native, null));
     }
 
-    private function holds(Connection $connection, Native $native): bool
+    /** @return array<Connection> those in a transaction, and then the open SQLite connections, whose cursors another writer would invalidate */
+    private function busyConnections(): array
     {
-        $dsn = $this->store->databaseDsn($connection->getConfig());
+        $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
+
+        return array_filter($all, self::isInTransaction(...))
+            + array_filter($all, static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO);
+    }
+
+    private function holds(#[\SensitiveParameter] array $config, Native $native): bool
+    {
+        $dsn = $this->store->databaseDsn($config);
 
         return $dsn !== null && $native->usesDatabase($dsn);
     }

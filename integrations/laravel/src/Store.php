@@ -18,12 +18,31 @@ final class Store
 {
     private const ALLOWED = 'database, database:NAME, redis, redis:NAME or sqlite (a connection string belongs in "dsn")';
 
-    /** The default database at boot. Tenancy packages change it later, and the store must not follow them. */
-    private readonly string $defaultDatabase;
+    /** The settings of a database connection that select the data it sees. */
+    private const LOCATION = ['url', 'host', 'port', 'unix_socket', 'write', 'username', 'database', 'search_path', 'schema', 'prefix'];
+
+    /** config/database.php before the service providers boot. Tenancy packages change it later, and the store must not follow them. */
+    private readonly array $central;
 
     public function __construct(private readonly Application $app)
     {
-        $this->defaultDatabase = (string) $app['config']['database.default'];
+        $this->central = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
+    }
+
+    /** Identifies the current tenant by the cache prefix, and by how the database connections differ from those before boot. */
+    public function tenant(): array
+    {
+        $locate = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION);
+        $changed = array_filter(
+            array_map($locate, config('database.connections')),
+            fn(array $location, $name) => $location !== $locate($this->central['connections'][$name] ?? null),
+            ARRAY_FILTER_USE_BOTH,
+        );
+        ksort($changed);
+        $default = $this->app['db']->connection($name = $this->app['db']->getDefaultConnection()); // DB::connectUsing() and setTablePrefix() bypass the configuration.
+        $selected = $name === $this->central['default'] ? null : [$name, $default->getDatabaseName()];
+
+        return [config('cache.prefix'), $changed, $selected, $default->getTablePrefix()];
     }
 
     /** The name of the database connection that a queue connection takes its store from, if any. */
@@ -32,7 +51,7 @@ final class Store
         $store = $config['store'] ?? 'database';
 
         return empty($config['dsn']) && is_string($store) && preg_match('/^database(?::(.+))?$/', $store, $match)
-            ? $match[1] ?? $this->defaultDatabase
+            ? $match[1] ?? $this->central['default']
             : null;
     }
 
@@ -53,7 +72,7 @@ final class Store
     /** Seconds that a query on an SQLite connection waits for a lock, within the range that suits a worker. PDO's default is 60. */
     public function busyTimeout(string $database): float
     {
-        $config = self::parse($this->app['config']['database.connections'][$database]);
+        $config = self::parse($this->central['connections'][$database]);
         $seconds = isset($config['busy_timeout']) ? (float) $config['busy_timeout'] / 1000 : $config['options'][\PDO::ATTR_TIMEOUT] ?? 60;
 
         return min(max((float) $seconds, 5), 3600);
@@ -61,7 +80,7 @@ final class Store
 
     private function database(string $name): string
     {
-        $connections = $this->app['config']['database.connections'];
+        $connections = $this->central['connections'];
         $config = self::parse($connections[$name] ?? throw self::unknown('database', $name, $connections));
 
         return $this->databaseDsn($config)
@@ -71,6 +90,7 @@ final class Store
     /** Returns null if the connection's driver cannot hold a store. */
     public function databaseDsn(#[\SensitiveParameter] array $config): ?string
     {
+        $config = self::parse($config);
         $write = $config['write'] ?? [];
         $config = array_merge($config, $write[0] ?? $write);
         $host = (string) Arr::first((array) ($config['host'] ?? null));
@@ -124,7 +144,7 @@ final class Store
 
     private function redis(string $name): string
     {
-        $all = $this->app['config']['database.redis'] ?? [];
+        $all = $this->central['redis'];
         $isCluster = ! isset($all[$name]);
         $entry = $all[$name] ?? $all['clusters'][$name]
             ?? throw self::unknown('redis', $name, Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']));

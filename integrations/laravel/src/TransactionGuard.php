@@ -7,45 +7,31 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
-use Illuminate\Database\Events\ConnectionEstablished;
-use Illuminate\Database\Events\QueryExecuted;
-use Illuminate\Database\MySqlConnection;
 use Illuminate\Queue\Events;
-use JobQueue\QueueException;
-use JobQueue\Transactions;
 use JobQueue\UncommittedTransaction;
 
 /**
- * Rolls back the transactions that application code leaves open in a worker, and resets Laravel's record of them.
- * See "Transactions left open" in doc/guides/forking.md.
+ * Rolls back the transactions that application code leaves open on Laravel's database connections in a worker.
+ * See "Transactions left open" in the README.
+ *
+ * A transaction is implicit if it may exist only because autocommit is off. Any other transaction is explicit.
  *
  * @internal
  */
 final class TransactionGuard
 {
-    private const READ = '/^[\s(]*(select|show|with(?!.*\b(update|delete)\b))\b/is';
-
     private bool $inWorker = false;
 
-    /** @var array<int, int> the transactions of the worker's caller, such as a test: Laravel's depth by the client's object id */
+    /** @var array<string, int> the transactions of the worker's caller, such as a test, in the form of depths() */
     private array $outer = [];
 
-    /** @var \WeakMap<Connection, bool> whether Laravel has executed only reads since the transaction began */
-    private \WeakMap $onlyRead;
+    /** @var list<string> the connections whose explicit transaction was rolled back, until rollBack() reports them */
+    private array $uncommitted = [];
 
-    /** The connection that is executing a statement in a written transaction that Laravel did not begin. */
-    private ?Connection $executingAfterWrite = null;
-
-    /** @var list<string> the connections whose written transaction has ended without a commit, until rollBack() reports them */
-    private array $lost = [];
-
-    /** The connection of failed_jobs, while autocommit is turned on for Laravel's own INSERT. */
+    /** The connection of failed_jobs, while Laravel's INSERT runs in a transaction that this class has begun. */
     private ?Connection $recording = null;
 
-    public function __construct(private readonly Application $app)
-    {
-        $this->onlyRead = new \WeakMap();
-    }
+    public function __construct(private readonly Application $app) {}
 
     /** The listeners that are added in booted() run after the application's, and before the one that records a failure. */
     public function listen(): void
@@ -66,10 +52,6 @@ final class TransactionGuard
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
             $this->inWorker = false;
         });
-        $this->app['events']->listen(ConnectionEstablished::class, fn($event) => $this->watchStatements($event->connection));
-        $this->app['events']->listen(QueryExecuted::class, function (): void {
-            $this->executingAfterWrite = null;
-        });
     }
 
     public function workerStarted(): void
@@ -81,7 +63,7 @@ final class TransactionGuard
     /** Outside a worker's loop, the transactions that are open now belong to the caller. */
     public function noteOuterTransactions(): void
     {
-        $this->outer = $this->inWorker ? $this->outer : $this->explicitTransactions();
+        $this->outer = $this->inWorker ? $this->outer : $this->depths();
     }
 
     /**
@@ -91,29 +73,34 @@ final class TransactionGuard
     public function aroundHandle(\Closure $handle): mixed
     {
         [$outer, $inWorker, $this->inWorker] = [$this->outer, $this->inWorker, false];
-        $wasOpen = $this->isOpen();
+        $before = $this->depths();
         try {
             return $handle();
         } finally {
             [$this->outer, $this->inWorker] = [$outer, $inWorker];
-            if (! $wasOpen && $this->explicitTransactions() !== $outer) {
-                $this->rollBackAll();
+            foreach ($this->connections() as $name => $connection) {
+                if (($before[$name] ?? 0) === ($outer[$name] ?? 0) && self::depth($connection) > ($outer[$name] ?? 0)) {
+                    $this->rollBackConnection($name, $connection);
+                }
             }
         }
     }
 
     public function isOpen(): bool
     {
-        return $this->lost || $this->openClients() || $this->nestedConnections();
+        return $this->uncommitted || $this->openConnections();
     }
 
-    /** Returns the error for a job if one of the transactions counts as written. */
+    /** Rolls back every open transaction, and returns the error for a job if one of them was explicit. */
     public function rollBack(): ?UncommittedTransaction
     {
-        $this->rollBackAll();
-        [$written, $this->lost] = [$this->lost, []];
+        foreach ($this->openConnections() as $name => $connection) {
+            $this->rollBackConnection($name, $connection);
+        }
+        $this->outer = $this->outer ? array_intersect_key($this->outer, $this->depths()) : [];
+        [$names, $this->uncommitted] = [$this->uncommitted, []];
 
-        return $written ? new UncommittedTransaction(implode(', ', $written)) : null;
+        return $names ? new UncommittedTransaction(implode(', ', array_unique($names))) : null;
     }
 
     /** For code that runs when no job can be failed. */
@@ -125,110 +112,81 @@ final class TransactionGuard
     public function afterRecordingFailure(): void
     {
         [$connection, $this->recording] = [$this->recording, null];
-        $connection?->unprepared('SET autocommit = 0');
+        $connection?->commit();
+    }
+
+    /** Only PDO's MySQL driver can turn autocommit off. It does not see the statement SET autocommit. */
+    public static function autocommits(\PDO $pdo): bool
+    {
+        return $pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'mysql' || $pdo->getAttribute(\PDO::ATTR_AUTOCOMMIT);
+    }
+
+    /** PDO also reports a transaction for a PostgreSQL connection that was lost. Laravel replaces that on the next query. */
+    public static function isClientInTransaction(mixed $pdo): bool
+    {
+        return $pdo instanceof \PDO && $pdo->inTransaction()
+            && ($pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'pgsql' || $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
     }
 
     /** Without autocommit, nothing would commit the row in failed_jobs. No transaction is open at this point. */
     private function beforeRecordingFailure(Events\JobFailed $event): void
     {
-        if ($event->job instanceof Job && str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')
-            && self::lacksAutocommit($connection = $this->app['db']->connection($this->app['config']['queue.failed.database']))) {
-            $connection->unprepared('SET autocommit = 1');
-            $this->recording = $connection;
+        if ($event->job instanceof Job && str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')) {
+            $connection = $this->app['db']->connection($this->app['config']['queue.failed.database']);
+            $connection->reconnectIfMissingConnection();
+            if (($pdo = $connection->getPdo()) instanceof \PDO && ! self::autocommits($pdo)) {
+                $connection->beginTransaction();
+                $this->recording = $connection;
+            }
         }
     }
 
-    private function rollBackAll(): void
+    private function rollBackConnection(int|string $name, Connection $connection): void
     {
-        foreach ($this->openClients() as $client) {
-            if ($this->rollBackClient($client, $connection = $this->connectionOf($client))) {
-                $this->lost[] = $connection?->getName() ?? $client::class;
-            }
-        }
-        $this->executingAfterWrite = null;
-        foreach ($this->nestedConnections() as $connection) {
-            if ($depth = $this->outerDepth($connection)) {
-                $this->lost[] = $connection->getName(); // No database tells whether there were writes since a savepoint.
-            }
-            rescue(fn() => $connection->rollBack($depth), fn() => rescue($connection->disconnect(...)));
-        }
-    }
-
-    /** Returns whether the transaction counts as written. */
-    private function rollBackClient(object $client, ?Connection $connection): bool
-    {
-        $isReadReplica = $client !== $connection?->getRawPdo();
-        $onlyRead = $connection && ($isReadReplica || ($this->onlyRead[$connection] ?? false)) && self::lacksAutocommit($connection);
-        if (isset($connection, $this->onlyRead[$connection])) {
-            $this->onlyRead[$connection] = false;
+        if (self::depth($connection) > 0) {
+            $this->uncommitted[] = $name;
         }
         try {
-            return Transactions::rollBack($client) && ! $onlyRead;
-        } catch (QueueException) {
-            // Laravel reconnects on the next query. Any other connection needs a new process.
-            $connection ? rescue($connection->disconnect(...)) : $this->app['queue.worker']->shouldQuit = true;
-
-            return true;
+            $connection->rollBack($depth = $this->outer[$name] ?? 0);
+            foreach ($depth === 0 ? self::clientsInTransaction($connection) : [] as $pdo) {
+                $pdo->rollBack();
+            }
+        } catch (\PDOException) {
+            // The server rolls back when the connection closes. The callbacks of afterCommit() have to be discarded here.
+            $connection->transactionLevel() > 0 && $this->app['db.transactions']->rollback($connection->getName(), 0);
+            $connection->disconnect();
+            if (($worker = $this->app['queue.worker']) instanceof PoolWorker) {
+                $worker->lostConnection = true; // A new child also restores the session settings that were made during boot.
+            }
         }
     }
 
-    /**
-     * Without autocommit, a correct job that ends with a SELECT leaves a transaction, and MySQL cannot tell that it only read.
-     * Also, Laravel silently reconnects when it loses a connection in a transaction that it did not begin.
-     */
-    private function watchStatements(Connection $connection): void
+    /** @return array<string, Connection> those with a transaction that is not the caller's */
+    private function openConnections(): array
     {
-        if ($this->executingAfterWrite === $connection) {
-            $this->lost[] = $connection->getName();
-        }
-        if (! isset($this->onlyRead[$connection]) && $this->app->runningInConsole()) {
-            $this->onlyRead[$connection] = false;
-            $connection->beforeExecuting(function (string $sql, array $bindings, Connection $connection): void {
-                $written = ($pdo = $connection->getRawPdo()) instanceof \PDO && $pdo->inTransaction() && ! $this->onlyRead[$connection];
-                $this->onlyRead[$connection] = ! $written && preg_match(self::READ, $sql);
-                $this->executingAfterWrite = $written && $connection->transactionLevel() === 0 ? $connection : null;
-            });
-        }
+        return array_filter($this->connections(), fn(Connection $connection, $name) => isset($this->outer[$name])
+            ? self::depth($connection) > $this->outer[$name]
+            : $connection->transactionLevel() > 0 || self::clientsInTransaction($connection), ARRAY_FILTER_USE_BOTH);
     }
 
-    /** False inside DB::beginTransaction(), because the transaction is then an explicit one. */
-    public static function lacksAutocommit(?Connection $connection): bool
+    /** @return array<string, int> the depth of each connection that is in an explicit transaction */
+    private function depths(): array
     {
-        return $connection instanceof MySqlConnection && $connection->transactionLevel() === 0
-            && rescue(fn() => ! $connection->scalar('SELECT @@autocommit', useReadPdo: false), false, report: false);
+        return array_filter(array_map(self::depth(...), $this->connections()));
     }
 
-    /** @return array<int, int> the open transactions in the form of $outer, except those that exist only because autocommit is off */
-    private function explicitTransactions(): array
+    /** The number of nested explicit transactions. Laravel does not count one that was begun with SQL or on the PDO object. */
+    private static function depth(Connection $connection): int
     {
-        return collect(Transactions::open())->keyBy(fn($client) => spl_object_id($client))->map($this->connectionOf(...))
-            ->reject(self::lacksAutocommit(...))->map(fn(?Connection $connection) => $connection?->transactionLevel() ?? 0)->all();
+        return $connection->transactionLevel() ?: (int) (bool) array_filter(self::clientsInTransaction($connection), self::autocommits(...));
     }
 
-    /** @return list<object> */
-    private function openClients(): array
+    /** @return array<\PDO> */
+    private static function clientsInTransaction(Connection $connection): array
     {
-        $open = Transactions::open();
-        $open = array_combine(array_map(spl_object_id(...), $open), $open);
-        $this->outer = array_intersect_key($this->outer, $open);
+        [$write, $read] = [$connection->getRawPdo(), $connection->getRawReadPdo()];
 
-        return array_values(array_diff_key($open, $this->outer));
-    }
-
-    /** @return array<Connection> */
-    private function nestedConnections(): array
-    {
-        return array_filter($this->connections(), fn(Connection $connection) => $connection->transactionLevel() > $this->outerDepth($connection));
-    }
-
-    private function outerDepth(Connection $connection): int
-    {
-        return $this->outer[spl_object_id($connection->getRawPdo() ?? $connection)] ?? 0;
-    }
-
-    private function connectionOf(object $client): ?Connection
-    {
-        return collect($this->connections())->first(fn(Connection $db) => $db->getRawPdo() === $client || $db->getRawReadPdo() === $client);
+        return array_filter($write === $read ? [$write] : [$write, $read], self::isClientInTransaction(...));
     }
 
     /** @return array<string, Connection> */

@@ -23,7 +23,7 @@ final class WorkCommand extends Base
         {--max-processes=0 : Add child processes up to this number while jobs are waiting (0 keeps the number fixed)}
         {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
         {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
-        {--preload=true : Boot the application once and fork it (false boots it in each child)}
+        {--preload=auto : Boot the application once and fork it (true), or in each child (false); auto forks unless booting has opened a connection}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
         {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
@@ -76,8 +76,9 @@ final class WorkCommand extends Base
                 'maxProcesses' => $this->option('max-processes'),
                 'scaleDownAfter' => $this->option('scale-down-after'),
                 'weights' => $this->option('weights'),
-                'preload' => filter_var($this->option('preload') ?? true, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
-                    ?? throw new \ValueError("--preload must be true or false, [{$this->option('preload')}] given."),
+                'preload' => ($preload = $this->option('preload') ?? true) === 'auto' ? $preload
+                    : filter_var($preload, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
+                        ?? throw new \ValueError("--preload must be auto, true or false, [$preload] given."),
                 'timeoutGrace' => $this->option('grace'),
                 'drain' => $this->option('drain'),
                 'rollingRestart' => $this->option('rolling-restart'),
@@ -88,6 +89,12 @@ final class WorkCommand extends Base
 
             return self::INVALID;
         }
+    }
+
+    /** Laravel needs the answer only with --once. Asking may connect to the cache, which would prevent preloading. */
+    protected function downForMaintenance()
+    {
+        return $this->option('once') && parent::downForMaintenance();
     }
 
     protected function writeOutputForCli(JobContract $job, $status)

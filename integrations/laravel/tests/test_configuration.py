@@ -104,7 +104,7 @@ def test_connections_become_dsns_that_the_extension_accepts(pool):
         f"""$constant = fn ($name) => constant((PHP_VERSION_ID < 80400 ? 'PDO::MYSQL_' : 'Pdo\\Mysql::') . $name[0]);
         foreach (json_decode(preg_replace_callback('/ATTR_\\w+/', $constant, '{json.dumps(cases)}'), true) as [$store, $config]) {{
             config($config);
-            record($dsn = app(JobQueue\\Laravel\\Store::class)->dsn(['store' => $store]));
+            record($dsn = (new JobQueue\\Laravel\\Store(app()))->dsn(['store' => $store]));
             new JobQueue\\Queue($dsn);
         }}"""
     )
@@ -216,6 +216,19 @@ def test_the_pools_of_the_environment_run_and_report_a_long_wait(pool):
     pool.php("Queue::pushOn('b', job('after the restart'));")
     pool.wait_for("after the restart 1")
     wait_until(lambda: not started or pool.events().count("WorkerStarting") >= started + 2, "both")
+    supervisor.terminate()
+    assert supervisor.status() == 0
+
+
+def test_the_pools_of_an_application_that_connects_while_booting_run(pool):
+    use_file(pool, pools={"a": {"queues": ["a"]}, "b": {"queues": ["b"], "preload": "auto"}})
+    pool.on_boot("DB::statement('CREATE TEMP VIEW booted AS SELECT 1');")
+    pool.php(
+        """foreach (['a', 'b'] as $queue)
+            Queue::pushOn($queue, job($queue, fn () => record($queue.DB::scalar('SELECT * FROM booted'))));"""
+    )
+    supervisor = pool.start("jobqueue:start")
+    wait_until(lambda: {"a1", "b1"} <= set(pool.notes()), "both jobs")
     supervisor.terminate()
     assert supervisor.status() == 0
 

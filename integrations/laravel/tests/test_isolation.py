@@ -15,9 +15,14 @@ LISTENER = "Queue::after(fn ($event) => unserialize($event->job->payload()['data
 CREATE_TABLE = "Schema::create('entries', fn ($table) => $table->text('value'));"
 
 
-def run_table(app, database, tenants=("",)):
+def run_table(app, database, tenants=("",), autocommit=True):
     """Each job is dispatched for the next of the tenants. "" is the central database."""
-    pushed = misbehaving_jobs.jobs(database, ["pool"] if app.worker == POOL else [])
+    features = ["pool"] if app.worker == POOL else []
+    if not autocommit or (database == "sqlite" and int(app.php("echo PHP_VERSION_ID;")) < 80400):
+        features.append("hides_raw_begin")
+    pushed = misbehaving_jobs.jobs(database, features)
+    if not autocommit:  # Only a transaction that Laravel has begun is known to be explicit.
+        pushed = [job for job in pushed if "native_begin" not in job.steps]
     tenant_of = {job.label: tenants[i % len(tenants)] for i, job in enumerate(pushed)}
     switch = r"Fixtures\Tenancy::switchTo" if any(tenants) else "strval"
     app.on_boot(LISTENER + (r"Fixtures\Tenancy::boot();" if any(tenants) else ""))
@@ -70,4 +75,4 @@ def test_no_job_harms_another_without_autocommit(make_app, worker):
     with make_app(worker) as app:
         app.use_database("mariadb")
         app.configure({"database.connections.server.options": {"0": False}})  # ATTR_AUTOCOMMIT
-        run_table(app, "mariadb")
+        run_table(app, "mariadb", autocommit=False)

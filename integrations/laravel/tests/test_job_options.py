@@ -126,13 +126,15 @@ def test_options_survive_a_release_a_retry_and_queue_retry(app, failed_driver):
     app.configure({"queue.failed.driver": failed_driver, "queue.connections.tested.dsn": dsn})
     app.php(
         """
-        $body = function ($job) { dispatch(job('dropped', class: 'Everything')); $job->attempts() === 1 ? $job->release() : throw new DomainException; };
+        $body = function ($job) { dispatch(job('dropped', class: 'Everything', messageGroup: 'shop')); $job->attempts() === 1 ? $job->release() : throw new DomainException; };
         dispatch(job('a', $body, 'Everything', tries: 3, messageGroup: 'shop'));
         """
     )
     app.work()
     assert app.notes() == ["a 1", "a 2", "a 3", "a failed: DomainException"]
-    app.php("Artisan::call('queue:retry all'); dispatch(job('dropped', class: 'Everything'));")
+    app.php(
+        "Artisan::call('queue:retry all'); dispatch(job('dropped', class: 'Everything', messageGroup: 'shop'));"
+    )
     assert stored(app) + stored(app, "blocked") == [["Everything", 5, "shop", ["report"]]]
 
 

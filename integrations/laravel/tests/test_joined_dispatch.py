@@ -92,3 +92,66 @@ def test_an_in_memory_database_rolls_back_a_dispatch(pool):
         }"""
     )
     assert pool.notes() == [0, 1]
+
+
+@pytest.mark.parametrize("setting", ["store", "dsn"])
+def test_a_loop_over_an_sqlite_cursor_may_dispatch_and_write(pool, setting):
+    share(pool, "sqlite", setting)
+    pool.on_boot(r"#[JobQueue\Laravel\Attributes\Unique] class Once extends Fixtures\TestJob {}")
+    pool.artisan("migrate")
+    pool.php(
+        """Queue::size();
+        array_map('insert', ['a', 'b']);
+        foreach (DB::table('entries')->cursor() as $row) {
+            dispatch(job($row->value));
+            dispatch(job('unique', class: 'Once'));
+            Queue::bulk([job('bulk')]);
+            DB::table('entries')->where('value', $row->value)->update(['value' => 'seen']);
+        }
+        record(Queue::size());"""
+    )
+    assert (pool.notes(), pool.entries()) == ([5], ["seen"] * 2)
+
+
+@pytest.mark.parametrize("database", ["postgres", "mariadb"])
+def test_a_dispatch_uses_laravels_connection_and_reconnects_like_a_query(pool, database):
+    share(pool, database, "store")
+    pool.php(
+        r"""
+        $sockets = fn () => count(preg_grep('/^socket:/', array_map(fn ($fd) => (string) @readlink($fd), glob('/proc/self/fd/*'))));
+        $before = $sockets();
+        dispatch(job('first'));
+        record($sockets() - $before);
+        Fixtures\StepsJob::killSession();
+        dispatch(job('single'));
+        Fixtures\StepsJob::killSession();
+        Queue::bulk([job('bulk')]);
+        DB::beginTransaction();
+        Fixtures\StepsJob::killSession();
+        record(rescue(fn () => Queue::push(job('lost')), 'refused', report: false));
+        DB::disconnect();
+        gc_collect_cycles();
+        record($sockets() - $before);
+        """
+    )
+    pool.work()
+    assert pool.notes() == [1, "refused", 0, "first 1", "single 1", "bulk 1"]
+
+
+@pytest.mark.parametrize("worker", [STOCK, POOL])
+@pytest.mark.parametrize("database", ["postgres"])
+def test_code_continues_after_a_connection_was_lost_in_a_transaction(make_app, worker, database):
+    with make_app(worker) as app:
+        share(app, database, "store")
+        app.php(
+            r"""
+            $lose = fn () => rescue(fn () => DB::transaction(
+                fn () => DB::select('SELECT pg_terminate_backend(pg_backend_pid())')
+            ), report: false);
+            $lose();
+            dispatch(job('catches', $lose));
+            dispatch(job('next'));
+            """
+        )
+        app.work("--tries=2")
+        assert (app.notes(), app.failed_jobs()) == (["catches 1", "next 1"], [])

@@ -143,12 +143,40 @@ def test_children_have_their_own_database_connections(pool, server, function, pe
     assert len({note for note in pool.notes() if isinstance(note, int)}) == 2
 
 
-def test_raw_connection_opened_during_boot_needs_preload_false(pool):
-    pool.on_boot("app()->instance('raw', DB::getPdo());")
-    pool.php("dispatch(job('a', fn () => record(app('raw') === DB::getPdo())));")
-    assert "preload" in pool.start_worker().output(status=1)
-    pool.work("--preload=false", "--processes=2")
-    assert pool.notes() == ["a 1", True]
+def test_an_application_that_connects_while_booting_is_loaded_in_each_child(pool):
+    pool.use_database("sqlite")
+    pool.on_boot("app()->instance('raw', DB::getPdo()); define('BOOTED_IN', getmypid());")
+    pool.php(
+        "dispatch(job('a', fn () => record([app('raw') === DB::getPdo(), BOOTED_IN === getmypid()])));"
+    )
+    assert "preload" in pool.start_worker("--preload=true").output(status=1)
+    assert pool.work("--processes=2").count("in each child") == 1
+    assert pool.notes() == ["a 1", [True, True]]
+
+
+@pytest.mark.parametrize("cache", ["sqlite", "postgres", "redis"])
+def test_an_application_that_does_not_connect_while_booting_is_preloaded(pool, cache):
+    if cache == "redis":
+        url = os.environ.get("JOBQUEUE_TEST_REDIS") or pytest.skip("needs a Redis server")
+        pool.configure(
+            {
+                "cache.default": "redis",
+                "cache.prefix": pool.queue,
+                "database.redis.cache": {"url": url},
+            }
+        )
+    else:
+        pool.use_database(cache)
+    pool.configure({"app.maintenance": {"driver": "cache", "store": None}})
+    pool.on_boot("define('BOOTED_IN', getmypid());")
+    pool.php("dispatch(job('a', fn () => record(BOOTED_IN === getmypid())));")
+    assert "in each child" not in pool.work()
+    assert pool.notes() == ["a 1", False]
+
+
+def test_a_child_that_is_replaced_passes_on_the_restart_flag(pool):
+    pool.php("dispatch(job('a', fn () => Cache::forever('illuminate:queue:restart', 1)));")
+    assert pool.start_worker("--max-jobs=1").status() == 0
 
 
 @pytest.mark.parametrize(

@@ -4,8 +4,6 @@
 In the PHP code, job('a', body) creates a job that adds "a ATTEMPT" to app.notes() and then calls the
 body. insert() adds a row to app.entries().
 """
-import json
-
 import pytest
 from application import DRIVER, POOL, STOCK
 
@@ -110,7 +108,6 @@ def test_transactions_that_cannot_fail_a_job_are_rolled_back_and_reported(make_a
             dispatch(job('defers', fn () => defer($open)));
             dispatch(job('releases', function ($job) use ($open) { $open(); $job->release(600); }));
             dispatch(job('throws', fn () => throw new DomainException));
-            dispatch(job('reads', function ($job) { DB::beginTransaction(); DB::table('entries')->count(); $job->delete(); }));
             dispatch(job('next', fn () => insert('next')));
             """
         )
@@ -164,38 +161,7 @@ def test_a_worker_that_a_job_starts_leaves_the_transaction_of_that_job(make_app,
 
 
 @both_workers
-def test_a_connection_that_laravel_does_not_know_counts_too(make_app, worker):
-    with make_app(worker) as app:
-        app.php(
-            r"""
-            dispatch(job('a', function () {
-                app()->instance('raw', new PDO('sqlite:'.storage_path('app.db')))->exec("BEGIN; INSERT INTO entries VALUES ('lost')");
-            }));
-            dispatch(job('b', fn () => app('raw')->exec("INSERT INTO entries VALUES ('kept')")));
-            """
-        )
-        app.work()
-        assert (app.failed_jobs(), app.entries()) == (["UncommittedTransaction"], ["kept"])
-
-
-@pytest.mark.parametrize("database", ["postgres", "mariadb"])
-def test_a_reconnect_does_not_hide_a_lost_transaction(pool, database):
-    pool.use_database(database)
-    pool.php(
-        r"""
-        Schema::create('entries', fn ($table) => $table->text('value'));
-        foreach (['raw_begin insert kill_session select', 'write kill_session write'] as $steps) {
-            dispatch(new Fixtures\StepsJob(['label' => $steps, 'steps' => $steps, 'cleanup' => '', 'on_failure' => '']));
-        }
-        """
-    )
-    pool.work()
-    [failure] = json.loads(pool.php("echo DB::table('failed_jobs')->get();"))
-    assert "raw_begin" in failure["payload"] and "UncommittedTransaction" in failure["exception"]
-
-
-@both_workers
-def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, worker):
+def test_without_autocommit_only_an_explicit_transaction_fails_its_job(make_app, worker):
     with make_app(worker) as app:
         app.use_database("mariadb")
         app.configure({"database.connections.server.options": {"0": False}})  # ATTR_AUTOCOMMIT
@@ -207,18 +173,15 @@ def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, w
             Schema::create('entries', fn ($table) => $table->text('value'));
             dispatch(job('reads', fn () => DB::table('entries')->count()));
             dispatch(job('forgets', fn () => [insert('lost'), DB::table('entries')->count()]));
-            dispatch(job('bypasses', fn () => DB::getPdo()->exec('INSERT INTO '.DB::getTablePrefix()."entries VALUES ('lost')")));
+            dispatch(job('begins', fn () => [DB::beginTransaction(), insert('lost')]));
             dispatch(job('commits', fn () => [insert('kept'), DB::getPdo()->commit(), DB::table('entries')->count()]));
             dispatch(job('delegates', fn () => insert('too'))->through([new Commits]));
             """
         )
         app.work()
-        assert [note.split()[0] for note in app.notes() if "failed" in note] == [
-            "forgets",
-            "bypasses",
-        ]
-        assert app.log().count("ERROR") == 2
+        assert [note.split()[0] for note in app.notes() if "failed" in note] == ["begins"]
+        assert app.log().count("ERROR") == 1
         assert (
             app.php("echo DB::table('entries')->pluck('value'), DB::table('failed_jobs')->count();")
-            == '["kept","too"]2'
+            == '["kept","too"]1'
         )

@@ -5,7 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Attributes;
 
-/** Drops a dispatch while the queue has a job of the same class and uniqueId(). */
+/** Drops a dispatch while the queue has a job of the same class, group, tenant and uniqueId(). */
 #[\Attribute(\Attribute::TARGET_CLASS)]
 final class Unique
 {
