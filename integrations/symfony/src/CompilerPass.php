@@ -5,11 +5,11 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use Doctrine\DBAL\Logging\Middleware as LoggingMiddleware;
-use JobQueue\Symfony\Doctrine\AfterCommit;
+use Doctrine\DBAL\Connection;
 use JobQueue\Symfony\Doctrine\SchemaFilter;
-use JobQueue\Symfony\Doctrine\WriteTracker;
+use JobQueue\Symfony\Doctrine\TransactionObserver;
 use JobQueue\Symfony\Steps\HandlerTracker;
+use Symfony\Component\DependencyInjection\Argument\ServiceClosureArgument;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\ContainerInterface;
@@ -70,22 +70,23 @@ final class CompilerPass implements CompilerPassInterface
 
     private function addConnections(ContainerBuilder $container): void
     {
-        $trackers = $commits = [];
-        foreach (array_keys($container->hasParameter('doctrine.connections') ? (array) $container->getParameter('doctrine.connections') : []) as $name) {
+        $observers = $configured = [];
+        /** @var array<string, string> $ids */
+        $ids = $container->hasParameter('doctrine.connections') ? $container->getParameter('doctrine.connections') : [];
+        foreach ($ids as $name => $id) {
             $container->register("jobqueue.schema_filter.$name", SchemaFilter::class)
-                ->setArguments([new Reference('doctrine'), $name])
                 ->addTag('doctrine.dbal.schema_filter', ['connection' => $name]);
-            $container->register("jobqueue.write_tracker.$name", WriteTracker::class);
-            $container->register("jobqueue.write_tracker_middleware.$name", LoggingMiddleware::class)
-                ->addArgument($trackers[$name] = new Reference("jobqueue.write_tracker.$name"))
-                ->addTag('doctrine.middleware', ['connection' => $name]);
-            $container->register("jobqueue.after_commit.$name", AfterCommit::class);
+            $container->register("jobqueue.observer.$name", TransactionObserver::class);
             // DoctrineBundle instantiates a tagged middleware again for each connection, so the tag goes on a factory.
-            $container->register("jobqueue.after_commit_middleware.$name", AfterCommit::class)
-                ->setFactory('current')->addArgument([$commits[$name] = new Reference("jobqueue.after_commit.$name")])
+            $container->register("jobqueue.observer_middleware.$name", TransactionObserver::class)
+                ->setFactory('current')->addArgument([$observers[$name] = new Reference("jobqueue.observer.$name")])
                 ->addTag('doctrine.middleware', ['connection' => $name, 'priority' => self::OUTERMOST]);
+            $container->register("jobqueue.configured_connection.$name", Connection::class)
+                ->setFactory([new Reference('doctrine.dbal.connection_factory'), 'createConnection'])
+                ->addArgument(array_diff_key((array) $container->findDefinition($id)->getArgument(0), ['wrapperClass' => null]));
+            $configured[$name] = new ServiceClosureArgument(new Reference("jobqueue.configured_connection.$name"));
         }
-        $container->getDefinition('jobqueue.connections')->addArgument($trackers);
-        $container->getDefinition('jobqueue.open_transactions')->addArgument($trackers)->addArgument($commits);
+        $container->getDefinition('jobqueue.connections')->addArgument($observers);
+        $container->getDefinition('jobqueue.store_connections')->addArgument($observers)->addArgument($configured);
     }
 }

@@ -7,9 +7,8 @@ namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Doctrine\Connections;
-use JobQueue\Symfony\Doctrine\OpenTransactions;
+use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Doctrine\SchemaCommands;
-use JobQueue\Symfony\Doctrine\SearchPath;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
@@ -47,8 +46,8 @@ final class JobQueueSymfonyBundle extends AbstractBundle
     {
         /** @var array{pools: array<mixed>, limits: array<mixed>, dashboard: array{logger: string}} $config */
         $container->services()
-            ->set('jobqueue.open_transactions', OpenTransactions::class)
-                ->args([service('doctrine')->nullOnInvalid()])
+            ->set('jobqueue.store_connections', StoreConnections::class)
+                ->args([service('jobqueue.connections')])
             ->set('jobqueue.abort_middleware', AbortMiddleware::class)
             ->set(Steps::class)
                 ->args([service('jobqueue.step_middleware'), service('jobqueue.transports'), service('messenger.routable_message_bus'), service('messenger.senders_locator')])
@@ -80,12 +79,12 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('security.csrf.token_manager')->nullOnInvalid(),
                 ])
             ->set('jobqueue.transport_factory', TransportFactory::class)
-                ->args([service('logger'), service('jobqueue.transports'), service('jobqueue.open_transactions')])
+                ->args([service('logger'), service('jobqueue.transports'), service('jobqueue.store_connections')])
                 ->tag('messenger.transport_factory')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
             ->set('jobqueue.transaction_guard', TransactionGuard::class)
-                ->args([service('jobqueue.connections'), service('jobqueue.transports'), service('jobqueue.worker_mode'), service('logger')])
+                ->args([service('jobqueue.connections'), service('jobqueue.transports'), service('logger')])
                 ->tag('kernel.event_subscriber')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.connections', Connections::class)
@@ -127,10 +126,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     ->tag('doctrine.middleware')
                 ->set('jobqueue.schema_commands', SchemaCommands::class)
                     ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'onCommand'])
-                    ->tag('doctrine.event_listener', ['event' => 'postGenerateSchema'])
-                ->set('jobqueue.search_path', SearchPath::class)
-                    ->args([service('jobqueue.schema_commands')])
-                    ->tag('doctrine.middleware');
+                    ->tag('doctrine.event_listener', ['event' => 'postGenerateSchema']);
         }
     }
 }

@@ -5,25 +5,36 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
-use JobQueue\Symfony\Doctrine\OpenTransactions;
+use JobQueue\Symfony\Doctrine\StoreConnections;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
- * Pushes the jobs of a transport: inside the application's transaction, after its commit, or at once.
+ * Pushes the jobs of a transport: through Doctrine's connection if the store is in its database, and otherwise at once or after
+ * the commit.
  *
  * @internal
  */
 final class Sender
 {
+    /** @var array<int, Queue> the store's views, by the object id of their connection */
+    private array $views = [];
+
     /** @var array<int, TracedQueue> by the object id of the store or its view */
     private array $traced = [];
 
+    /**
+     * @param string|null $connectionName the Doctrine connection that the DSN names
+     * @param string $schema that of the store, if it is in PostgreSQL
+     */
     public function __construct(
         private readonly Queue $store,
-        private readonly OpenTransactions $transactions,
+        private readonly StoreConnections $connections,
+        private readonly ?string $connectionName,
+        private readonly string $schema,
         private readonly bool $afterCommit,
         private readonly bool $tracing,
     ) {}
@@ -36,12 +47,12 @@ final class Sender
      */
     public function push(string $name, mixed $payload, array $options, bool $independent): string
     {
-        $view = $independent ? $this->store : $this->transactions->join($this->store);
-        if ($view || ! $this->afterCommit) {
-            return $this->pushTo($view ?? $this->store, $name, $payload, $options);
+        $queue = $independent ? $this->store : $this->view();
+        if ($queue || ! $this->afterCommit) {
+            return $this->pushTo($queue ?? $this->store, $name, $payload, $options);
         }
         $id = bin2hex(random_bytes(16));
-        $this->transactions->afterCommit(function () use ($name, $payload, $options, &$id): void {
+        $this->connections->afterCommit(function () use ($name, $payload, $options, &$id): void {
             try {
                 $id = $this->pushTo($this->store, $name, $payload, ['id' => $id] + $options);
             } catch (QueueException $e) {
@@ -50,6 +61,31 @@ final class Sender
         });
 
         return $id;
+    }
+
+    /** Returns the number of waiting jobs as the open transaction on the store's database sees it, or null if there is no transaction. */
+    public function countInTransaction(string $queue): ?int
+    {
+        $db = $this->connections->find($this->store, $this->connectionName);
+        if (! $db || ! StoreConnections::inTransaction($db)) {
+            return null;
+        }
+        $view = ($db->getDatabasePlatform() instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '') . 'jobqueue_jobs';
+        /** @var list<array{int|numeric-string}> $rows */
+        $rows = StoreConnections::query($db, "SELECT COUNT(*) FROM $view WHERE queue = ? AND state IN ('ready', 'blocked')", [$queue]);
+
+        return (int) $rows[0][0];
+    }
+
+    /** Returns a view of the store that uses Doctrine's connection to its database, or null if there is no such connection. */
+    public function view(): ?Queue
+    {
+        $db = $this->connections->find($this->store, $this->connectionName);
+
+        return ! $db ? null : $this->views[spl_object_id($db)] ??= $this->store->using(
+            static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters),
+            static fn() => StoreConnections::inTransaction($db),
+        );
     }
 
     /** @param array<string, mixed> $options */

@@ -113,9 +113,9 @@ final class Steps
         if (! is_string($id)) {
             throw new InvalidArgumentException("Cannot send the signal \"$name\": the envelope was not sent to a jobqueue transport.");
         }
-        foreach ($this->transports->stores() as $store) {
+        foreach ($this->transports->onePerStore() as $transport) {
             try {
-                $store->signal($id, $name, $value);
+                $transport->signal($id, $name, $value);
 
                 return;
             } catch (NotFound $error) {

@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\Symfony\Doctrine\Connections;
-use JobQueue\Symfony\Pool\WorkerMode;
 use JobQueue\UncommittedTransaction;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
@@ -23,16 +22,16 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\AckStamp;
 use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
 use Symfony\Component\Messenger\Stamp\HandledStamp;
-use Symfony\Component\Messenger\Worker;
 
 /**
- * Rolls back the transactions that handlers and listeners leave open, in every worker that consumes a jobqueue transport.
+ * Rolls back the transactions that handlers and listeners leave open on Doctrine's connections, in every worker that consumes a
+ * jobqueue transport.
  *
  * @internal
  */
 final class TransactionGuard implements MiddlewareInterface, EventSubscriberInterface
 {
-    private ?Worker $worker = null;
+    private bool $active = false;
 
     /** @var list<array{AckStamp, Envelope, ?\Throwable}>|null what batch handlers have acknowledged; null unless a handler is running */
     private ?array $heldAcks = null;
@@ -40,7 +39,6 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     public function __construct(
         private readonly Connections $connections,
         private readonly Transports $transports,
-        private readonly WorkerMode $mode,
         private readonly LoggerInterface $logger,
     ) {}
 
@@ -59,16 +57,16 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     {
         /** @var list<string> $names */
         $names = $event->getWorker()->getMetadata()->getTransportNames();
-        if ($this->worker = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) ? $event->getWorker() : null) {
+        if ($this->active = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) !== []) {
             $this->connections->ignoreOpenTransactions();
         }
     }
 
-    /** Returns whether writes were rolled back. */
+    /** Returns whether a transaction was rolled back. */
     public function afterListeners(object $event): bool
     {
         // After a message, a batch handler may still hold objects that it has not flushed.
-        return $this->worker && $this->rollBack(clear: ! $event instanceof WorkerRunningEvent || $event->isWorkerIdle());
+        return $this->active && $this->rollBack(clear: ! $event instanceof WorkerRunningEvent || $event->isWorkerIdle());
     }
 
     /** A rollback may discard the copy in the failure transport, so the message then stays as a dead job. */
@@ -81,7 +79,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
 
     public function handle(Envelope $envelope, StackInterface $stack): Envelope
     {
-        if (! $this->worker || $this->heldAcks !== null || ! $envelope->last(ConsumedByWorkerStamp::class)) {
+        if (! $this->active || $this->heldAcks !== null || ! $envelope->last(ConsumedByWorkerStamp::class)) {
             return $stack->next()->handle($envelope, $stack);
         }
         $this->heldAcks = [];
@@ -97,13 +95,14 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         try {
             $result = $stack->next()->handle($this->holdAcks($envelope), $stack);
         } catch (\Throwable $e) {
-            $rolledBack = $this->rollBack(clear: true);
+            $rolledBack = in_array(true, $this->rollBack(clear: true), true);
             $this->releaseAcks($rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null);
 
             // A retry skips the handlers that have a HandledStamp, but the rollback may have undone the writes of this attempt's.
             throw $rolledBack && $e instanceof HandlerFailedException ? new HandlerFailedException($envelope, $e->getWrappedExceptions()) : $e;
         }
-        $cause = $this->rollBack(clear: false);
+        $names = array_keys(array_filter($this->rollBack(clear: false)));
+        $cause = $names ? new UncommittedTransaction(implode(', ', $names)) : null;
         $error = $cause ? new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause) : null;
         // A batch handler has reported the outcome of its messages already, so throwing would fail one of them twice.
         if (! $this->releaseAcks($error) && $error) {
@@ -113,19 +112,19 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         return $result;
     }
 
-    /** @param bool $clear whether the entity managers are cleared even if no writes were rolled back */
-    private function rollBack(bool $clear): ?UncommittedTransaction
+    /**
+     * @param bool $clear whether the entity managers are cleared even if no explicit transaction was open
+     * @return array<string, bool> see Connections::rollBack()
+     */
+    private function rollBack(bool $clear): array
     {
-        $names = $this->connections->rollBack();
-        $this->connections->resetManagers($clear || $names);
-        if ($this->connections->broken && ! $this->mode->pool) {
-            $this->worker?->stop(); // This would stop a whole pool, which replaces the child instead.
-        }
-        foreach ($names as $name) {
+        $ended = $this->connections->rollBack();
+        $this->connections->resetManagers($clear || array_filter($ended));
+        foreach (array_keys(array_filter($ended)) as $name) {
             $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', ['connection' => $name]);
         }
 
-        return $names ? new UncommittedTransaction(implode(', ', $names)) : null;
+        return $ended;
     }
 
     /** A batch handler acknowledges messages while it runs, possibly before it commits. */

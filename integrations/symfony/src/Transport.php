@@ -116,6 +116,12 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
     }
 
+    /** @internal Sends a signal, in the open transaction on the store's database if there is one. */
+    public function signal(string $id, string $name, mixed $value): void
+    {
+        ($this->sender->view() ?? $this->store)->signal($id, $name, $value);
+    }
+
     /** @return array{string, array<string, mixed>} the message's class and the job's payload */
     private function encode(Envelope $envelope): array
     {
@@ -316,9 +322,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** Counts the messages that can be received now, as the Doctrine transport does. */
     public function getMessageCount(): int
     {
-        $stats = $this->stats();
-
-        return $stats->ready + $stats->blocked;
+        return $this->sender->countInTransaction($this->queue) ?? ($stats = $this->stats())->ready + $stats->blocked;
     }
 
     /**

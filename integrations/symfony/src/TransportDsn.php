@@ -23,6 +23,9 @@ final class TransportDsn
         'group', 'consumer', 'claim_interval', 'delete_after_ack', 'delete_after_reject', 'stream_max_entries', 'serializer',
     ];
 
+    /** The Doctrine connection, if the DSN names one. */
+    public ?string $connectionName = null;
+
     private readonly string $address;
 
     /** @var array<string> the query string, which is not decoded so that the library receives it unchanged */
@@ -41,7 +44,7 @@ final class TransportDsn
         if ($address === '') {
             throw new InvalidArgumentException('The DSN "jobqueue:" names no store. Write, for example, "jobqueue:doctrine://default" or "jobqueue:redis://localhost".');
         } elseif (str_starts_with($address, 'doctrine://')) {
-            [$address, $inherited] = explode('?', $dsnOfConnection(substr($address, strlen('doctrine://'))), 2) + [1 => ''];
+            [$address, $inherited] = explode('?', $dsnOfConnection($this->connectionName = substr($address, strlen('doctrine://'))), 2) + [1 => ''];
             $query = "$inherited&$query";
         } elseif (preg_match('~^(?:redis|valkey)://((?:[^/]*@)?/.+)$~', $address, $match)) {
             $address = "redis+unix://$match[1]";

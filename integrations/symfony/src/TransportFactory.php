@@ -7,7 +7,7 @@ namespace JobQueue\Symfony;
 
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
-use JobQueue\Symfony\Doctrine\OpenTransactions;
+use JobQueue\Symfony\Doctrine\StoreConnections;
 use OpenTelemetry\API\Globals;
 use Psr\Log\LoggerInterface;
 use Psr\Log\NullLogger;
@@ -40,7 +40,7 @@ final class TransportFactory implements TransportFactoryInterface
     public function __construct(
         private readonly LoggerInterface $logger = new NullLogger(),
         private readonly ?Transports $transports = null,
-        private readonly OpenTransactions $transactions = new OpenTransactions(),
+        private readonly StoreConnections $connections = new StoreConnections(),
     ) {}
 
     /** @param array<mixed> $options */
@@ -61,7 +61,7 @@ final class TransportFactory implements TransportFactoryInterface
         $name = is_string($options['transport_name'] ?? null) ? $options['transport_name'] : null;
         unset($options['transport_name']);
         try {
-            $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->transactions->dsnOf(...));
+            $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->connections->dsnOf(...));
             $transport = $this->create($parsed, $name ?? 'default', $serializer);
         } catch (\ValueError|\TypeError|InvalidArgumentException $e) {
             throw new InvalidArgumentException(sprintf('Invalid jobqueue transport "%s": %s', $name, $e->getMessage()));
@@ -86,13 +86,15 @@ final class TransportFactory implements TransportFactoryInterface
         // Transports that differ only in whether they may create the tables can share a pool.
         $migrate = self::flag($dsn, 'migrate', true);
         $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
+        $schema = $dsn->take('schema');
         $storeOptions = ['maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload, 'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0] + $dsn->storeOptions();
+        $storeOptions += $schema === null ? [] : ['schema' => $schema];
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
         if (str_starts_with($dsn->storeDsn(), 'memory:')) {
             $store = $this->memoryStores[$storeKey] ??= $store;
         }
-        $sender = new Sender($store, $this->transactions, $afterCommit, $tracing);
+        $sender = new Sender($store, $this->connections, $dsn->connectionName, is_string($schema) ? $schema : 'jobqueue', $afterCommit, $tracing);
 
         return new Transport($store, $storeKey, $queue, $timeout, $maxCrashes, $sender, $serializer, $this->logger, $tracing);
     }

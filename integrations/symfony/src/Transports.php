@@ -5,8 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\Queue;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
+use Symfony\Component\Messenger\Transport\CloseableTransportInterface;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 use Symfony\Component\Messenger\Transport\Sync\SyncTransport;
 use Symfony\Contracts\Service\ServiceProviderInterface;
@@ -20,6 +20,9 @@ final class Transports
 {
     /** @var array<string, Transport> by name. The application may decorate the services, so their class does not identify them. */
     private array $created = [];
+
+    /** @var array<string, object> the transports of any kind that find() has loaded, by name */
+    private array $loaded = [];
 
     /** @var array<string, FailureView> by name */
     private array $views = [];
@@ -56,7 +59,7 @@ final class Transports
     public function find(string $name): ?Transport
     {
         if ($this->receivers->has($name)) {
-            $this->receivers->get($name);
+            $this->loaded[$name] = $this->receivers->get($name);
         }
 
         return $this->created[$name] ?? null;
@@ -96,10 +99,10 @@ final class Transports
         throw new InvalidArgumentException('No transport has a DSN that starts with "jobqueue:".');
     }
 
-    /** @return array<string, Queue> the stores of all jobqueue transports, each once */
-    public function stores(): array
+    /** @return array<string, Transport> one jobqueue transport for each store */
+    public function onePerStore(): array
     {
-        return array_column(array_filter(array_map($this->find(...), $this->names())), 'store', 'storeKey');
+        return array_column(array_filter(array_map($this->find(...), $this->names())), null, 'storeKey');
     }
 
     /** @return list<string> the names of all transports that a worker can consume, except the failure transports */
@@ -107,8 +110,18 @@ final class Transports
     {
         return array_values(array_filter(
             array_diff($this->names(), $this->failureNames),
-            fn(string $name) => ! $this->receivers->get($name) instanceof SyncTransport,
+            fn(string $name) => $this->find($name) || ! $this->receivers->get($name) instanceof SyncTransport,
         ));
+    }
+
+    /** Closes the connections of the loaded transports of other kinds. They reconnect on their next use. */
+    public function close(): void
+    {
+        foreach ($this->loaded as $transport) {
+            if ($transport instanceof CloseableTransportInterface) {
+                $transport->close();
+            }
+        }
     }
 
     public function view(string $name): ?FailureView

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use Doctrine\DBAL\Connection;
 use JobQueue\Event;
 use JobQueue\Pools;
 use JobQueue\Symfony\Doctrine\Connections;
@@ -91,7 +92,7 @@ final class WorkCommand
         ?string $bus = null,
         #[Option('Reset the container\'s services after each message')]
         ?bool $reset = null,
-        #[Option('Boot the application once and fork it, instead of booting it in each child')]
+        #[Option('Boot the application once and fork it (if omitted, unless it connects while booting), instead of booting it in each child')]
         ?bool $preload = null,
         #[Option('A file that exists while the worker accepts messages, for readiness probes')]
         ?string $readyFile = null,
@@ -123,6 +124,7 @@ final class WorkCommand
             throw new InvalidOptionException('--all cannot be combined with names of transports, and --exclude-receivers needs --all.');
         }
         $configured = ! $all && ! $receivers;
+        $unopened = array_filter($this->connections->all(), static fn(Connection $db) => ! $db->isConnected());
         $pools = $workers = [];
         foreach ($all ? $this->poolsOfAll($excludeReceivers) : ($receivers ? ['default' => ['transports' => $receivers]] : $this->configuredPools) as $name => $pool) {
             try {
@@ -138,6 +140,11 @@ final class WorkCommand
         if (! $pools) {
             throw new InvalidArgumentException('There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.');
         }
+        // Messenger's Doctrine and Redis transports may connect when they are created, which would prevent preloading.
+        $this->receivers->close();
+        foreach ($unopened as $db) {
+            $db->close();
+        }
 
         try {
             return $configured || count($pools) > 1
@@ -151,7 +158,6 @@ final class WorkCommand
     /** @param array<string, mixed> $options those of JobQueue\Worker */
     private function work(SymfonyStyle $io, PoolSettings $settings, array $options): int
     {
-        $this->mode->pool = true;
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
         $receivers = array_combine($settings->transports, array_map($this->receivers->receiver(...), $settings->transports));
         $messenger = new SteppedWorker(
@@ -168,11 +174,8 @@ final class WorkCommand
             $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($settings->failureLimit, $this->logger));
         }
         $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
-        $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->connections, $this->logger, $settings, $options);
+        $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->logger, $settings, $options);
         $io->getErrorStyle()->writeln(sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)));
-        if ($settings->preload) {
-            $this->connections->closeBeforeFork();
-        }
 
         return $pool->run(static function (Event $event) use ($io): void {
             assert(is_string($event->data['message']));

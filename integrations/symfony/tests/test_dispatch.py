@@ -4,8 +4,9 @@ import os
 import uuid
 
 import pytest
-from symfony_app import POOL, STOCK, TRANSPORT
+from symfony_app import POOL, STOCK, TRANSPORT, wait_until
 
+DAMA = "DAMA\\DoctrineTestBundle\\Doctrine\\DBAL\\StaticDriver"
 DATABASES = ["sqlite", "postgres", "mariadb"]
 WAITING = (
     "array_map(fn ($e) => $e->getMessage()->code, [...$this->transports->get('async')->all()])"
@@ -70,16 +71,6 @@ def test_after_commit_holds_messages_for_another_store(pool):
     assert pool.run(TRANSACTIONS) == COMMITTED
 
 
-def test_after_commit_discards_messages_if_postgresql_turns_the_commit_into_a_rollback(pool):
-    pool.use_database("postgres")
-    pool.store += "?after_commit=true"
-    pool.configure(redeliver_timeout=30)
-    code = f"""$this->db->beginTransaction(); $this->bus->dispatch(new Run(''));
-        try {{ $this->db->executeStatement('SELECT 1/0'); }} catch (Throwable) {{}}
-        $this->db->commit(); return {WAITING}"""
-    assert pool.run(code) == []
-
-
 @pytest.mark.skipif("JOBQUEUE_TEST_REDIS" not in os.environ, reason="needs Redis")
 def test_the_stream_of_a_messenger_dsn_names_the_queue(pool):
     stream = uuid.uuid4().hex
@@ -94,3 +85,99 @@ def test_the_stream_of_a_messenger_dsn_names_the_queue(pool):
 def test_an_unknown_connection_is_explained(pool):
     pool.env["TEST_DSN"] = "jobqueue:doctrine://nope?queue="
     assert 'no connection "nope". Use: default, messages' in pool.work("async").output(1)
+
+
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT])
+@pytest.mark.parametrize("database", DATABASES)
+def test_the_rollback_of_doctrine_test_bundle_discards_messages(make_app, worker, database):
+    with make_app(worker) as app:
+        use_doctrine(app, database)
+        app.console("messenger:setup-transports", "async").output()
+        seen = app.run(
+            f"""{DAMA}::setKeepStaticConnections(true);
+            $this->bus->dispatch(new Run(''));
+            $this->db->transactional(fn () => $this->bus->dispatch(new Run('')));
+            $count = $this->transports->get('async')->getMessageCount();
+            {DAMA}::rollBack();
+            return $count"""
+        )
+        assert (seen, app.count("async")) == (2, 0)
+
+
+def test_a_worker_keeps_the_transaction_of_doctrine_test_bundle(pool):
+    pool.env["TEST_DSN"] = "jobqueue:memory:?queue="
+    pool.env["TEST_FAILURE_DSN"] = "jobqueue:memory:?queue=failed"
+    pool.run("$this->db->executeStatement('CREATE TABLE t (n INT)')")
+    code = f"""{DAMA}::setKeepStaticConnections(true);
+        foreach (['', '$this->db->beginTransaction();', ''] as $begin)
+            $this->bus->dispatch(new Run($begin . '$this->db->insert("t", ["n" => 1])'));
+        $this->runner->run();
+        $this->note($this->db->fetchOne('SELECT count(*) FROM t'))"""
+    pool.console("app:run", code).output()
+    assert (pool.notes(), len(pool.events("Failed"))) == ([2], 1)
+    assert pool.run("return $this->db->fetchOne('SELECT count(*) FROM t')") == 0
+
+
+@pytest.mark.parametrize("database", DATABASES)
+def test_a_dispatch_joins_a_transaction_of_the_native_connection(pool, database):
+    use_doctrine(pool, database)
+    code = f"""$this->bus->dispatch(new Run('plain'));
+        ($pdo = $this->db->getNativeConnection())->beginTransaction();
+        $this->bus->dispatch(new Run('rolled back'));
+        $this->bus->dispatch(new Run('unique'), [new JobOptions(unique: 'a')]);
+        $pdo->rollBack();
+        return {WAITING}"""
+    assert pool.run(code) == ["plain"]
+
+
+@pytest.mark.parametrize("database", DATABASES)
+def test_a_signal_joins_the_transaction(pool, database):
+    use_doctrine(pool, database)
+    [id] = pool.send("$this->note($this->steps->waitFor('go'))")
+    pool.run(
+        f"""$this->db->beginTransaction(); $this->bus->dispatch(new Run(''));
+        $this->steps->signal('{id}', 'go', 'rolled back'); $this->db->rollBack();
+        $this->db->transactional(fn () => $this->steps->signal('{id}', 'go', 'committed'))"""
+    )
+    pool.work("async")
+    wait_until(pool.notes)
+    assert pool.notes() == ["committed"]
+
+
+def test_a_dispatch_while_iterating_on_sqlite(pool):
+    use_doctrine(pool, "sqlite")
+    code = f"""$this->db->executeStatement("CREATE TABLE t AS SELECT 'a' UNION SELECT 'b'");
+        foreach ($this->db->iterateColumn('SELECT * FROM t') as $code) $this->bus->dispatch(new Run($code));
+        return {WAITING}"""
+    assert pool.run(code) == ["a", "b"]
+
+
+@pytest.mark.parametrize("database", ["postgres", "mariadb"])
+def test_a_dispatch_leaves_no_second_connection_open(pool, database):
+    use_doctrine(pool, database)
+    code = """$sockets = fn () => count(array_filter(glob('/proc/self/fd/*'), fn ($fd) => str_starts_with((string) @readlink($fd), 'socket:')));
+        $this->db->fetchOne('SELECT 1');
+        $before = $sockets();
+        $this->bus->dispatch(new Run(''));
+        return $sockets() - $before"""
+    assert pool.run(code) == 0
+
+
+@pytest.mark.parametrize("first", ["", "$this->bus->dispatch(new Run('first'));"], ids=["0", "1"])
+def test_the_store_does_not_follow_a_connection_to_a_tenant(pool, first):
+    use_doctrine(pool, "sqlite")
+    pool.run(
+        f"""{first} $this->db->close();
+        $params = ['path' => getenv('TEST_DIRECTORY') . '/tenant.db'] + $this->db->getParams();
+        $this->db->__construct($params, $this->db->getDriver(), $this->db->getConfiguration());
+        $this->db->transactional(fn () => $this->bus->dispatch(new Run('tenant')))"""
+    )
+    assert pool.run(f"return {WAITING}") == ["first"] * bool(first) + ["tenant"]
+
+
+def test_a_dispatch_throws_after_a_statement_has_selected_another_database(pool):
+    use_doctrine(pool, "mariadb")
+    code = """$this->bus->dispatch(new Run('first'));
+        $this->db->executeStatement('USE information_schema');
+        try { $this->bus->dispatch(new Run('')); } catch (Exception\\TransportException $e) { return $e->getMessage(); }"""
+    assert "information_schema" in pool.run(code)

@@ -13,12 +13,12 @@ OUT_OF_MEMORY = "ini_set('memory_limit', '64M'); $x = str_repeat(uniqid(), 10 <<
 CONNECT = "$this->db->executeStatement('CREATE TABLE IF NOT EXISTS pids (pid INTEGER)')"
 
 
-@pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
+@pytest.mark.parametrize("preload", [[], ["--no-preload"]], ids=["auto", "no-preload"])
 @pytest.mark.smoke
 def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, preload):
     insert = "$this->db->insert('pids', ['pid' => getmypid()]); $this->note(1); $this->await()"
     pool.send(insert, insert)
-    worker = pool.work("async", "--processes=2", "--stop-when-empty", preload, on_boot=CONNECT)
+    worker = pool.work("async", "--processes=2", "--stop-when-empty", *preload, on_boot=CONNECT)
     wait_until(lambda: len(pool.notes()) == 2)
     pool.proceed()
     worker.output()
@@ -49,9 +49,13 @@ def test_the_pool_keeps_working_after_it_has_grown_and_shrunk(pool):
     assert "Scaling down to 1 process: child" in output
 
 
-def test_the_worker_does_not_fork_during_a_transaction(pool):
-    output = pool.work("async", on_boot="$this->db->beginTransaction()").output(1)
-    assert 'transaction on the connection "default"' in output
+def test_a_transport_that_connects_when_it_is_created_does_not_prevent_preloading(pool):
+    """Messenger's Doctrine transport asks the server for its version."""
+    pool.use_database("postgres")
+    pool.env["TEST_PLAIN_DSN"] = "doctrine://default"
+    pool.send("$this->note('handled')", to="plain")
+    assert "in each child" not in pool.work_until_empty("async", "plain")
+    assert pool.notes() == ["handled"]
 
 
 def test_the_limits_replace_a_child_without_stopping_the_pool(pool):

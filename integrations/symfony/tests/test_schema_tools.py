@@ -6,24 +6,20 @@ EXECUTE = "$this->db->executeStatement"
 
 
 @pytest.mark.parametrize(
-    "database, schema, store_first",
+    "database, schema",
     [
-        ("sqlite", None, True),
-        ("mariadb", None, True),
-        ("postgres", "queues", True),
-        ("postgres", "public", True),
+        ("sqlite", None),
+        ("mariadb", None),
+        ("postgres", "queues"),
+        ("postgres", "public"),
         # The test server's role is named like the default schema, which therefore becomes the current one.
-        ("postgres", None, True),
-        ("postgres", None, False),
+        ("postgres", None),
     ],
 )
-def test_the_commands_see_only_the_tables_of_the_application(pool, database, schema, store_first):
+def test_the_commands_see_only_the_tables_of_the_application(pool, database, schema):
     pool.use_database(database, as_store=True, query=f"?schema={schema}" if schema else "")
-    if store_first:
-        pool.send("$this->note('kept')")
+    pool.send("$this->note('kept')")
     pool.console("doctrine:schema:create").output()
-    if not store_first:
-        pool.send("$this->note('kept')")
     # The application's own schema_filter hides this table.
     pool.run(
         f"{EXECUTE}('CREATE TABLE {'public.' * (database == 'postgres')}legacy_orders (id INT)')"
@@ -41,8 +37,9 @@ def test_the_commands_see_only_the_tables_of_the_application(pool, database, sch
 
 
 @pytest.mark.smoke
-def test_a_table_that_is_named_like_one_of_the_store_is_not_hidden(pool):
-    pool.use_database("postgres", as_store=True, query="?schema=queues")
+def test_a_store_that_has_become_the_current_schema_is_reported(pool):
+    pool.use_database("postgres", as_store=True)
+    pool.console("doctrine:schema:create").output()
     pool.send("")
-    pool.run(f"{EXECUTE}('CREATE TABLE job (id INT)')")
-    assert "DROP TABLE job;" in pool.console("doctrine:schema:update", "--dump-sql").output()
+    for command in ["doctrine:schema:update", "--force"], ["doctrine:migrations:diff"]:
+        assert "named like the database role" in " ".join(pool.console(*command).output(1).split())

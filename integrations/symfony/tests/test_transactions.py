@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 """What one message leaves in a database connection or an entity manager does not affect the next (rule D7)."""
 import json
-import os
 import sys
 from dataclasses import asdict
 from pathlib import Path
@@ -38,8 +37,14 @@ def listen(event, code):
 @pytest.mark.parametrize("database", misbehaving_jobs.DATABASES)
 @pytest.mark.parametrize("variant", ["default", "no-reset", "no-auto-commit"])
 def test_misbehaving_jobs_do_not_harm_correct_ones(make_app, worker, database, variant):
-    jobs = misbehaving_jobs.jobs(database, {"orm", "pool"} if worker == POOL else {"orm"})
+    features = {"orm", "pool"} if worker == POOL else {"orm"}
     with make_app(worker) as app:
+        if database == "sqlite" and app.run("return PHP_VERSION_ID < 80400"):
+            features.add("hides_raw_begin")
+        jobs = misbehaving_jobs.jobs(database, features)
+        if variant == "no-auto-commit":
+            # Once Doctrine has closed a lost connection, nothing tells an explicit transaction from its own.
+            jobs = [job for job in jobs if "kill_session" not in job.steps]
         app.use_database(database, as_store=variant != "no-reset" and database != "sqlite")
         # The application allows three tries, and the stamp uses up one.
         app.run(
@@ -57,37 +62,7 @@ def test_misbehaving_jobs_do_not_harm_correct_ones(make_app, worker, database, v
                 [...$this->transports->get('failed')->all()])"""
         )
         misbehaving_jobs.check(jobs, app.notes(), labels(app), dict(errors))
-        assert "default" in dict(errors)["returns after a raw BEGIN"]
-
-
-@both_workers
-@pytest.mark.smoke
-def test_a_connection_that_doctrine_does_not_know_is_rolled_back(make_app, worker):
-    connect = "($GLOBALS['pdo'] ??= new PDO('sqlite:'.getenv('TEST_DIRECTORY').'/app.db'))"
-    with make_app(worker) as app:
-        app.run(CREATE)
-        app.send(
-            f"""{connect}->exec("BEGIN; INSERT INTO entries VALUES ('a', 'lost')")""",
-            f"""{connect}->exec("INSERT INTO entries VALUES ('b', 'kept')")""",
-        )
-        app.work_until_empty("async")
-        assert labels(app) == ["kept"]
-        [[_, _, will_retry, error]] = app.events("Failed")
-        assert not will_retry and "PDO" in error
-
-
-@both_workers
-@pytest.mark.skipif("JOBQUEUE_TEST_POSTGRES" not in os.environ, reason="needs PostgreSQL")
-def test_a_lost_connection_that_doctrine_does_not_know_ends_only_its_process(make_app, worker):
-    with make_app(worker) as app:
-        app.send(
-            """$GLOBALS['pg'] = pg_connect(getenv('JOBQUEUE_TEST_POSTGRES')); pg_query($GLOBALS['pg'], 'BEGIN');
-            $this->postgres->fetchOne('SELECT pg_terminate_backend(?, 60000)', [pg_get_pid($GLOBALS['pg'])])""",
-            "$this->note(isset($GLOBALS['pg']))",
-        )
-        app.work_until_empty("async")
-        assert app.notes() == ([False] if worker == POOL else [])
-        assert len(app.dead_reasons()) == 1
+        assert "default" in dict(errors)["returns in a native transaction"]
 
 
 @pytest.mark.parametrize("database", misbehaving_jobs.SERVERS)
@@ -102,6 +77,7 @@ def test_a_transaction_that_doctrine_forgets_with_its_connection_fails_the_messa
     assert (labels(pool), len(pool.dead_reasons())) == (["kept"], 1)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("close", ["", "$this->db->close()"], ids=["open", "closed"])
 def test_a_rollback_only_transaction_does_not_prevent_later_commits(pool, close):
     """The middleware doctrine_close_connection closes the connection."""
@@ -111,13 +87,13 @@ def test_a_rollback_only_transaction_does_not_prevent_later_commits(pool, close)
         f"$this->db->transactional(fn () => {insert('kept')})",
     )
     pool.work_until_empty("async")
-    assert (labels(pool), pool.events("Failed")) == (["kept"], [])
+    assert (labels(pool), len(pool.dead_reasons())) == (["kept"], 1)
 
 
 @both_workers
 @pytest.mark.parametrize("event", ["Started", "Running"])
 def test_a_transaction_of_a_worker_listener_is_not_blamed_on_a_message(make_app, worker, event):
-    leak = listen(event, f"$this->db->executeStatement('BEGIN'); {insert('lost')}")
+    leak = listen(event, f"$this->db->beginTransaction(); {insert('lost')}")
     with make_app(worker) as app:
         app.run(CREATE)
         app.send(insert("a"), insert("b"))
@@ -185,7 +161,7 @@ def test_a_doctrine_failure_transport_on_the_same_connection_loses_nothing(
 def test_the_rule_applies_to_a_message_that_the_retry_command_handles(pool):
     pool.run(CREATE)
     pool.send(
-        f"if ($this->first()) {FAIL}; $this->db->executeStatement('BEGIN'); {insert('lost')}",
+        f"if ($this->first()) {FAIL}; $this->db->beginTransaction(); {insert('lost')}",
         to="doctrine",
     )
     pool.console("messenger:consume", "doctrine", "--limit=1").output()
@@ -205,16 +181,6 @@ def test_a_handler_that_switches_auto_commit_does_not_affect_the_next(make_app, 
         assert (labels(app), app.events("Failed")) == (["a"], [])
 
 
-@both_workers
-def test_a_handler_that_turns_autocommit_off_with_sql_does_not_affect_the_next(make_app, worker):
-    with make_app(worker) as app:
-        app.use_database("mariadb")
-        app.run(CREATE)
-        app.send("$this->db->executeStatement('SET SESSION autocommit = 0')", insert("a"))
-        app.work_until_empty("async")
-        assert (labels(app), app.events("Failed")) == (["a"], [])
-
-
 def test_a_transaction_that_mysql_has_committed_implicitly_does_not_fail_the_message(pool):
     """Doctrine Migrations does not call commit() after a statement that has ended the transaction."""
     migrate = "$this->db->beginTransaction(); $this->db->executeStatement('CREATE {} (n INT)')"
@@ -228,37 +194,14 @@ def test_a_transaction_that_mysql_has_committed_implicitly_does_not_fail_the_mes
     assert (labels(pool), len(pool.dead_reasons())) == (["kept"], 1)
 
 
-@pytest.mark.parametrize("database", misbehaving_jobs.SERVERS)
-def test_a_lost_connection_that_doctrine_has_not_noticed_is_reopened(make_app, database):
+def test_a_lost_connection_that_doctrine_has_not_noticed_is_reopened(make_app):
     kill = "SELECT pg_terminate_backend(pg_backend_pid())"
-    kill = kill if database == "postgres" else "KILL CONNECTION_ID()"
     ignoring_errors = (
         "try {{ $this->db->getNativeConnection()->exec('{}'); }} catch (PDOException) {{}}"
     )
     with make_app(TRANSPORT) as app:
-        app.use_database(database)
+        app.use_database("postgres")
         app.run(CREATE)
         app.send(ignoring_errors.format(kill) + ignoring_errors.format("SELECT 1"), insert("a"))
         app.work_until_empty("async")
         assert (labels(app), app.events("Failed")) == (["a"], [])
-
-
-@pytest.mark.parametrize("database", misbehaving_jobs.SERVERS)
-def test_a_raw_transaction_that_is_lost_with_its_connection_fails_the_message(pool, database):
-    kill = "SELECT pg_terminate_backend(pg_backend_pid())"
-    kill = kill if database == "postgres" else "KILL CONNECTION_ID()"
-    begin = "$this->db->executeStatement('BEGIN')"
-    lose = "; ".join(
-        f"try {{ $this->db->executeStatement('{sql}'); }} catch (Throwable) {{}}"
-        for sql in [kill, "SELECT 1", "SELECT 1"]
-    )
-    pool.use_database(database)
-    pool.run(CREATE)
-    pool.send(
-        f"{begin}; {insert('lost')}; {lose}",
-        f"{begin}; {insert('a')}; $this->db->executeStatement('COMMIT'); {lose}",
-        f"{begin}; {insert('b')}; $this->db->getNativeConnection()->exec('COMMIT')",
-        "$this->db->close()",
-    )
-    pool.work_until_empty("async")
-    assert (labels(pool), len(pool.dead_reasons())) == (["a", "b"], 1)

@@ -6,12 +6,11 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Doctrine;
 
 use Doctrine\DBAL\Driver\Connection;
-use Doctrine\DBAL\Driver\Exception;
 use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
 
 /**
  * A database connection that runs callbacks after its transaction commits. A rollback, also to a savepoint, discards those that were
- * added since. During a transaction, it is the `current` connection of its AfterCommit.
+ * added since. During a transaction, it is the `current` connection of its TransactionObserver.
  *
  * @internal
  */
@@ -23,7 +22,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     /** @var array<string, int> the number of callbacks at each savepoint */
     private array $savepoints = [];
 
-    public function __construct(Connection $connection, private readonly AfterCommit $owner)
+    public function __construct(Connection $connection, private readonly TransactionObserver $owner)
     {
         parent::__construct($connection);
     }
@@ -37,11 +36,6 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     public function commit(): void
     {
         $callbacks = $this->endTransaction();
-        try {
-            $callbacks && $this->query('SELECT 1');
-        } catch (Exception) {
-            $callbacks = []; // After a failed statement, PostgreSQL answers COMMIT with a rollback and no error.
-        }
         parent::commit();
         $error = null;
         foreach ($callbacks as $callback) {
@@ -62,6 +56,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
         parent::rollBack();
     }
 
+    /** These statements are all that Doctrine tells a middleware about its nested transactions. */
     public function exec(string $sql): int
     {
         $rows = (int) parent::exec($sql);

@@ -6,112 +6,82 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Doctrine;
 
 use Doctrine\DBAL\Connection;
+use Doctrine\DBAL\Exception;
 use Doctrine\Persistence\ManagerRegistry;
-use JobQueue\QueueException;
-use JobQueue\Transactions;
-use Symfony\Component\Console\Exception\RuntimeException;
 
 /**
- * Keeps the application's database connections from being shared by processes, and its transactions from being shared by messages.
+ * Keeps the transactions of Doctrine's connections from being shared by messages.
  *
  * @internal
  */
 final class Connections
 {
-    /** Whether a connection that Doctrine does not manage could not be rolled back. */
-    public bool $broken = false;
-
-    /** @var \WeakMap<object, true> native connections whose transaction is older than the worker, or cannot be rolled back */
-    private \WeakMap $ignored;
+    /** @var array<string, bool> by name: whether the open transaction is older than the worker */
+    private array $ignored = [];
 
     /** @var array<string, bool> each connection's auto-commit mode before the first message */
     private array $autoCommit = [];
 
     /**
      * @param ManagerRegistry|null $registry null if the application does not use Doctrine
-     * @param array<string, WriteTracker> $trackers by connection name
+     * @param array<string, TransactionObserver> $observers by connection name
      */
-    public function __construct(private readonly ?ManagerRegistry $registry, private readonly array $trackers = [])
+    public function __construct(private readonly ?ManagerRegistry $registry, private readonly array $observers = []) {}
+
+    /** @return array<string, Connection> by name */
+    public function all(): array
     {
-        $this->ignored = new \WeakMap();
+        return array_filter($this->registry?->getConnections() ?? [], static fn(object $db) => $db instanceof Connection);
     }
 
-    /**
-     * Closes the connections that the application opened while booting. Doctrine reconnects on first use.
-     *
-     * @throws RuntimeException if closing would discard a transaction
-     */
-    public function closeBeforeFork(): void
-    {
-        foreach ($this->all() as $name => $db) {
-            if ($db->getTransactionNestingLevel() > ($db->isAutoCommit() ? 0 : 1) || $this->trackers[$name]->uncommitted) {
-                throw new RuntimeException("jobqueue:work cannot fork during a transaction on the connection \"$name\". Commit it first.");
-            }
-            $db->close();
-        }
-        gc_collect_cycles(); // An unreachable statement keeps its connection open.
-    }
-
-    /** Makes rollBack() leave the transactions that are open now, such as the one that wraps a test. */
+    /** Makes rollBack() leave the explicit transactions that are open now, such as the one that wraps a test. */
     public function ignoreOpenTransactions(): void
     {
-        $this->ignored = new \WeakMap();
         $this->autoCommit = [];
-        foreach (Transactions::open() as $native) {
-            $this->ignored[$native] = true;
-        }
-        foreach ($this->trackers as $tracker) {
-            $tracker->autocommitSet = false;
-        }
-        foreach ($this->all() as $db) {
-            if (self::inImplicitTransaction($db)) {
-                unset($this->ignored[self::nativeOf($db)]);
-            }
+        foreach ($this->all() as $name => $db) {
+            $this->ignored[$name] = $this->inExplicitTransaction($name, $db);
         }
     }
 
     /**
-     * Rolls back every open transaction of the process, and restores the auto-commit mode of Doctrine's connections.
+     * Rolls back the open transactions, and restores each connection's auto-commit mode.
      *
-     * @return list<string> the names of the connections whose transaction counts as written
+     * @return array<string, bool> for each connection that had a transaction, whether the application began it explicitly
      */
     public function rollBack(): array
     {
-        $open = array_filter(Transactions::open(), fn(object $native) => ! isset($this->ignored[$native]));
-        $written = [];
+        $ended = [];
         foreach ($this->all() as $name => $db) {
-            $native = $db->isConnected() ? self::nativeOf($db) : null;
-            if ($native && isset($this->ignored[$native])) {
+            $explicit = $this->inExplicitTransaction($name, $db);
+            if ($this->ignored[$name] = $explicit && ($this->ignored[$name] ?? false)) {
                 continue;
             }
-            $wasOpen = in_array($native, $open, true);
-            $result = $native ? $this->rollBackNative($native) : false; // This also finds a connection that was lost while idle.
-            $open = array_filter($open, static fn(object $other) => $other !== $native);
-            $tracker = $this->trackers[$name];
-            // MySQL reports every transaction as written, but Doctrine has seen all statements of its implicit one.
-            $trackerDecides = $tracker->mysql && $tracker->inTransaction && self::inImplicitTransaction($db);
-            $lost = $tracker->rawTransaction && (! $native || $result === null);
-            if ($lost || $tracker->uncommitted || $wasOpen && $result !== false && ! $trackerDecides) {
-                $written[] = $name;
+            if ($explicit || ! $db->isAutoCommit() && $db->isTransactionActive()) {
+                $ended[$name] = $explicit;
             }
-            $tracker->uncommitted = $tracker->rawTransaction = false;
-            $autoCommit = $this->autoCommit[$name] ??= $db->isAutoCommit();
-            if ($result === null || $db->isTransactionActive() || $tracker->autocommitSet || $db->isAutoCommit() !== $autoCommit) {
-                $db->close(); // This resets Doctrine's count of nested transactions.
-                $db->setAutoCommit($autoCommit); // Before close(), this would commit.
+            $native = $explicit && $db->isConnected() && ! $db->isTransactionActive() ? $db->getNativeConnection() : null;
+            try {
+                if ($native instanceof \PDO) {
+                    $native->rollBack();
+                } elseif ($explicit && ! $db->isConnected()) {
+                    $db->beginTransaction(); // Only a rollback clears the flag of setRollbackOnly().
+                }
+                for ($level = $db->getTransactionNestingLevel(); $level > 0; $level--) {
+                    $db->rollBack();
+                }
+            } catch (Exception|\PDOException) {
+                $this->close($name, $db);
+                if ($native) {
+                    unset($ended[$name]); // On PostgreSQL, PDO also reports a transaction after an idle connection was lost.
+                }
             }
-            // The flag survives close(), which the application may have called, too.
-            \Closure::bind(fn() => $db->isRollbackOnly = false, null, Connection::class)();
-        }
-        foreach ($open as $native) {
-            $result = $this->rollBackNative($native);
-            $this->broken = $this->broken || $result === null;
-            if ($result !== false) {
-                $written[] = $native::class;
+            if ($db->isAutoCommit() !== ($this->autoCommit[$name] ??= $db->isAutoCommit())) {
+                $this->close($name, $db); // Otherwise, setAutoCommit() would commit.
+                $db->setAutoCommit($this->autoCommit[$name]);
             }
         }
 
-        return $written;
+        return $ended;
     }
 
     /** @return array<string, int> the number of nested transactions on each of Doctrine's connections, by name */
@@ -132,35 +102,24 @@ final class Connections
         }
     }
 
-    /** Returns whether the transaction counts as written, or null if the rollback failed. */
-    private function rollBackNative(object $native): ?bool
+    private function inExplicitTransaction(string $name, Connection $db): bool
     {
-        try {
-            return Transactions::rollBack($native);
-        } catch (\TypeError) {
-            return false; // The extension does not know this client.
-        } catch (QueueException) {
-            $this->ignored[$native] = true;
-
-            return null;
+        if (! $db->isAutoCommit()) {
+            return $db->getTransactionNestingLevel() > 1; // Doctrine begins the first level by itself.
         }
+        if (! $db->isConnected()) {
+            return $this->observers[$name]->current !== null; // Doctrine forgets a transaction when it loses the connection.
+        }
+        $native = $db->getNativeConnection();
+
+        // PDO also knows of transactions that Doctrine did not begin, and that MySQL has committed one because of a schema change.
+        return $native instanceof \PDO && ! $this->observers[$name]->inOuterTransaction ? $native->inTransaction() : $db->isTransactionActive();
     }
 
-    /** Without auto-commit, Doctrine always keeps one transaction open. */
-    private static function inImplicitTransaction(Connection $db): bool
+    private function close(string $name, Connection $db): void
     {
-        return ! $db->isAutoCommit() && $db->getTransactionNestingLevel() === 1;
-    }
-
-    /** The drivers for some other databases use a resource, which no transaction is found for. */
-    private static function nativeOf(Connection $db): object
-    {
-        return (object) $db->getNativeConnection();
-    }
-
-    /** @return array<string, Connection> by name */
-    private function all(): array
-    {
-        return array_filter($this->registry?->getConnections() ?? [], static fn(object $db) => $db instanceof Connection);
+        $db->close();
+        $observer = $this->observers[$name];
+        $observer->current = null;
     }
 }

@@ -8,7 +8,6 @@ namespace JobQueue\Symfony\Pool;
 use JobQueue\Event;
 use JobQueue\Job;
 use JobQueue\OpenTelemetry\WorkerTracing;
-use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\LongWaitEvent;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
@@ -54,7 +53,6 @@ final class Pool
         private readonly array $transports,
         private readonly SteppedWorker $messenger,
         private readonly CacheItemPoolInterface $restartSignal,
-        private readonly Connections $connections,
         private readonly LoggerInterface $logger,
         private readonly PoolSettings $settings,
         array $options,
@@ -109,10 +107,6 @@ final class Pool
     {
         if ($this->waiting && $this->transports && ! $this->messenger->stopped) {
             $this->step($this->messenger->idle(...));
-        }
-        if ($this->connections->broken) {
-            $this->messenger->stop();
-            exit; // The master starts another child.
         }
         $this->waiting = true;
 

@@ -35,7 +35,7 @@ final class PoolSettings
         public readonly float $longWait = 60,
         public readonly ?string $bus = null,
         public readonly bool $reset = true,
-        public readonly bool $preload = true,
+        public readonly ?bool $preload = null,
         public readonly ?string $readyFile = null,
         public readonly bool $rollingRestart = false,
     ) {}
@@ -72,7 +72,7 @@ final class PoolSettings
             'sleep' => $this->sleep,
             'drain' => $this->drain,
             'longWait' => $this->longWait,
-            'preload' => $this->preload,
+            'preload' => $this->preload ?? 'auto',
             'readyFile' => $this->readyFile,
             'rollingRestart' => $this->rollingRestart,
             'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,

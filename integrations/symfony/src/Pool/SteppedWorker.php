@@ -16,8 +16,9 @@ use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 /**
  * Runs Messenger's own worker one loop iteration (a turn) at a time, because in a child process the pool owns the main loop.
  *
- * Worker::run() is the only public entry point. Each turn calls it again, and ends when the worker polls an Inbox for the second
- * time, which throws EndOfTurn.
+ * Messenger has no public method that handles one message. A copy of its private ones would differ from messenger:consume in its
+ * events, retries and rate limits with every release. Each turn therefore calls Worker::run() again, and ends when the worker polls
+ * an Inbox for the second time, which throws EndOfTurn.
  *
  * @internal
  */

@@ -12,9 +12,6 @@ namespace JobQueue\Symfony\Pool;
  */
 final class WorkerMode
 {
-    /** Whether this is jobqueue:work. */
-    public bool $pool = false;
-
     /** Whether this is jobqueue:work with --timeout or --drain. */
     public bool $killsChildren = false;
 }

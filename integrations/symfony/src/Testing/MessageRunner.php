@@ -44,8 +44,8 @@ final class MessageRunner
      */
     public function advance(int|float $seconds): void
     {
-        foreach ($this->transports->stores() as $store) {
-            $store->advanceTime($seconds);
+        foreach ($this->transports->onePerStore() as $transport) {
+            $transport->store->advanceTime($seconds);
         }
         $this->run();
     }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace App;
 
+use DAMA\DoctrineTestBundle\DAMADoctrineTestBundle;
 use Doctrine\Bundle\DoctrineBundle\DoctrineBundle;
 use Doctrine\Bundle\MigrationsBundle\DoctrineMigrationsBundle;
 use JobQueue\Symfony\JobQueueSymfonyBundle;
@@ -18,7 +19,7 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
 
     public function registerBundles(): iterable
     {
-        return [new FrameworkBundle(), new DoctrineBundle(), new DoctrineMigrationsBundle(), new JobQueueSymfonyBundle()];
+        return [new FrameworkBundle(), new DoctrineBundle(), new DoctrineMigrationsBundle(), new DAMADoctrineTestBundle(), new JobQueueSymfonyBundle()];
     }
 
     public function boot(): void

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace App;
 
 use Doctrine\DBAL\Connection;
+use Doctrine\ORM\EntityManagerInterface;
 use JobQueue\Symfony\Steps;
 use JobQueue\Symfony\Testing\MessageRunner;
 use Psr\Container\ContainerInterface;
@@ -31,6 +32,9 @@ final class Script implements ResetInterface
         private readonly Connection $db,
         #[Autowire(service: 'doctrine.dbal.postgres_connection')]
         private readonly Connection $postgres,
+        #[Autowire(service: 'doctrine.dbal.messages_connection')]
+        private readonly Connection $messages,
+        private readonly EntityManagerInterface $entities,
         private readonly EventDispatcherInterface $events,
         #[Autowire(service: 'messenger.receiver_locator')]
         private readonly ContainerInterface $transports,

@@ -59,9 +59,9 @@ final class Steps implements MiddlewareInterface
                 'insert' => $this->db->insert('entries', ['id' => uniqid('', true), 'label' => $job->label]),
                 'select' => $this->db->fetchAllAssociative('SELECT * FROM entries'),
                 'begin' => $this->db->beginTransaction(),
-                // Without auto-commit, a transaction is open already.
-                'raw_begin' => $this->db->isAutoCommit() && $this->db->executeStatement('BEGIN'),
-                'native_begin' => $this->db->isAutoCommit() && $this->db->getNativeConnection()->beginTransaction(),
+                // Without auto-commit, a transaction is open already, and only Doctrine can nest another in it.
+                'raw_begin' => $this->db->isAutoCommit() ? $this->db->executeStatement('BEGIN') : $this->db->beginTransaction(),
+                'native_begin' => ($this->db->isAutoCommit() ? $this->db->getNativeConnection() : $this->db)->beginTransaction(),
                 'caught_error' => $this->ignoringErrors("INSERT INTO entries (id, label) VALUES ('x', NULL)"),
                 'add' => $this->entities->persist(new Entry($job->label)),
                 'failed_flush' => $this->write($job->label, id: 'taken'),
