@@ -29,27 +29,18 @@ function queue(): Queue
     return $queue ??= new Queue('sqlite:' . data_path('signup.db'));
 }
 
-/** Pushes a job inside the caller's transaction and returns its id. */
-function push_in_transaction(string $name, array $payload, mixed ...$options): string
-{
-    [$sql, $params] = queue()->pushStatement($name, $payload, ...$options);
-    $statement = database()->prepare($sql);
-    $statement->execute($params);
-    [$id] = $statement->fetch(PDO::FETCH_NUM);
-    return $id;
-}
-
 /** Creates the user and pushes the email and picture jobs in one transaction. */
 function sign_up(string $email, string $picture): int
 {
-    queue()->migrate(); // needed once; cannot run inside the application's transaction
+    queue()->migrate(); // needed once; enables write-ahead logging, so that open queries block nobody
     $pdo = database();
+    $jobs = queue()->using($pdo);
     $pdo->beginTransaction();
     try {
         $pdo->prepare('INSERT INTO users (email) VALUES (?)')->execute([$email]);
         $user = (int) $pdo->lastInsertId();
-        $mailJob = push_in_transaction('mail.welcome', ['user' => $user], queue: 'mail');
-        $pictureJob = push_in_transaction('picture.shrink', ['user' => $user, 'picture' => new JobQueue\Bytes($picture)], track: true);
+        $mailJob = $jobs->push('mail.welcome', ['user' => $user], queue: 'mail');
+        $pictureJob = $jobs->push('picture.shrink', ['user' => $user, 'picture' => new JobQueue\Bytes($picture)], track: true);
         $pdo->prepare('UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?')->execute([$mailJob, $pictureJob, $user]);
         $pdo->commit();
     } catch (Throwable $e) {

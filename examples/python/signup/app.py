@@ -6,7 +6,6 @@ from __future__ import annotations
 import os
 import sqlite3
 from pathlib import Path
-from typing import Any
 
 from jobqueue import Queue
 
@@ -26,26 +25,15 @@ def database() -> sqlite3.Connection:
     return connection
 
 
-def push_in_transaction(
-    connection: sqlite3.Connection, name: str, payload: Any, **options: Any
-) -> str:
-    """Pushes a job inside the caller's transaction and returns its id."""
-    sql, params = queue.push_statement(name, payload, **options)
-    job_id, _result = connection.execute(sql, params).fetchone()
-    return str(job_id)
-
-
 def sign_up(email: str, picture: bytes) -> int:
     """Creates the user and pushes the email and picture jobs in one transaction."""
-    queue.migrate()  # needed once; cannot run inside the application's transaction
     connection = database()
+    jobs = queue.using(connection)
     try:
         connection.execute("BEGIN IMMEDIATE")
         user = connection.execute("INSERT INTO users (email) VALUES (?)", [email]).lastrowid
-        mail_job = push_in_transaction(connection, "mail.welcome", {"user": user}, queue="mail")
-        picture_job = push_in_transaction(
-            connection, "picture.shrink", {"user": user, "picture": picture}, track=True
-        )
+        mail_job = jobs.push("mail.welcome", {"user": user}, queue="mail")
+        picture_job = jobs.push("picture.shrink", {"user": user, "picture": picture}, track=True)
         connection.execute(
             "UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?",
             [mail_job, picture_job, user],

@@ -13,16 +13,12 @@ function tables(PDO $pdo): PDO
         'invoices' => 'number int, amount int',
         'ledger' => 'invoice int, amount int',
         'payments' => 'id int',
-        'accounts' => 'id int, balance int',
-        'stock' => "item varchar(20), on_hand int",
         'job_done' => 'id varchar(128) PRIMARY KEY, done_at timestamp NOT NULL',
     ] as $name => $columns) {
         $pdo->exec("DROP TABLE IF EXISTS $name");
         $pdo->exec("CREATE TABLE $name ($columns)");
     }
     $pdo->exec('INSERT INTO orders VALUES (7, 120, FALSE)');
-    $pdo->exec('INSERT INTO accounts VALUES (1, 100)');
-    $pdo->exec("INSERT INTO stock (item, on_hand) VALUES ('lamp', 9)");
     return $pdo;
 }
 

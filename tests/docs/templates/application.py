@@ -9,7 +9,6 @@ from jobqueue import Queue, Worker
 TABLES = {
     "orders": "id int PRIMARY KEY, total int, paid boolean",
     "payments": "id int",
-    "accounts": "id int, balance int",
     "ledger": "invoice int, amount int",
     "job_done": "id varchar(128) PRIMARY KEY, done_at timestamp",
 }
@@ -21,7 +20,6 @@ def tables(execute):
         execute(f"DROP TABLE IF EXISTS {name}")
         execute(f"CREATE TABLE {name} ({columns})")
     execute("INSERT INTO orders VALUES (7, 120, FALSE)")
-    execute("INSERT INTO accounts VALUES (1, 100)")
 
 
 def create_database():

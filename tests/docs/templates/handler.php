@@ -8,10 +8,9 @@ use JobQueue\{AsJob, Bytes, DuplicateJob, Event, Job, JobInfo, NotRetryable, Que
 require getenv('JOBQ_DOCS') . '/start.php';
 $pdo = tables(database($dsn));
 $worker = new Worker($queue, processes: 0, tries: 1, output: "quiet");
-$worker->handle("sample", function (Job $job, array $payload) use ($pdo, $amount, $account): void {
+$worker->handle("sample", function (Job $job, array $payload) use ($pdo): void {
     // SAMPLE
 });
 $queue->push("sample", ["id" => 1]);
 run_all($worker, $queue);
-check($pdo->query("SELECT balance FROM accounts")->fetchColumn() == 95, "the balance was updated");
 check($pdo->query("SELECT count(*) FROM payments")->fetchColumn() == 1, "the payment was inserted");

@@ -12,7 +12,7 @@ from application import *
 import psycopg
 
 address = create_database()
-queue, amount, account = Queue(), 5, 1
+queue = Queue()
 worker = Worker(queue, processes=0, tries=1, output="quiet")
 
 
@@ -24,7 +24,4 @@ def handler(job, payload):
 worker.handle("sample", handler)
 queue.push("sample", {"id": 1})
 run_all(worker, queue)
-rows = psycopg.connect(address).execute(
-    "SELECT balance, (SELECT count(*) FROM payments) FROM accounts"
-)
-assert rows.fetchone() == (95, 1)
+assert psycopg.connect(address).execute("SELECT count(*) FROM payments").fetchone() == (1,)

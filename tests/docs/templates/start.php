@@ -22,5 +22,3 @@ $doc = ['title' => 'Lamps'];
 $id = '8';
 $total = 120;
 $invoice = ['number' => 7, 'amount' => 120];
-$amount = 5;
-$account = 1;
