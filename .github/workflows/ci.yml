@@ -46,8 +46,8 @@ jobs:
           - store: mariadb
           - command: test frameworks docs examples unit tools fuzz dashboard package
           - command: lint
-          - command: asan unit contract
-          - command: asan --fast server integration
+          - command: asan unit
+          - command: asan --fast server contract integration
           - command: tsan --fast server
     env:
       JOBQUEUE_TEST_STORES: ${{ matrix.store }}

@@ -82,7 +82,7 @@ configure_fails() {
 @test "a driver that was disabled in configure is reported as disabled" {
     "$SOURCE/configure" --without-sqlite --without-redis --without-pgsql --without-mysql CFLAGS=-O0
     make -s -j"$(nproc)" libjobqueue.la jobqueue
-    for dsn in sqlite:x.db redis://h postgresql://h/d mysql://h/d; do
+    for dsn in sqlite:x.db memory: redis://h postgresql://h/d mysql://h/d; do
         run ! ./jobqueue ping --dsn="$dsn"
         output_matches 'is not part of this build: it was disabled with configure'
     done

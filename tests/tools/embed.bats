@@ -31,8 +31,8 @@ embed() {
 }
 
 @test "a query gets the values of C constants, also inside quotes" {
-    run -0 embed '-- name: example' "SELECT {DEAD}, {EFULL}, {ADMITTED_OFFSET}, 'state = {DONE}';"
-    [ "$output" = "#define SQL_EXAMPLE \"SELECT 4, -15, 1125899906842624, 'state = 3'\"" ]
+    run -0 embed '-- name: example' "SELECT {DEAD}, {EFULL}, {RANKS}, 'state = {DONE}';"
+    [ "$output" = "#define SQL_EXAMPLE \"SELECT 4, -15, 20, 'state = 3'\"" ]
 }
 
 @test "SQL cannot define a C constant again" {
@@ -41,8 +41,8 @@ embed() {
 }
 
 @test "an argument of a fragment cannot contain a fragment" {
-    run -1 embed '-- name: example' 'SELECT {available_time({control_version})};'
-    [[ $output == *'an argument of {available_time} contains a fragment'* ]]
+    run -1 embed '-- name: example' 'SELECT {is_alive({control_version})};'
+    [[ $output == *'an argument of {is_alive} contains a fragment'* ]]
 }
 
 @test "an unknown constant in a schema file is an error" {

@@ -6,10 +6,10 @@ check() { "$ROOT/tests/package/check-hardening" "$@"; }
 flags() { sh "$ROOT/libjobqueue/hardening-flags.sh" "$@"; }
 
 @test "the library is hardened" { check "$BUILD/.libs/libjobqueue.so"; }
-@test "the Python module is hardened" { check "$PYTHON_PACKAGE"/jobqueue/_core*.so; }
 
-# Without the library compiled in, the extension makes no call that _FORTIFY_SOURCE replaces, so it looks unoptimized.
-# tests/package/php.bats checks that flag.
+# Without the library compiled in, the extensions make no call that _FORTIFY_SOURCE replaces, so they look unoptimized.
+# tests/package/php.bats and python.bats check that flag.
+@test "the Python module is hardened" { CFLAGS=-O0 check "$PYTHON_PACKAGE"/jobqueue/_core*.so; }
 @test "the PHP extension is hardened" { CFLAGS=-O0 check "$EXTENSION"; }
 
 @test "a flag that the compiler rejects is left out" {

@@ -87,6 +87,7 @@ lint() {
     sh "$ROOT/libjobqueue/embed-assets.sh" "$BUILD/embedded"
     for tool in check-lists check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
     lint_step check-rules "$ROOT/tools/check-rules" --strict
+    "$ROOT/tools/check-size" || LINT_FAILED=$((LINT_FAILED + 1))
     lint_step clang-format check_c_format
     lint_step columns check_line_length
     lint_step markdown check_prose_width

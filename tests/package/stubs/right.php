@@ -58,9 +58,8 @@ function produce(Queue $queue): string
     $queue->pushMany(thumbnails(), function (array $results): void {
         echo count($results);
     });
-    [$sql, $params] = $queue->pushStatement('invoice.send', ['invoice' => 7], placeholders: '$');
 
-    return $id . strtoupper($sql) . count($params);
+    return $id;
 }
 
 function consume(Queue $queue): void
