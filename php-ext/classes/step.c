@@ -237,9 +237,12 @@ static void report_failure(step_object *self)
     if (job && !jobq_job_is_suspended(job) && instanceof_function(thrown->ce, zend_ce_throwable)) {
         zval *message = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
         zend_string *properties = encode_properties(thrown);
-        jobq_job_step_failed(job, &self->step, ZSTR_VAL(thrown->ce->name),
-                             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "",
-                             value_of(properties));
+        jobq_job_step_failed(job, &self->step,
+                             &(jobq_step_failure){.error_class = ZSTR_VAL(thrown->ce->name),
+                                                  .message = Z_TYPE_P(message) == IS_STRING
+                                                                 ? Z_STRVAL_P(message)
+                                                                 : "",
+                                                  .code = value_of(properties)});
         zend_tmp_string_release(properties);
     }
 }

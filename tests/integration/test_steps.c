@@ -79,6 +79,41 @@ static int loop_until_stopped(jobq_job *job, int arg)
     return take_step(job, "after") ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
+/* Each of the first three runs stores one more step, and then fails or crashes. */
+static int end_after_each_step(jobq_job *job, int ending)
+{
+    const int64_t run = jobq_job_get(job, JOBQ_JOB_DELIVERIES);
+
+    for (int i = 0; i < run; i++)
+        take_step(job, "step");
+    if (run < 4 && ending == CRASHES)
+        raise(SIGKILL);
+    return run < 4 ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_DONE;
+}
+
+/* Stores steps for longer than the timeout. */
+static int outlast_timeout(jobq_job *job, int arg)
+{
+    (void)arg;
+    for (int ms = 0; ms <= jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) + 200; ms += 100) {
+        take_step(job, "tick");
+        usleep(100000);
+    }
+    return take_step(job, "after") ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
+}
+
+static int throw_in_step(jobq_job *job, int arg)
+{
+    jobq_step step;
+
+    (void)arg;
+    if (jobq_job_step_begin(job, "charge", &step) == 0 && step.state == JOBQ_STEP_RUNNING) {
+        record("charge", job);
+        jobq_job_step_failed(job, &step, &(jobq_step_failure){.message = "declined"});
+    }
+    return JOBQ_OUTCOME_FAILED;
+}
+
 enum { FD_LIMIT = 256 };
 
 static int count_fds(void)
@@ -112,9 +147,9 @@ static void note_closed_connection(void *user_data)
 static const struct {
     const char *name;
     int (*run)(jobq_job *job, int arg);
-} handlers[] = {{"wait", wait_for_signal},
-                {"crash_once", crash_between_steps},
-                {"loop", loop_until_stopped},
+} handlers[] = {{"wait", wait_for_signal},         {"crash_once", crash_between_steps},
+                {"unsteady", end_after_each_step}, {"long", outlast_timeout},
+                {"throw", throw_in_step},          {"loop", loop_until_stopped},
                 {"connection", note_connection}};
 
 static int handle(jobq_job *job, void *user_data)
@@ -227,6 +262,42 @@ static void test_stored_step_does_not_run_again_after_a_crash(void **state)
     assert_int_equal(pool_ledger_count(p, "after"), 1);
 }
 
+/* Rule S3. The run after the step's last failure must not call the function either. */
+static void test_step_gets_its_tries_again_when_the_job_is_retried(void **state)
+{
+    pool *p = *state;
+    const char *id = pool_push(p, "throw", 0, "tries=2 backoff=0");
+    int result;
+
+    for (int i = 1; i <= 2; i++) {
+        assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
+        assert_int_equal(pool_ledger_count(p, "charge"), 2 * i);
+        assert_int_equal(jobq_queue_retry_dead_ids(p->queue, &id, 1, 0, &result), 1);
+    }
+    assert_true(pool_output_contains(p, ": declined"));
+}
+
+/* Rule S15. */
+static void assert_progress_renews_limits(pool *p, const char *options)
+{
+    pool_push(p, "unsteady", FAILS, "tries=2 backoff=0");
+    pool_push(p, "long", 0, "tries=1 timeout=3");
+    assert_int_equal(pool_run(p, options), 0);
+    assert_int_equal(pool_ledger_count(p, "after"), 1);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
+}
+
+static void test_progress_renews_limits_in_a_pool(void **state)
+{
+    pool_push(*state, "unsteady", CRASHES, "tries=2 backoff=0");
+    assert_progress_renews_limits(*state, "processes=2 stop_when_empty=1");
+}
+
+static void test_progress_renews_limits_in_an_inline_worker(void **state)
+{
+    assert_progress_renews_limits(*state, "processes=0 stop_when_empty=1");
+}
+
 static void stop_during_a_loop(pool *p, const char *options)
 {
     const char *id = pool_push(p, "loop", 0, "tries=1");
@@ -296,6 +367,9 @@ int main(void)
         STORE_TEST(test_inline_suspension_survives_an_exit),
         STORE_TEST(test_signals_race_with_suspensions),
         STORE_TEST(test_stored_step_does_not_run_again_after_a_crash),
+        STORE_TEST(test_step_gets_its_tries_again_when_the_job_is_retried),
+        STORE_TEST(test_progress_renews_limits_in_a_pool),
+        STORE_TEST(test_progress_renews_limits_in_an_inline_worker),
         STORE_TEST(test_stopping_pool_suspends_at_a_checkpoint),
         STORE_TEST(test_stopping_inline_worker_suspends_at_a_checkpoint),
         STORE_TEST(test_cancelled_job_ends_at_a_checkpoint),

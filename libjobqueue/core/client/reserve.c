@@ -18,6 +18,7 @@
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/on_reserve.h"
 #include "orchestration/flows/start_check.h"
+#include "orchestration/steps/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -229,6 +230,7 @@ static int fetch_job(reserve_context *ctx)
     if (queue->batch.first->fence == 1) /* the fence counts deliveries, so this is the first */
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);
+    jobq__steps_correct_counters(queue->store, queue->batch.first, &queue->batch.first->counters);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
     ctx->res->group = queue->batch.first->group;
     if (ctx->res->group.p)

@@ -114,7 +114,9 @@ int64_t jobq__job_store_now(const jobq_job *job)
 
 static int64_t remaining_ms(const jobq_job *job)
 {
-    int64_t elapsed_ms = job->started_mono_ms ? jobq__clock_mono_ms() - job->started_mono_ms : 0;
+    const int64_t since_ms =
+        job->limits_reset_mono_ms ? job->limits_reset_mono_ms : job->started_mono_ms;
+    int64_t elapsed_ms = job->started_mono_ms ? jobq__clock_mono_ms() - since_ms : 0;
 
     if (job->policy.timeout_ms == 0)
         return -1;
@@ -173,30 +175,37 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
 
 /* ---- the error ------------------------------------------------------------------------------- */
 
-static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t max)
+static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
 {
     static const char fallback[] = "the error could not be stored.";
-    jobq_slice raw = {p, n};
-    size_t size = n < max / 4 ? n * 4 : max; /* an escaped byte, \xNN, takes four */
+    size_t size = raw.n < max / 4 ? raw.n * 4 : max; /* an escaped byte, \xNN, takes four */
     char *out;
 
-    if (!p)
+    if (!raw.p)
         return (jobq_slice){0};
-    out = jobq__arena_alloc(&job->job_error_arena, size + 1);
+    out = jobq__arena_alloc(arena, size + 1);
     if (!out)
         return jobq__slice(fallback, sizeof(fallback) - 1);
     return jobq__slice(out, jobq__job_error_sanitize(out, size, raw));
+}
+
+jobq__job_error jobq__job_error_copy(jobq__arena *arena, jobq__job_error error)
+{
+    return (jobq__job_error){copy_sanitized(arena, error.class_name, JOBQ__JOB_ERROR_CLASS_MAX),
+                             copy_sanitized(arena, error.message, JOBQ__JOB_ERROR_MESSAGE_MAX),
+                             copy_sanitized(arena, error.where, JOBQ__JOB_ERROR_WHERE_MAX),
+                             copy_sanitized(arena, error.trace, JOBQ__JOB_ERROR_TRACE_MAX)};
 }
 
 void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, const char *message,
                         size_t message_n, const char *where, size_t where_n, const char *trace,
                         size_t trace_n)
 {
+    const jobq__job_error error = {
+        {class_name, class_n}, {message, message_n}, {where, where_n}, {trace, trace_n}};
+
     jobq__arena_reset(&job->job_error_arena);
-    job->job_error.class_name = copy_sanitized(job, class_name, class_n, JOBQ__JOB_ERROR_CLASS_MAX);
-    job->job_error.message = copy_sanitized(job, message, message_n, JOBQ__JOB_ERROR_MESSAGE_MAX);
-    job->job_error.where = copy_sanitized(job, where, where_n, JOBQ__JOB_ERROR_WHERE_MAX);
-    job->job_error.trace = copy_sanitized(job, trace, trace_n, JOBQ__JOB_ERROR_TRACE_MAX);
+    job->job_error = jobq__job_error_copy(&job->job_error_arena, error);
 }
 
 /* ---- settlement ------------------------------------------------------------------------------ */
@@ -246,9 +255,9 @@ static void apply_suspension(jobq_job *job, jobq_outcome *outcome, int64_t *dela
         const int64_t left_ms =
             job->suspended_for_ms - (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
 
-        *outcome = JOBQ_OUTCOME_SUSPENDED;
+        *outcome = job->has_concurrent_wait ? JOBQ_OUTCOME_NOT_RETRYABLE : JOBQ_OUTCOME_SUSPENDED;
         *delay_ms = left_ms > 0 ? left_ms : 0;
-        job->job_error = (jobq__job_error){0};
+        job->job_error = job->suspension_error;
     } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
         *outcome = JOBQ_OUTCOME_FAILED;
         jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);
@@ -264,6 +273,14 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     job->suspended_mono_us = jobq__clock_mono_us();
     job->suspended_for_ms = delay_ms;
     jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, /* delay_ms */ -1);
+}
+
+void jobq__job_reset_limits(jobq_job *job)
+{
+    jobq__retry_reset_counters(&job->counters);
+    job->limits_reset_mono_ms = jobq__clock_mono_ms();
+    if (job->ops->reset_limits)
+        job->ops->reset_limits(job);
 }
 
 bool jobq_job_is_suspended(const jobq_job *job)

@@ -28,7 +28,8 @@ typedef struct {
     int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
     void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms); /* may be NULL */
     int (*extend)(jobq_job *job);
-    int (*keep_alive)(jobq_job *job); /* NULL if a worker renews the lease */
+    int (*keep_alive)(jobq_job *job);    /* NULL if a worker renews the lease */
+    void (*reset_limits)(jobq_job *job); /* see jobq__job_reset_limits; may be NULL */
     bool (*is_lost)(const jobq_job *job);
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);
@@ -81,6 +82,9 @@ struct jobq_job {
     struct jobq__steps *steps; /* in the arena; NULL until the first step (steps/store.h) */
     bool suspended;            /* the run has ended at a step, whatever the handler does next */
     int64_t suspended_mono_us, suspended_for_ms;
+    jobq__job_error suspension_error; /* of the step that will be retried; in the arena */
+    bool has_concurrent_wait;         /* the job fails with suspension_error instead of waiting */
+    int64_t limits_reset_mono_ms;     /* see jobq__job_reset_limits; 0 = never */
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
@@ -96,6 +100,10 @@ int jobq__job_interruption(const jobq_job *job);
 int jobq__job_check_uninterrupted(const jobq_job *job);
 /* Ends the run: the job will continue after `delay_ms`. Only the first call has an effect. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms);
+/* Counts the job's tries, crashes, releases and timeout from now, because a step was stored. */
+void jobq__job_reset_limits(jobq_job *job);
+/* Returns a sanitized copy with NUL-terminated strings, or placeholders if memory runs out. */
+jobq__job_error jobq__job_error_copy(jobq__arena *arena, jobq__job_error error);
 int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
  * `out` is empty if there is nothing to store or memory ran out. */

@@ -31,6 +31,11 @@ bool jobq__job_was_attempted(const jobq_counters *counters)
     return counters->failures || counters->crashes || counters->releases || counters->suspensions;
 }
 
+void jobq__retry_reset_counters(jobq_counters *counters)
+{
+    counters->failures = counters->crashes = counters->releases = 0;
+}
+
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
     if (outcome == JOBQ_OUTCOME_DONE)

@@ -98,6 +98,8 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 bool jobq__outcome_was_started(jobq_outcome outcome);
 /* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
+/* Forgets the runs before the job's latest stored step or checkpoint (rule S15). */
+void jobq__retry_reset_counters(jobq_counters *counters);
 /* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
  * history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);

@@ -33,7 +33,7 @@ typedef struct {
 typedef enum {
     JOBQ_STEP_RUNNING,   /* run the function; `value` is its last checkpoint, if it has one */
     JOBQ_STEP_DONE,      /* `value` is the result */
-    JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` has its properties */
+    JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` is the error's code */
     JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
     JOBQ_STEP_SUSPENDED  /* the job waits; the handler should return */
 } jobq_step_state;
@@ -45,7 +45,16 @@ typedef struct {
     jobq_step_value value;
     const char *error_class, *error_message; /* for a child job, the class is the reason */
     const char *child_id;                    /* NULL unless this is the outcome of a child job */
+    const char *error_where, *error_trace;   /* of a function, or NULL; the first names the step */
 } jobq_step;
+
+/* What the function of a step threw. Each pointer may be NULL. */
+typedef struct {
+    const char *error_class, *message, *where, *trace;
+    jobq_step_value code;
+    bool is_final;            /* the error must not be retried */
+    const jobq_conf *options; /* handler options; `tries` and `backoff` replace the job's if set */
+} jobq_step_failure;
 
 /* ---- in a handler ---------------------------------------------------------------------------- */
 
@@ -57,11 +66,9 @@ JOBQ_API int jobq_job_step_begin(jobq_job *job, const char *name, jobq_step *ste
 JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor);
 /* Stores the result of a RUNNING step, which becomes DONE with a copy of it. @since 0.1 */
 JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result);
-/* Reports that the function of a RUNNING step threw. The failure becomes the step's outcome only if
- * this run begins another step; otherwise the next attempt runs the function again. `properties` is
- * no value, or a map of what else a handler may branch on, such as "code". @since 0.1 */
-JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const char *error_class,
-                                  const char *error_message, jobq_step_value properties);
+/* Stores that the function of a RUNNING step threw. While the step has tries left, it becomes
+ * SUSPENDED for its backoff. Otherwise it is FAILED, in this run and in later ones. @since 0.1 */
+JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure);
 
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
 JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms,
@@ -76,6 +83,9 @@ JOBQ_API int jobq_job_wait_for(jobq_job *job, const char *name, int64_t timeout_
  * attempt repeats only the failed children. The default queue is the job's. @since 0.1 */
 JOBQ_API int jobq_job_call(jobq_job *job, const char *name, jobq_message *const *messages, size_t n,
                            jobq_step *step_out, jobq_step *children_out);
+/* Reports that the sleep, wait or call `name` is concurrent with the one that suspended the job.
+ * Returns JOBQ_EINVAL. The job becomes dead with that error, however it is settled. @since 0.1 */
+JOBQ_API int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name);
 /* Returns true once a step of this run was SUSPENDED. @since 0.1 */
 JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
 
@@ -101,7 +111,8 @@ typedef struct {
     jobq_step_kind kind;
     jobq_step step; /* SUSPENDED while the job waits for it. A call's value lists the results */
     int64_t started_at_ms, ended_at_ms;
-    int64_t due_at_ms;   /* when a sleep ends or a wait times out */
+    int64_t due_at_ms;   /* when a sleep ends, a wait times out or a function is retried */
+    int64_t failures;    /* how often a function has thrown since its last checkpoint */
     const char *flow_id; /* the flow whose members are a call's children, or NULL */
 } jobq_step_info;
 

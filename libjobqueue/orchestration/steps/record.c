@@ -59,22 +59,42 @@ static const char *decode_text(jobq__decoder *in)
     return text;
 }
 
+static void encode_value(jobq__buf *out, jobq_step_value value)
+{
+    jobq__buf_addc(out, (char)value.format);
+    jobq__encode_bytes(out, jobq__slice(value.body, value.n));
+}
+
+static jobq_step_value decode_value(jobq__decoder *in)
+{
+    const int format = jobq__decode_byte(in);
+    const jobq_slice bytes = jobq__decode_bytes(in);
+
+    return (jobq_step_value){bytes.p, bytes.n, format};
+}
+
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
 {
     const size_t start = out->n;
 
     jobq__buf_addc(out, (char)record->kind);
     jobq__buf_addc(out, (char)record->state);
-    jobq__buf_addc(out, (char)record->value.format);
     jobq__encode_int(out, record->position);
     jobq__encode_int(out, record->started_at_ms);
     jobq__encode_int(out, record->ended_at_ms);
     jobq__encode_int(out, record->due_at_ms);
-    jobq__encode_bytes(out, jobq__slice(record->value.body, record->value.n));
+    encode_value(out, record->value);
     encode_text(out, record->error_class);
     encode_text(out, record->error_message);
     encode_text(out, record->flow_id);
     jobq__encode_bytes(out, record->children);
+    jobq__encode_int(out, record->failed_in_fence);
+    jobq__encode_int(out, record->failures);
+    if (record->failures > 0) {
+        encode_text(out, record->error_where);
+        encode_text(out, record->error_trace);
+        encode_value(out, record->error_code);
+    }
     jobq__record_seal(out, start);
 }
 
@@ -83,9 +103,8 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     jobq__decoder in = jobq__record_open(stored);
     const uint8_t kind = jobq__decode_byte(&in);
     const uint8_t state = jobq__decode_byte(&in);
-    jobq_slice value;
 
-    *out = (jobq__step_record){.value.format = jobq__decode_byte(&in)};
+    *out = (jobq__step_record){0};
     if (kind > JOBQ_STEP_KIND_SIGNAL || state > JOBQ_STEP_SUSPENDED)
         return false;
     out->kind = (jobq_step_kind)kind;
@@ -94,22 +113,31 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     out->started_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     out->ended_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     out->due_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
-    value = jobq__decode_bytes(&in);
-    out->value.body = value.p;
-    out->value.n = value.n;
+    out->value = decode_value(&in);
     out->error_class = decode_text(&in);
     out->error_message = decode_text(&in);
     out->flow_id = decode_text(&in);
     out->children = jobq__decode_bytes(&in);
+    out->failed_in_fence = jobq__decode_int(&in);
+    out->failures = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    if (out->failures > 0) {
+        out->error_where = decode_text(&in);
+        out->error_trace = decode_text(&in);
+        out->error_code = decode_value(&in);
+    }
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
 }
 
 jobq_step jobq__step_of_record(const jobq__step_record *record)
 {
+    const bool threw = record->state == JOBQ_STEP_FAILED && record->failures > 0;
+
     return (jobq_step){.state = record->state,
-                       .value = record->value,
+                       .value = threw ? record->error_code : record->value,
                        .error_class = record->error_class,
-                       .error_message = record->error_message};
+                       .error_message = record->error_message,
+                       .error_where = record->error_where,
+                       .error_trace = record->error_trace};
 }
 
 /* ---- validation and names -------------------------------------------------------------------- */

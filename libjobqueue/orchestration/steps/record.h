@@ -39,13 +39,22 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 /* The record of a step, or of an unused signal. Times are on the store's clock, or 0. */
 typedef struct {
     jobq_step_kind kind;
-    jobq_step_state state; /* RUNNING has a checkpoint; SUSPENDED waits. A sleep stays SUSPENDED */
+    jobq_step_state state; /* RUNNING has a checkpoint or a retry. A sleep stays SUSPENDED */
     int64_t position;      /* orders steps that began in the same millisecond */
     int64_t started_at_ms, ended_at_ms, due_at_ms;
     jobq_step_value value;
     const char *error_class, *error_message, *flow_id; /* each may be NULL */
     jobq_slice children;                               /* of a call; may be absent */
+    /* Of a function that threw. Its `value` remains the last checkpoint. */
+    int64_t failures;
+    const char *error_where, *error_trace;
+    jobq_step_value error_code;
+    /* The fence of the run in which the step failed or timed out; 0 once that has been handled. */
+    int64_t failed_in_fence;
 } jobq__step_record;
+
+/* The key of the fence of the last run whose progress reset the job's counters. */
+#define JOBQ__PROGRESS_KEY "p"
 
 /* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
 #define JOBQ__SIGNAL_USED "used"

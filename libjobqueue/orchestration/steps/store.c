@@ -5,6 +5,7 @@
  */
 #include "orchestration/steps/store.h"
 
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <string.h>
 
@@ -12,7 +13,7 @@
 #include "util/error.h"
 #include "util/hash.h"
 
-enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500 };
+enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
 
 /* An attachment, or the counters of a name. The key of those is the name with its NUL, which no
  * attachment has. */
@@ -27,7 +28,7 @@ struct jobq__steps {
     size_t table_capacity, entry_count;
     jobq__begun_step **begun; /* indexed by handle */
     size_t begun_capacity, begun_count;
-    jobq__begun_step *failed;          /* the failures that are not stored yet */
+    jobq__begun_step *failed;          /* the failures that no new step has followed yet */
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
     int64_t last_call_ms;              /* how long that call took */
@@ -232,6 +233,24 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
                                    step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
 }
 
+static bool has_failed(const jobq__step_record *record)
+{
+    return record->state == JOBQ_STEP_FAILED || record->state == JOBQ_STEP_TIMED_OUT;
+}
+
+static void track_failure(struct jobq__steps *steps, jobq__begun_step *step)
+{
+    if (has_failed(&step->record) && step->record.failed_in_fence) {
+        step->next_failed = steps->failed;
+        steps->failed = step;
+    }
+}
+
+static int64_t counted_runs(const jobq_counters *counters)
+{
+    return counters->failures + counters->crashes + counters->releases;
+}
+
 /* A checkpoint is only counted. This run never reads it, and there may be millions. */
 static bool remember_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
                             jobq_slice encoded)
@@ -250,36 +269,59 @@ static bool remember_record(jobq_job *job, jobq__begun_step *step, jobq_step_sta
     return true;
 }
 
+/* Encodes the fence as jobq__encode_int does. */
+static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENCE_SIZE])
+{
+    for (int i = 0; i < FENCE_SIZE; i++)
+        fence[i] = (unsigned char)((uint64_t)job->fence >> (56 - 8 * i));
+    return (jobq_kv){jobq__slice_text(JOBQ__PROGRESS_KEY), jobq__slice(fence, FENCE_SIZE)};
+}
+
+static int remember_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
+                          const jobq_attachments *call)
+{
+    struct jobq__steps *steps = job->steps;
+    const entry *awaited;
+
+    if ((write->record &&
+         !remember_record(job, step, write->record->state, call->writes[0].value)) ||
+        (write->other.key.p && !remember(&job->arena, steps, write->other)))
+        return jobq__error_nomem();
+    write->awaited_value = jobq__slice(NULL, 0);
+    if (!call->awaited_value.p)
+        return 0;
+    if (!(awaited = remember(&job->arena, steps, (jobq_kv){call->awaited, call->awaited_value})))
+        return jobq__error_nomem();
+    write->awaited_value = awaited->value;
+    return 0;
+}
+
 static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
                       jobq_slice encoded)
 {
     struct jobq__steps *steps = job->steps;
-    jobq_kv writes[2];
+    const bool is_progress = write->record && !write->is_repetition;
+    unsigned char fence[FENCE_SIZE];
+    jobq_kv writes[3];
     jobq_attachments call = {.writes = writes, .awaited = write->awaited};
-    const entry *awaited;
     int rc;
 
     if (write->record)
         writes[call.write_count++] = (jobq_kv){step->key, encoded};
     if (write->other.key.p)
         writes[call.write_count++] = write->other;
+    if (is_progress && counted_runs(&job->counters) > 0)
+        writes[call.write_count++] = progress_attachment(job, fence);
     /* A concurrent step that ends after the suspension must not end the wait. */
     if (job->suspended && steps->awaited.n > 0)
         call.awaited = jobq__slice(steps->awaited.bytes, steps->awaited.n);
     if ((rc = call_store(job, steps, &call)) < 0)
         return rc;
+    if (is_progress)
+        jobq__job_reset_limits(job);
     if (!job->suspended && (steps->awaited.n = write->awaited.n) > 0)
         memcpy(steps->awaited.bytes, write->awaited.p, write->awaited.n);
-    if ((write->record && !remember_record(job, step, write->record->state, encoded)) ||
-        (write->other.key.p && !remember(&job->arena, steps, write->other)))
-        return jobq__error_nomem();
-    write->awaited_value = jobq__slice(NULL, 0);
-    if (!call.awaited_value.p)
-        return 0;
-    if (!(awaited = remember(&job->arena, steps, (jobq_kv){call.awaited, call.awaited_value})))
-        return jobq__error_nomem();
-    write->awaited_value = awaited->value;
-    return 0;
+    return remember_write(job, step, write, &call);
 }
 
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write)
@@ -288,57 +330,98 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     int rc = 0;
 
     if (write->record) {
-        jobq__step_record_encode(&encoded, write->record);
+        jobq__step_record record = *write->record;
+
+        if (!write->is_repetition)
+            record.failed_in_fence = has_failed(&record) ? job->fence : 0;
+        if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2) /* leave the room to results */
+            record.error_trace = NULL;
+        jobq__step_record_encode(&encoded, &record);
         rc = encoded.failed ? jobq__error_nomem()
                             : check_size(job, step, encoded.n, write->other.key);
     }
     if (rc == 0)
         rc = send_write(job, step, write, jobq__slice(encoded.p, encoded.n));
+    if (rc == 0 && write->record)
+        track_failure(job->steps, step);
     jobq__buf_free(&encoded);
     return rc;
 }
 
-/* ---- failures and suspensions ---------------------------------------------------------------- */
-
-static const char *copy_sanitized(jobq_job *job, const char *text, size_t max)
+/* Each delivery since the one that made progress has added at most 1 to the counters. */
+void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
+                                  jobq_counters *counters)
 {
-    const jobq_slice raw = jobq__slice_text(text ? text : "");
-    const size_t size = raw.n < max / 4 ? raw.n * 4 : max; /* an escaped byte takes four */
-    char *copy = jobq__arena_alloc(&job->arena, size + 1);
+    int64_t *const counts[] = {&counters->crashes, &counters->failures, &counters->releases};
+    jobq_batch batch;
+    jobq_attachments call;
+    int64_t runs = INT64_MAX;
 
-    if (copy)
-        jobq__job_error_sanitize(copy, size, raw);
-    return copy;
+    if (counters->crashes == 0 || counted_runs(counters) == 1)
+        return;
+    batch = (jobq_batch){0};
+    call = (jobq_attachments){.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+    if (jobq__store_attachments(store, &call) < 0) {
+        call.item_count = 0;
+        jobq__error_clear();
+    }
+    for (size_t i = 0; i < call.item_count; i++) {
+        jobq__decoder in = jobq__decoder_of(call.items[i].value);
+
+        if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PROGRESS_KEY)))
+            runs = job->fence - jobq__decode_int_in(&in, 0, job->fence);
+    }
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++) {
+        *counts[i] = *counts[i] < runs ? *counts[i] : runs;
+        runs -= *counts[i];
+    }
+    jobq__batch_free(&batch);
 }
+
+/* ---- failures and suspensions ---------------------------------------------------------------- */
 
 int jobq__steps_fail(jobq_job *job, jobq__begun_step *step, const char *error_class,
                      const char *error_message)
 {
-    jobq__step_record *record = &step->record;
+    jobq__step_record record = step->record;
 
-    record->error_class = copy_sanitized(job, error_class, JOBQ__JOB_ERROR_CLASS_MAX);
-    record->error_message = copy_sanitized(job, error_message, JOBQ__JOB_ERROR_MESSAGE_MAX);
-    if (!record->error_class || !record->error_message)
-        return jobq__error_nomem();
-    record->state = JOBQ_STEP_FAILED;
-    record->ended_at_ms = jobq__steps_now(job);
-    step->next_failed = job->steps->failed;
-    job->steps->failed = step;
-    return 0;
+    record.error_class = error_class;
+    record.error_message = error_message;
+    record.state = JOBQ_STEP_FAILED;
+    record.ended_at_ms = jobq__steps_now(job);
+    return jobq__steps_write(job, step, &(jobq__step_write){.record = &record});
 }
 
-static int store_failures(jobq_job *job)
+/* The step that follows a failure may compensate for it, so that failure must never be reopened. */
+static int mark_failures_handled(jobq_job *job)
 {
     struct jobq__steps *steps = job->steps;
 
     for (; steps->failed; steps->failed = steps->failed->next_failed) {
-        jobq__step_write write = {.record = &steps->failed->record};
-        const int rc = jobq__steps_write(job, steps->failed, &write);
+        jobq__step_write write = {.record = &steps->failed->record, .is_repetition = true};
+        int rc;
 
-        if (rc < 0)
+        steps->failed->record.failed_in_fence = 0;
+        if ((rc = jobq__steps_write(job, steps->failed, &write)) < 0)
             return rc;
     }
     return 0;
+}
+
+/* Retrying a dead job resets its deliveries but not its fence, so their difference is the fence of
+ * the last run before that retry. */
+static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
+{
+    jobq__step_record *record = &step->record;
+
+    if (!record->failed_in_fence || record->failed_in_fence > job->fence - job->counters.deliveries)
+        return;
+    step->is_reopened = true;
+    step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
+    record->state = JOBQ_STEP_RUNNING;
+    record->started_at_ms = jobq__steps_now(job);
+    record->ended_at_ms = record->due_at_ms = record->failures = record->failed_in_fence = 0;
+    record->error_class = record->error_message = NULL;
 }
 
 void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out)
@@ -442,13 +525,15 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
     *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
     if (job->suspended)
         return 0;
-    if ((rc = jobq__job_check_uninterrupted(job)) < 0 ||
-        (rc = job->steps ? store_failures(job) : load(job)) < 0)
+    if ((rc = jobq__job_check_uninterrupted(job)) < 0 || (!job->steps && (rc = load(job)) < 0))
         return rc;
     if (!(step = add_begun(job, name)))
         return jobq__error_nomem();
-    if ((rc = read_record(job, step, kind)) < 0)
+    if ((rc = read_record(job, step, kind)) < 0 ||
+        (!step->is_stored && (rc = mark_failures_handled(job)) < 0))
         return rc;
+    reopen_if_retried(job, step);
+    track_failure(job->steps, step);
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
         return 0;
     if (jobq_job_is_lost(job))

@@ -19,10 +19,13 @@ typedef struct jobq__begun_step {
     bool is_stored; /* `record` was read from the store or saved */
     /* If it is not stored: RUNNING, with its kind, position and start time. */
     jobq__step_record record;
+    bool is_reopened; /* it had failed, and is RUNNING again because the dead job was retried */
+    char *cursor;     /* the buffer of the last checkpoint */
+    size_t cursor_capacity;
     struct jobq__begun_step *next_failed;
 } jobq__begun_step;
 
-/* Begins the next occurrence of a step, after storing the failures that the run has continued from.
+/* Begins the next occurrence of a step. A new step marks the run's failures as handled.
  * If the job is suspended, now or already, *begun_out is NULL and *step_out is SUSPENDED. That
  * happens to a step that is not stored if the worker is stopping or the job is cancelled. Otherwise
  * *step_out shows the record. Clears the last error and checks the job, name and kind. */
@@ -41,8 +44,9 @@ int64_t jobq__steps_clock_lag(const jobq_job *job);
 
 /* One fenced write. Every part is optional. */
 typedef struct {
-    /* Becomes the step's record. Unless it is a checkpoint, step->record is then a copy of it. */
+    /* Becomes the step's record. Unless it is RUNNING, step->record is then a copy of it. */
     const jobq__step_record *record;
+    bool is_repetition;       /* the record is not progress (rule S15) */
     jobq_kv other;            /* another attachment to write; an absent value deletes it */
     jobq_slice awaited;       /* the key whose writing will end the job's suspension */
     jobq_slice awaited_value; /* output: present if that key exists already */
@@ -50,8 +54,7 @@ typedef struct {
 
 /* Checks the job's bounds and writes. Repeats the write after a temporary store error. */
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
-/* Makes the step FAILED with copies of the strings. Its record is stored only if the run begins
- * another step. */
+/* Stores the step as FAILED. */
 int jobq__steps_fail(jobq_job *job, jobq__begun_step *step, const char *error_class,
                      const char *error_message);
 /* Suspends the job until `due_at_ms` (0 = no limit), or until the key that the last write awaited
@@ -61,5 +64,9 @@ void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);
 bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out);
 /* Sets and returns the error for a record that cannot be decoded. */
 int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name);
+/* Removes from a fetched job's counters the runs before its last progress, which are still counted
+ * if its worker died. Reads the store only for a job that has crashed, and ignores errors. */
+void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
+                                  jobq_counters *counters);
 
 #endif

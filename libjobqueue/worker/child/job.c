@@ -155,6 +155,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
     atomic_store(&run_of(job)->delivery_number, 0);
+    result.has_reset_limits = job->limits_reset_mono_ms != 0;
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
@@ -203,6 +204,14 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
     atomic_store(&run->recorded_delivery, delivery_of(job));
+}
+
+/* The master need not be woken, because it reads the deadline again when the old one is due. */
+static void reset_limits(jobq_job *job)
+{
+    atomic_store(&run_of(job)->reset_limits_delivery, delivery_of(job));
+    if (job->policy.timeout_ms)
+        atomic_store(&run_of(job)->deadline_ms, job->limits_reset_mono_ms + job->policy.timeout_ms);
 }
 
 static bool is_lease_lost(const jobq_job *job)
@@ -290,6 +299,7 @@ static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .record_outcome = record_outcome,
     .extend = extend_job,
+    .reset_limits = reset_limits,
     .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,

@@ -73,6 +73,8 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     if (message->job_error_n > 0 && message->job_error_n <= n)
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
     inflight->has_done_statement = message->has_done_statement;
+    if (message->has_reset_limits)
+        jobq__retry_reset_counters(&inflight->delivery->counters);
     locate_result(scheduler, inflight, message, n);
     if (ran && !inflight->delivery->is_hook_job)
         jobq__jobs_count_run(scheduler, inflight);
@@ -263,6 +265,8 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
                      (double)inflight->delivery->policy.timeout_ms / 1000);
     else
         describe_death(slot, text, sizeof(text));
+    if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number)
+        jobq__retry_reset_counters(&inflight->delivery->counters);
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
         outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)

@@ -57,6 +57,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
     if (rc < 0)
         return rc;
     worker->job.policy = inflight->delivery->policy; /* hooks have their own policy */
+    worker->job.counters = inflight->delivery->counters;
     worker->job.max_result = worker->queue->conf->s.max_payload;
     if (!worker->job.policy.unresolved)
         jobq__loop_job_started(worker);

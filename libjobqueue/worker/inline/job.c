@@ -367,9 +367,27 @@ static int get_interruption(const jobq_job *job)
                : JOBQ_INTERRUPT_NONE;
 }
 
+/* The lease must outlast the new deadline. It has a margin of `lease`, so few calls extend it. */
+static void reset_limits(jobq_job *job)
+{
+    struct jobq__inline *state = state_of(job);
+    const int64_t now_ms = job->limits_reset_mono_ms;
+
+    jobq__retry_reset_counters(&state->current->delivery->counters);
+    if (state->deadline_ms == 0)
+        return;
+    state->deadline_ms = now_ms + job->policy.timeout_ms;
+    set_timer(state, next_interrupt(state));
+    if (now_ms - state->extended_ms > state->scheduler->settings->lease_ms / 3 &&
+        extend_job(job) == 0)
+        state->extended_ms = now_ms;
+    jobq__error_clear();
+}
+
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .extend = extend_job,
+    .reset_limits = reset_limits,
     .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
@@ -402,6 +420,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     jobq__jobs_assign(scheduler, inflight);
     state->current = inflight;
     state->started_us = jobq__clock_mono_us();
+    state->extended_ms = state->started_us / 1000;
     state->timeout_received = state->stop_received = false;
     state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms

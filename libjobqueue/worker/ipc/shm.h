@@ -49,6 +49,7 @@ typedef struct {
     uint32_t result_n;
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
+    uint8_t has_reset_limits;   /* see jobq__job_reset_limits */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
 } jobq__result_message;
 
@@ -87,6 +88,7 @@ typedef struct {
     jobq__atomic_i64 interrupt_sent_ms;
     /* Child: the delivery that called jobq_job_done_statement. */
     jobq__atomic_u64 done_statement_delivery;
+    jobq__atomic_u64 reset_limits_delivery; /* likewise, for jobq__job_reset_limits */
     /* An outcome recorded before the handler returns. The child writes recorded_delivery last. */
     jobq__atomic_u32 recorded_outcome;
     jobq__atomic_i64 recorded_delay_ms;

@@ -139,6 +139,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
             jobq__buf_adds(line, " for up to ");
             add_seconds(line, disposition->delay_ms);
         }
+        jobq__text_error(line, end->job_error);
     } else if (end->outcome == JOBQ_OUTCOME_RELEASED) {
         jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);

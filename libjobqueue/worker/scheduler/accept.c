@@ -11,6 +11,7 @@
 
 #include "core/job/settlement.h"
 #include "orchestration/flows/start_check.h"
+#include "orchestration/steps/store.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
@@ -36,6 +37,10 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->name_n = copy_string(delivery->name, sizeof(delivery->name), record->name);
     delivery->token = record->token;
     delivery->counters = record->counters;
+    if (record->counters.crashes > 0) {
+        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+        jobq__steps_correct_counters(scheduler->store, record, &delivery->counters);
+    }
     delivery->fence = record->fence;
     delivery->enqueued_at_ms = record->enqueued_at_ms;
     delivery->deadline_base_ms = record->deadline_base_ms;

@@ -109,6 +109,23 @@ static void assert_stored(const char *name, const char *result)
     assert_value(result);
 }
 
+static jobq_step_state throw_error(const jobq_conf *options)
+{
+    const jobq_step_failure failure = {"Declined",  "no funds",           "pay.c:1", "trace",
+                                       json("402"), /* is_final */ false, options};
+
+    assert_ok(jobq_job_step_failed(job, &step, &failure));
+    return step.state;
+}
+
+static void run_after_backoff(void)
+{
+    end_suspended();
+    assert_false(run());
+    advance(HOUR_MS);
+    assert_true(run());
+}
+
 static jobq_step_state sleep_for(int64_t ms)
 {
     assert_ok(jobq_job_sleep(job, "nap", ms, &step));
@@ -262,23 +279,102 @@ static void test_retry_continues_from_the_checkpoint(void **state)
     assert_null(step.value.body);
     assert_ok(jobq_job_step_checkpoint(job, &step, json("1")));
     assert_ok(jobq_job_step_checkpoint(job, &step, json("2")));
-    assert_ok(jobq_job_step_failed(job, &step, "Error", "no", (jobq_step_value){0}));
-    run_again();
+    for (int i = 0; i < 4; i++) { /* only the change of the cursor renews the three tries */
+        throw_error(NULL);
+        run_after_backoff();
+        assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
+        assert_value(i < 2 ? "2" : "300");
+        assert_ok(jobq_job_step_checkpoint(job, &step, json(i < 1 ? "2" : "300")));
+    }
+    assert_int_equal(throw_error(NULL), JOBQ_STEP_FAILED);
+    assert_ok(jobq_job_fail(job));
+    retry_dead(0);
     assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
-    assert_value("2");
+    assert_value("300");
+    assert_int_equal(throw_error(NULL), JOBQ_STEP_SUSPENDED);
 }
 
-static void test_failure_is_stored_if_the_run_continues(void **state)
+static void test_every_run_sees_the_last_failure(void **state)
+{
+    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_HANDLER, 0);
+
+    (void)state;
+    assert_ok(jobq_conf_set_int(options, "tries", 2));
+    assert_ok(jobq_conf_set_int(options, "backoff", 0));
+    start("tries", "1");
+    begin("charge");
+    throw_error(options);
+    end_suspended();
+    assert_true(run());
+    begin("charge");
+    throw_error(options);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(step.state, JOBQ_STEP_FAILED);
+        assert_string_equal(step.error_class, "Declined");
+        assert_string_equal(step.error_message, "no funds");
+        assert_string_equal(step.error_where, "step \"charge\" at pay.c:1");
+        assert_string_equal(step.error_trace, "trace");
+        assert_value("402");
+        run_again();
+        begin("charge");
+    }
+    jobq_conf_free(options);
+}
+
+static void test_step_is_not_retried_after_the_deadline(void **state)
+{
+    (void)state;
+    start("retry_until", "600");
+    begin("charge");
+    throw_error(NULL);
+    run_after_backoff();
+    begin("charge");
+    assert_int_equal(throw_error(NULL), JOBQ_STEP_FAILED);
+}
+
+static void test_retry_reopens_only_the_step_that_ended_the_job(void **state)
 {
     (void)state;
     start(NULL, NULL);
-    begin("charge");
-    assert_ok(jobq_job_step_failed(job, &step, "Declined", "no funds", (jobq_step_value){0}));
-    begin("notify");
-    run_again();
-    assert_int_equal(begin("charge"), JOBQ_STEP_FAILED);
-    assert_string_equal(step.error_class, "Declined");
-    assert_string_equal(step.error_message, "no funds");
+    begin("ship");
+    assert_ok(jobq_job_step_failed(job, &step, &(jobq_step_failure){.is_final = true}));
+    begin("refund"); /* it may have had its effect, although it is not stored */
+    assert_ok(jobq_job_fail(job));
+    retry_dead(0);
+    assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
+    assert_int_equal(wait_for(0), JOBQ_STEP_TIMED_OUT);
+    assert_ok(jobq_job_fail(job));
+    retry_dead(0);
+    assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
+    assert_int_equal(wait_for(HOUR_MS), JOBQ_STEP_SUSPENDED);
+}
+
+/* Rule S15. The lease of each run expires, so only the store counts the crash. */
+static void test_progress_renews_the_tries_of_a_rescued_job(void **state)
+{
+    (void)state;
+    start("tries", "2");
+    for (int i = 0; i < 5; i++) {
+        assert_non_null(job);
+        assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), i ? 2 : 1);
+        if (i < 4)
+            assert_runs(&"abcd"[i], "1");
+        for (int k = 0; k < 100 && !run(); k++)
+            jobq__clock_shift(1000, 1000);
+    }
+    assert_dead("crashed");
+}
+
+/* Rule S4. */
+static void test_concurrent_wait_fails_the_job(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    wait_for(-1);
+    assert_code(jobq_job_reject_concurrent_wait(job, "second"), JOBQ_EINVAL);
+    assert_error_contains("step \"second\" cannot wait");
+    end_suspended();
+    assert_dead("not_retryable");
 }
 
 static void test_stale_worker_cannot_store_a_step(void **state)
@@ -754,7 +850,11 @@ int main(void)
         STEP_TEST(test_name_of_another_kind_is_rejected),
         STEP_TEST(test_invalid_arguments_are_rejected),
         STEP_TEST(test_retry_continues_from_the_checkpoint),
-        STEP_TEST(test_failure_is_stored_if_the_run_continues),
+        STEP_TEST(test_every_run_sees_the_last_failure),
+        STEP_TEST(test_step_is_not_retried_after_the_deadline),
+        STEP_TEST(test_retry_reopens_only_the_step_that_ended_the_job),
+        STEP_TEST(test_progress_renews_the_tries_of_a_rescued_job),
+        STEP_TEST(test_concurrent_wait_fails_the_job),
         STEP_TEST(test_stale_worker_cannot_store_a_step),
         STEP_TEST(test_write_is_repeated_after_a_store_error),
         STEP_TEST(test_full_store_keeps_earlier_steps),

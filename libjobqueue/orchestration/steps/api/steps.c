@@ -5,8 +5,14 @@
 #include <jobqueue/steps.h>
 #include <string.h>
 
+#include "core/job/backoff.h"
 #include "orchestration/steps/store.h"
 #include "util/error.h"
+#include "util/rng.h"
+#include "util/str.h"
+
+/* The key that a job awaits if only time can end its suspension. */
+static const char never_written[] = "-";
 
 /* ---- functions ------------------------------------------------------------------------------- */
 
@@ -36,17 +42,45 @@ static void show_record(const jobq__begun_step *begun, jobq_step *step_out)
     step_out->handle = begun->handle;
 }
 
+/* A failure is stored together with the last checkpoint, so the run needs a copy of it. */
+static int keep_checkpoint(jobq_job *job, jobq__begun_step *begun, jobq__step_record *record)
+{
+    if (record->value.body) {
+        if (record->value.n > begun->cursor_capacity) {
+            char *cursor = jobq__arena_alloc(&job->arena, record->value.n * 2);
+
+            if (!cursor)
+                return jobq__error_nomem();
+            begun->cursor = cursor;
+            begun->cursor_capacity = record->value.n * 2;
+        }
+        record->value.body = memcpy(begun->cursor, record->value.body, record->value.n);
+    }
+    begun->record = *record;
+    return 0;
+}
+
 static int store_value(jobq_job *job, jobq__begun_step *begun, jobq_step_state state,
                        jobq_step_value value)
 {
     jobq__step_record record = begun->record;
     jobq__step_write write = {.record = &record};
-    const int rc = jobq__step_check_value("step", begun->name, value, jobq__job_max_result(job));
+    int rc = jobq__step_check_value("step", begun->name, value, jobq__job_max_result(job));
 
+    /* Otherwise a function that fails after repeating its checkpoint would be retried forever. */
+    write.is_repetition = state == JOBQ_STEP_RUNNING &&
+                          jobq__slice_equal(jobq__slice(value.body, value.n),
+                                            jobq__slice(record.value.body, record.value.n));
+    if (!write.is_repetition) {
+        record.failures = record.due_at_ms = record.failed_in_fence = 0;
+        record.error_class = record.error_message = NULL;
+    }
     record.state = state;
     record.value = value;
     record.ended_at_ms = state == JOBQ_STEP_DONE ? jobq__steps_now(job) : 0;
-    return rc < 0 ? rc : jobq__steps_write(job, begun, &write);
+    if (rc < 0 || (rc = jobq__steps_write(job, begun, &write)) < 0)
+        return rc;
+    return state == JOBQ_STEP_RUNNING ? keep_checkpoint(job, begun, &record) : 0;
 }
 
 int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor)
@@ -60,16 +94,25 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     return rc;
 }
 
+/* Returns true, and updates *step, if a checkpoint of the step has suspended the job. */
+static bool was_suspended(const jobq_job *job, jobq_step *step)
+{
+    const jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
+
+    if (!begun || begun->record.state != JOBQ_STEP_SUSPENDED)
+        return false;
+    jobq__error_clear();
+    step->state = JOBQ_STEP_SUSPENDED;
+    return true;
+}
+
 int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result)
 {
-    jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
+    jobq__begun_step *begun;
     int rc;
 
-    if (begun && begun->record.state == JOBQ_STEP_SUSPENDED) {
-        jobq__error_clear();
-        step->state = JOBQ_STEP_SUSPENDED;
+    if (was_suspended(job, step))
         return 0;
-    }
     if (!(begun = find_running(job, step)))
         return JOBQ_EINVAL;
     if ((rc = store_value(job, begun, JOBQ_STEP_DONE, result)) == 0)
@@ -77,33 +120,101 @@ int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result)
     return rc;
 }
 
-int jobq_job_step_failed(jobq_job *job, jobq_step *step, const char *error_class,
-                         const char *error_message, jobq_step_value properties)
+/* Returns when the step runs again after that many failures, or 0 if it does not. */
+static int64_t retry_time(const jobq_job *job, const jobq_conf *options, int64_t failures)
+{
+    const jobq__policy *policy = &job->policy;
+    const int64_t tries =
+        options && jobq__conf_is_set(options, tries) ? options->s.tries : policy->tries;
+    const jobq__backoff *backoff =
+        options && jobq__conf_is_set(options, backoff) ? &options->s.backoff : &policy->backoff;
+    const int64_t at_ms =
+        jobq__steps_now(job) + jobq__backoff_add_jitter(jobq__backoff_ms(backoff, failures),
+                                                        policy->jitter, jobq__rng_unit());
+
+    if (tries > 0 && failures >= tries)
+        return 0;
+    return policy->retry_until_at_ms && at_ms >= policy->retry_until_at_ms ? 0 : at_ms;
+}
+
+static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_step_failure *failure)
+{
+    const char *location = failure->where ? failure->where : "";
+    char where[JOBQ__JOB_ERROR_WHERE_MAX];
+
+    jobq__format(where, sizeof(where), "step \"%s\"%s%s", name, *location ? " at " : "", location);
+    return jobq__job_error_copy(
+        &job->arena,
+        (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
+                          jobq__slice_text(failure->message ? failure->message : ""),
+                          jobq__slice_text(where),
+                          jobq__slice_text(failure->trace ? failure->trace : "")});
+}
+
+static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
+                         jobq_step *step_out)
+{
+    const jobq__job_error error = copy_error(job, begun->name, failure);
+    jobq__step_record record = begun->record;
+    jobq__step_write write = {.record = &record, .awaited = jobq__slice_text(never_written)};
+    int rc;
+
+    record.error_class = error.class_name.p;
+    record.error_message = error.message.p;
+    record.error_where = error.where.p;
+    record.error_trace = error.trace.p;
+    record.error_code = failure->code;
+    record.failed_in_fence = job->fence;
+    record.failures++;
+    record.due_at_ms = failure->is_final ? 0 : retry_time(job, failure->options, record.failures);
+    write.is_repetition = record.due_at_ms > 0;
+    if (!write.is_repetition) {
+        record.state = JOBQ_STEP_FAILED;
+        record.ended_at_ms = jobq__steps_now(job);
+        write.awaited = jobq__slice(NULL, 0);
+    }
+    if ((rc = jobq__steps_write(job, begun, &write)) < 0)
+        return rc;
+    show_record(begun, step_out);
+    if (record.state == JOBQ_STEP_FAILED)
+        return 0;
+    if (!job->suspended)
+        job->suspension_error = error;
+    begun->record.state = JOBQ_STEP_SUSPENDED;
+    jobq__steps_suspend(job, record.due_at_ms, step_out);
+    return 0;
+}
+
+int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure)
 {
     jobq__begun_step *begun;
     int rc;
 
-    jobq__error_clear();
-    if (jobq_job_is_suspended(job)) /* no further step can begin, so there is nothing to store */
+    if (!failure)
+        return jobq__error_set(JOBQ_EINVAL, "failure must not be NULL");
+    if (was_suspended(job, step))
         return 0;
     if (!(begun = find_running(job, step)))
         return JOBQ_EINVAL;
-    if ((rc = jobq__step_check_value("step", begun->name, properties, JOBQ__STEPS_MAX_BYTES)) < 0)
-        return rc;
-    if (properties.body) { /* the failure is written later, when another step begins */
-        void *copy = jobq__arena_alloc(&job->arena, properties.n);
-
-        if (!copy)
-            return jobq__error_nomem();
-        properties.body = memcpy(copy, properties.body, properties.n);
-    }
-    begun->record.value = properties;
-    if ((rc = jobq__steps_fail(job, begun, error_class, error_message)) == 0)
-        show_record(begun, step);
-    return rc;
+    rc = jobq__step_check_value("step", begun->name, failure->code, JOBQ__STEPS_MAX_BYTES);
+    return rc < 0 ? rc : store_failure(job, begun, failure, step);
 }
 
 /* ---- sleeps and waits ------------------------------------------------------------------------ */
+
+int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
+{
+    if (!jobq_job_is_suspended(job) || !name)
+        return jobq__error_set(JOBQ_EINVAL, "the job must be suspended, and name must not be NULL");
+    jobq__error_invalid(name,
+                        "step \"%s\" cannot wait while another step of job %s waits; wait for "
+                        "one after the other, or for several signals or children in one step",
+                        name, job->id);
+    job->has_concurrent_wait = true;
+    job->suspension_error = copy_error(
+        job, name, &(jobq_step_failure){.message = jobq_error_message(jobq_error_last())});
+    return JOBQ_EINVAL;
+}
 
 static int check_duration(const char *what, int64_t ms, int64_t min_ms)
 {
@@ -135,7 +246,6 @@ static bool is_due(const jobq_job *job, const jobq__begun_step *begun)
 /* The end of a sleep is not stored, because it follows from the due time. */
 int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_step *step_out)
 {
-    static const char never_written[] = "-";
     jobq__begun_step *begun;
     int rc;
 

@@ -124,7 +124,10 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
     const jobq_step_value value = bytes ? value_of(bytes) : (jobq_step_value){0};
-    STEP_CALL(self, step, result, jobq_job_step_failed(self->job, &step, class, message, value));
+    STEP_CALL(self, step, result,
+              jobq_job_step_failed(
+                  self->job, &step,
+                  &(jobq_step_failure){.error_class = class, .message = message, .code = value}));
     Py_XDECREF(bytes);
     return result;
 }
