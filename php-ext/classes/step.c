@@ -427,7 +427,9 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
     }
     const size_t n = zend_hash_num_elements(items);
     jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
-    const int rc = jobq_job_call(job->job, name, messages, n, &step, children);
+    const int rc = jobq_job_call(job->job, name,
+                                 &(jobq_call){.messages = messages, .count = n, .timeout_ms = -1},
+                                 &step, children);
     if (check(job, name, rc, &step) == SUCCESS) {
         collect_outcomes(job, name, items, children, results);
     }

@@ -120,7 +120,8 @@ static void test_show_names_the_flow_of_a_call(void **state)
 
     (void)state;
     assert_ok(jobq_message_set_name(m, "label", strlen("label")));
-    assert_ok(jobq_job_call(job, "print", &m, 1, &step, &child));
+    assert_ok(jobq_job_call(
+        job, "print", &(jobq_call){.messages = &m, .count = 1, .timeout_ms = -1}, &step, &child));
     jobq_message_free(m);
     settle(jobq_job_done);
     run(0, "show j");

@@ -38,11 +38,11 @@ static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena, i
  * callback) in the batch's arena. This read is not atomic with the cancellation. If a push with
  * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
  * the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
-static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms, bool is_sweep,
+static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms,
                           jobq_batch *batch, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
-    jobq__dead_job dead_job = {.reason = c->reason};
+    jobq__dead_job dead_job = {.reason = JOBQ__REASON_CANCELLED};
     int rc;
 
     rc = jobq__store_find(store, queue, c->id, batch);
@@ -51,10 +51,10 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dea
     record = batch->first;
     if (!record || jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
-    if (is_sweep && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
+    if (c->skip_locked && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
         return JOBQ_ENOTFOUND;
-    c->skip_locked = is_sweep;
-    c->deletes = is_sweep && !jobq__job_was_attempted(&record->counters);
+    c->reason = JOBQ__REASON_CANCELLED;
+    c->deletes &= !jobq__job_was_attempted(&record->counters);
     dead_job.id = record->id;
     dead_job.queue = record->queue;
     dead_job.name = record->name;
@@ -66,13 +66,12 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dea
     return c->failure_hook ? 0 : jobq__error_nomem();
 }
 
-static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                  int64_t keep_dead_ms, bool is_sweep, jobq__cancelled_job *job_out)
+static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, int64_t keep_dead_ms,
+                  jobq__cancelled_job *job_out)
 {
-    jobq_cancel_params c = {.id = id, .hard = hard, .reason = JOBQ__REASON_CANCELLED};
     jobq_batch batch = {0};
     jobq__buf entry = {0};
-    int rc = prepare_cancel(store, queue, keep_dead_ms, is_sweep, &batch, &c);
+    int rc = prepare_cancel(store, queue, keep_dead_ms, &batch, &c);
 
     if (rc == 0) {
         const jobq_record *job = batch.first;
@@ -91,18 +90,22 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard
     if (rc < 0)
         return rc;
     if (c.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
-        return is_sweep ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
+        return c.skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
     return c.result == JOBQ_EEXISTS /* the job is running */ ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
 }
 
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                      int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ false, job_out);
+    return cancel(store, queue, (jobq_cancel_params){.id = id, .hard = hard}, keep_dead_ms,
+                  job_out);
 }
 
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                        int64_t keep_dead_ms, jobq__cancelled_job *job_out)
+                        bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    return cancel(store, queue, id, hard, keep_dead_ms, /* is_sweep */ true, job_out);
+    const jobq_cancel_params c = {
+        .id = id, .hard = hard, .deletes = may_delete, .skip_locked = true};
+
+    return cancel(store, queue, c, keep_dead_ms, job_out);
 }

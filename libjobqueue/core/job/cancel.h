@@ -17,10 +17,10 @@ typedef struct {
  * `queue` is absent, all queues are searched. `keep_dead_ms` is the connection's option. */
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                      int64_t keep_dead_ms, jobq__cancelled_job *job_out);
-/* The same for a member of a stopped flow, with two differences. A waiting member that was never
+/* The same for a member of a stopped flow. With `may_delete`, a waiting member that was never
  * attempted is deleted. If another transaction has locked the member, the call does not wait, and
  * returns JOBQ_EBUSY, possibly without setting the last error. */
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
-                        int64_t keep_dead_ms, jobq__cancelled_job *job_out);
+                        bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out);
 
 #endif

@@ -77,11 +77,21 @@ JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms
  * timeout (-1 = none) counts from when the first run reached this step. @since 0.1 */
 JOBQ_API int jobq_job_wait_for(jobq_job *job, const char *name, int64_t timeout_ms,
                                jobq_step *step_out);
-/* Pushes `n` child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or
- * FAILED with the error of the first child that failed. Unless it is SUSPENDED, children_out[i] is
- * the outcome of the i-th child. A failure lasts as that of jobq_job_step_failed does; the next
- * attempt repeats only the failed children. The default queue is the job's. @since 0.1 */
-JOBQ_API int jobq_job_call(jobq_job *job, const char *name, jobq_message *const *messages, size_t n,
+
+/* The children of a call. Their queue, priority and context default to those of their parent. */
+typedef struct {
+    jobq_message *const *messages;
+    size_t count;
+    const void *keys; /* any bytes that identify the children; may be NULL */
+    size_t keys_size;
+    int64_t timeout_ms; /* from when the first run reached the step; -1 = none */
+} jobq_call;
+
+/* Pushes child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or FAILED
+ * with the error of the first child that failed. Unless it is SUSPENDED, children_out[i] is the
+ * outcome of the i-th child. After the timeout, the unfinished children are cancelled and fail with
+ * "call_timed_out". Returns JOBQ_EINVAL if an earlier run had another count or keys. @since 0.1 */
+JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call,
                            jobq_step *step_out, jobq_step *children_out);
 /* Reports that the sleep, wait or call `name` is concurrent with the one that suspended the job.
  * Returns JOBQ_EINVAL. The job becomes dead with that error, however it is settled. @since 0.1 */

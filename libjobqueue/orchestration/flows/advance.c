@@ -108,7 +108,7 @@ static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
 static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_CLEARED)
-        return jobq__flow_is_stopped(&flow->summary);
+        return jobq__flow_is_stopped(&flow->summary) && !flow->summary.parent.p;
     return event->type == JOBQ_JOB_EVENT_DONE &&
            jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
 }
@@ -122,6 +122,7 @@ static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__fl
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED ||
                event->type == JOBQ_JOB_EVENT_DEAD_DELETED) {
         flow->summary.dead--;
+        flow->summary.retrying -= flow->summary.retrying > 0;
         jobq__txn_delete(txn, jobq__member_dead_key(txn, flow->id, event->job_id));
     }
 }
@@ -143,6 +144,10 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
         fail_member(pass, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
         flow->summary.failed--;
+        if (flow->summary.is_reported) /* the parent may be about to reopen the flow */
+            jobq__parent_watch_after(pass->txn, flow->id, JOBQ__MIN_WATCH_MS);
+        else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
+            jobq__parent_watch_after(pass->txn, flow->id, 0);
         if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
             flow->summary.has_failure = false;
         flow->summary.finished_at_ms = 0;
@@ -213,6 +218,8 @@ static void apply_event(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
             jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
         break;
     case JOBQ__FLOW_EVENT_WITHDRAW:
+        if (event->index < flow->summary.generation)
+            break;
         flow->summary.cancels_hard |= event->count;
         jobq__pass_withdraw(pass, flow);
         break;
@@ -228,8 +235,8 @@ static void apply_event(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq
 static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
-    const bool is_finished =
-        summary->is_sealed && !jobq__flow_has_active_members(summary) && summary->notifying <= 0;
+    const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
+                             summary->notifying <= 0 && summary->retrying <= 0;
     const bool is_complete = summary->done >= summary->created + summary->added;
 
     if (!jobq__flow_is_stopped(summary))

@@ -103,6 +103,8 @@ typedef struct {
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
     int64_t changed_at_ms; /* the last round that concerned the flow; 0 = none */
     int64_t is_withdrawn, is_reported, result_bytes; /* with a parent */
+    int64_t generation; /* how often the parent has reopened the flow */
+    int64_t retrying;   /* dead members whose retry by the parent has not been counted yet */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
@@ -204,7 +206,7 @@ enum {
     JOBQ__FLOW_EVENT_SEAL,       /* like CHUNK, for the last chunk */
     JOBQ__FLOW_EVENT_ABANDON,
     JOBQ__FLOW_EVENT_CANCEL,   /* `count` is 1 for a hard cancellation */
-    JOBQ__FLOW_EVENT_WITHDRAW, /* like CANCEL, on behalf of the parent */
+    JOBQ__FLOW_EVENT_WITHDRAW, /* like CANCEL, for the parent; `index` is the generation */
     JOBQ__FLOW_EVENT_ADD,      /* `data` is the encoded job */
     /* For the queue of a member: */
     JOBQ__FLOW_EVENT_PUSH, /* `data` is the encoded job */

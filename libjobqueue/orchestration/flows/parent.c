@@ -12,14 +12,15 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { MIN_WATCH_MS = 60000, MAX_WATCH_MS = 3600 * 1000, REPORT_RETRY_MS = 1000 };
+enum { MAX_WATCH_MS = 3600 * 1000, REPORT_RETRY_MS = 1000 };
 
-jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow)
+jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow,
+                               int64_t generation)
 {
     char name[JOBQ_FLOW_ID_SIZE];
 
     jobq__format(name, sizeof(name), "%.*s", (int)flow.n, (const char *)flow.p);
-    return jobq__step_key_make(out, letter, name, /* number */ 0);
+    return jobq__step_key_make(out, letter, name, generation);
 }
 
 static void encode_text(jobq__buf *out, const char *text)
@@ -68,7 +69,8 @@ jobq_step jobq__child_outcome_decode(jobq__decoder *in)
 static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq__step_key key;
-    const jobq_kv marker = {.key = jobq__call_key_make(&key, JOBQ__KEY_MARKER, summary->id)};
+    const jobq_kv marker = {
+        .key = jobq__call_key_make(&key, JOBQ__KEY_MARKER, summary->id, summary->generation)};
     jobq_batch out = {0};
     jobq_attachments probe = {.queue = home,
                               .id = summary->parent,
@@ -104,15 +106,14 @@ int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flo
     return is_alive ? has_marker(store, home, summary) : 0;
 }
 
-static jobq__flow_event withdrawal(jobq_slice home, jobq_slice flow, bool hard)
+int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
+                        bool hard)
 {
-    return (jobq__flow_event){
-        .type = JOBQ__FLOW_EVENT_WITHDRAW, .to = home, .flow = flow, .count = hard};
-}
-
-int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, bool hard)
-{
-    const jobq__flow_event event = withdrawal(home, flow, hard);
+    const jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_WITHDRAW,
+                                    .to = home,
+                                    .flow = flow,
+                                    .index = generation,
+                                    .count = hard};
 
     return jobq__flow_send(store, &event);
 }
@@ -132,21 +133,17 @@ bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jo
         int64_t number;
 
         if (jobq__step_key_parse(all.items[i].key, &flow, &number) == JOBQ__KEY_MARKER)
-            has_flows |= jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), hard) == 0;
+            has_flows |=
+                jobq__call_withdraw(store, all.queue, jobq__slice_text(flow), number, hard) == 0;
     }
     jobq__batch_free(&out);
     jobq__error_clear();
     return has_flows;
 }
 
-/* The interval is the age of the flow, within bounds, so that long waits cost little. */
-void jobq__parent_watch_later(jobq__txn *txn, const jobq__flow_summary *summary)
+void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
 {
-    const int64_t age_ms = txn->now_ms - summary->created_at_ms;
-    const int64_t ms = age_ms < MIN_WATCH_MS   ? MIN_WATCH_MS
-                       : age_ms > MAX_WATCH_MS ? MAX_WATCH_MS
-                                               : age_ms;
-    jobq__live_flow flow = {.id = summary->id};
+    jobq__live_flow flow = {.id = id};
 
     jobq__task_defer(&(jobq__flow_pass){.txn = txn},
                      &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
@@ -157,19 +154,25 @@ bool jobq__parent_watch(jobq__flow_pass *pass, jobq__live_flow *flow)
     jobq__txn *txn = pass->txn;
     jobq__flow_event poll = {.type = JOBQ__FLOW_EVENT_POLL};
     jobq_slice queues = flow->summary.queues;
+    const int64_t age_ms = txn->now_ms - flow->summary.created_at_ms;
 
-    if (flow->summary.is_reported)
+    if (flow->summary.is_reported && flow->summary.finished_at_ms > 0)
         return true;
     if (!jobq__pass_has_time(pass))
         return false;
-    if (!flow->summary.is_withdrawn &&
-        jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
+    if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
         jobq__pass_withdraw(pass, flow);
+    else if (jobq__flow_is_stopped(&flow->summary)) /* a child was retried after the sweep */
+        jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
     jobq__error_clear();
     /* A child may have ended in a queue that has no worker to read its journal. */
     while (jobq__flow_next_queue(&queues, &poll.to))
         jobq__pass_send(pass, &poll);
-    jobq__parent_watch_later(txn, &flow->summary);
+    /* The interval is the age of the flow, within bounds, so that long waits cost little. */
+    jobq__parent_watch_after(txn, flow->id,
+                             age_ms < JOBQ__MIN_WATCH_MS ? JOBQ__MIN_WATCH_MS
+                             : age_ms > MAX_WATCH_MS     ? MAX_WATCH_MS
+                                                         : age_ms);
     return true;
 }
 
@@ -274,20 +277,20 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
 
     if (has_failed && !summary->is_withdrawn)
         return read_failure(txn, summary->id, index);
-    if (has_failed || !stored.p || is_text(stored, JOBQ__RESULT_OF_SKIPPED))
-        return jobq__flow_is_stopped(summary) && !summary->is_withdrawn
+    if (has_failed || !stored.p)
+        return summary->finished_at_ms > 0 && !summary->is_withdrawn
                    ? failure("cancelled", "the flow of the call was cancelled")
                    : (jobq_step){.state = JOBQ_STEP_RUNNING};
     if (!read_result(txn, stored, &result))
-        return failure(JOBQ__RESULT_LOST,
+        return failure("result_lost",
                        "the job is done, but its result was not recorded or is damaged");
     if (result.error.p)
-        return failure(JOBQ__RESULT_LOST, result.error.p);
+        return failure("result_lost", result.error.p);
     return (jobq_step){.state = JOBQ_STEP_DONE,
                        .value = {result.body.p, result.body.n, result.format}};
 }
 
-static void encode_report(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
+void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out)
 {
     for (int64_t i = 0; i < summary->created; i++)
         jobq__txn_prefetch(txn, jobq__member_result_key(txn, summary->id, jobq__slice(NULL, 0), i));
@@ -308,8 +311,9 @@ static void encode_report(jobq__txn *txn, const jobq__flow_summary *summary, job
 static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     jobq__step_key marker, report;
-    jobq_kv writes[] = {{.key = jobq__call_key_make(&marker, JOBQ__KEY_MARKER, summary->id)},
-                        {.key = jobq__call_key_make(&report, JOBQ__KEY_REPORT, summary->id)}};
+    jobq_kv writes[] = {
+        {.key = jobq__call_key_make(&marker, JOBQ__KEY_MARKER, summary->id, summary->generation)},
+        {.key = jobq__call_key_make(&report, JOBQ__KEY_REPORT, summary->id, summary->generation)}};
     jobq_attachments change = {.queue = txn->queue,
                                .id = summary->parent,
                                .writes = writes,
@@ -321,7 +325,7 @@ static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
 
     if (rc <= 0)
         return rc;
-    encode_report(txn, summary, &value);
+    jobq__call_report_encode(txn, summary, &value);
     writes[1].value = jobq__slice(value.p, value.n);
     rc = txn->error ? txn->error : jobq__store_attachments(txn->store, &change);
     jobq__buf_free(&value);
@@ -339,6 +343,7 @@ bool jobq__parent_report(jobq__flow_pass *pass, const jobq__task *task)
         return false;
     if ((rc = write_report(pass->txn, summary)) == 0) {
         summary->is_reported = true;
+        summary->is_withdrawn = false;
         pass->woken++;
     } else if (rc == JOBQ_EBUSY && !pass->txn->error) {
         jobq__error_clear();

@@ -13,28 +13,31 @@
 #include "orchestration/steps/record.h"
 
 enum { JOBQ__CALL_MAX_CHILDREN = 10000, JOBQ__CALL_MAX_RESULT_BYTES = 4 << 20 };
+enum { JOBQ__MIN_WATCH_MS = 60000 };
 
 /* Returns the key JOBQ__KEY_MARKER or JOBQ__KEY_REPORT of a flow, as a slice of `out`. */
-jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow);
+jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow,
+                               int64_t generation);
 
-/* The report is a record with one outcome for each member. RUNNING means that the child must be
- * pushed again. The decoded outcome points into the input. */
+/* The report is a record with one outcome for each member. RUNNING means that the child has not
+ * ended, or was withdrawn. The decoded outcome points into the input. */
 void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome);
 jobq_step jobq__child_outcome_decode(jobq__decoder *in);
-/* The error class of a child that is done, but whose result is not available. */
-#define JOBQ__RESULT_LOST "result_lost"
+/* Appends the report of the flow as it is now. */
+void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary, jobq__buf *out);
 
 /* Returns 1 if the parent is alive and still wants the flow's members, 0 or an error code. */
 int jobq__parent_is_waiting(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary);
 /* Withdraws a flow: cancels it because its parent no longer wants it. If the parent continues after
- * all, it pushes the unfinished children again. Returns 0 or an error code. */
-int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, bool hard);
+ * all, it reopens the flow. Returns 0 or an error code. */
+int jobq__call_withdraw(jobq__store *store, jobq_slice home, jobq_slice flow, int64_t generation,
+                        bool hard);
 /* Withdraws the flows of a job that was just cancelled, and returns whether it had any. Errors are
  * ignored, because the flows also check their parent themselves. */
 bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jobq_slice id,
                           bool hard);
 /* Sets the timer of the next such check. The transaction must have the claim. */
-void jobq__parent_watch_later(jobq__txn *txn, const jobq__flow_summary *summary);
+void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms);
 
 /* Returns the stored result of a child, or one with an error if the report has no room. */
 jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice stored);

@@ -105,12 +105,13 @@ void jobq__pass_stop(jobq__flow_pass *pass, jobq__live_flow *flow, jobq_flow_sta
         flow->summary.state = state;
     if (flow->summary.parent.p) /* the parent may never run again to store the other members */
         flow->summary.is_sealed = true;
+    flow->summary.retrying = 0;
     jobq__task_add(pass, (jobq__task){.type = JOBQ__TASK_STOP, .flow = flow});
 }
 
 void jobq__pass_withdraw(jobq__flow_pass *pass, jobq__live_flow *flow)
 {
-    if (flow->summary.is_reported)
+    if (flow->summary.is_reported && flow->summary.finished_at_ms > 0)
         return;
     flow->summary.is_withdrawn = true;
     if (flow->summary.finished_at_ms == 0)

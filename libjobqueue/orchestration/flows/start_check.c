@@ -36,20 +36,22 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     return 0;
 }
 
-/* The members of a call run only for a parent that waits for them. */
+/* The members of a call run only for a parent that waits for them. The others are postponed
+ * and left to the sweep, because the parent may reopen the flow before they are settled. */
 static uint8_t check_parent(jobq__txn *txn, const jobq__flow_summary *summary)
 {
     int rc;
 
-    if (summary->is_reported)
-        return JOBQ__FLOW_CHECK_STOPPED;
+    if (summary->is_reported || jobq__flow_is_stopped(summary))
+        return JOBQ__FLOW_CHECK_UNWANTED;
     rc = jobq__parent_is_waiting(txn->store, txn->queue, summary);
     if (rc == 0)
-        rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, /* hard */ false);
+        rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, summary->generation,
+                                 /* hard */ false);
     jobq__txn_fail(txn, rc);
     return rc < 0   ? JOBQ__FLOW_CHECK_FAILED
            : rc > 0 ? JOBQ__FLOW_CHECK_PASSED
-                    : JOBQ__FLOW_CHECK_STOPPED;
+                    : JOBQ__FLOW_CHECK_UNWANTED;
 }
 
 static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
@@ -57,9 +59,9 @@ static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
     jobq__flow_summary summary;
 
     if (jobq__flow_summary_get(txn, flow, &summary)) {
-        if (jobq__flow_is_stopped(&summary))
-            return JOBQ__FLOW_CHECK_STOPPED;
-        return summary.parent.p ? check_parent(txn, &summary) : JOBQ__FLOW_CHECK_PASSED;
+        if (summary.parent.p)
+            return check_parent(txn, &summary);
+        return jobq__flow_is_stopped(&summary) ? JOBQ__FLOW_CHECK_STOPPED : JOBQ__FLOW_CHECK_PASSED;
     }
     if (jobq__flow_exists(txn, flow)) /* it may have been cancelled */
         return JOBQ__FLOW_CHECK_UNREADABLE;
@@ -112,6 +114,9 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
 
         result = rc < 0 ? rc : result;
     }
+    for (jobq_record *record = fetched->first; record; record = record->next)
+        if (record->cancel && record->flow_check == JOBQ__FLOW_CHECK_UNWANTED)
+            record->flow_check = JOBQ__FLOW_CHECK_PASSED; /* it ends like any cancelled job */
     return result;
 }
 
@@ -125,7 +130,7 @@ bool jobq__member_may_start(uint8_t flow_check, const jobq__policy *policy,
     if (flow_check != JOBQ__FLOW_CHECK_STOPPED) {
         out->disposition.op = JOBQ_OP_RETRY;
         out->disposition.delay_ms =
-            flow_check == JOBQ__FLOW_CHECK_FAILED ? RECHECK_MS : UNREADABLE_RECHECK_MS;
+            flow_check == JOBQ__FLOW_CHECK_UNREADABLE ? UNREADABLE_RECHECK_MS : RECHECK_MS;
     } else if (jobq__job_was_attempted(counters)) {
         out->outcome = JOBQ_OUTCOME_STOPPED;
         jobq__retry_reject(policy, counters, JOBQ__START_DEAD, JOBQ__REASON_CANCELLED,

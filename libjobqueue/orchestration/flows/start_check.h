@@ -13,6 +13,7 @@
 enum {
     JOBQ__FLOW_CHECK_PASSED = 1,
     JOBQ__FLOW_CHECK_STOPPED,
+    JOBQ__FLOW_CHECK_UNWANTED, /* a child for which its parent does not wait */
     JOBQ__FLOW_CHECK_FAILED,
     JOBQ__FLOW_CHECK_UNREADABLE
 };

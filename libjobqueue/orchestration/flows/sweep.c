@@ -17,8 +17,9 @@ enum { LOCKED_RETRY_MS = 1000 };
 
 typedef struct {
     jobq_slice flow;
-    int64_t created, added; /* as in the summary */
-    int64_t position, end;  /* modulo the number of members */
+    jobq_slice parent_queue; /* absent unless the members are the children of a call */
+    int64_t created, added;  /* as in the summary */
+    int64_t position, end;   /* modulo the number of members */
     int64_t is_hard, keep_dead_ms;
 } sweep;
 
@@ -30,6 +31,7 @@ static jobq_slice encode_sweep(jobq__txn *txn, const sweep *s)
 
     jobq__buf_addc(out, JOBQ__TASK_SWEEP);
     jobq__encode_bytes(out, s->flow);
+    jobq__encode_bytes(out, s->parent_queue);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         jobq__encode_int(out, numbers[i]);
     return jobq__txn_encoded(txn);
@@ -43,6 +45,7 @@ static bool decode_sweep(jobq_slice subject, sweep *s)
 
     jobq__decode_byte(&in); /* JOBQ__TASK_SWEEP */
     s->flow = jobq__decode_bytes(&in);
+    s->parent_queue = jobq__decode_bytes(&in);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         *numbers[i] = jobq__decode_int_in(&in, 0, INT64_MAX / 2);
     return !in.failed && jobq_id_is_flow(s->flow.p, s->flow.n) && s->created + s->added > 0 &&
@@ -55,6 +58,7 @@ void jobq__sweeps_start(jobq__flow_pass *pass, const jobq__flow_summary *summary
     const int64_t sum = summary->done + summary->failed + summary->skipped;
     const int64_t finished = sum > 0 ? sum : 0;
     const sweep s = {.flow = summary->id,
+                     .parent_queue = summary->parent.p ? pass->txn->queue : jobq__slice(NULL, 0),
                      .created = summary->created,
                      .added = summary->added,
                      .position = finished,
@@ -79,7 +83,7 @@ static void cancel_member(jobq__txn *txn, const sweep *s)
                     txn->queue, id);
     /* This is not part of the commit, but repeating it after a lost commit does no harm. */
     rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), s->is_hard,
-                             s->keep_dead_ms, &job);
+                             /* may_delete */ !s->parent_queue.p, s->keep_dead_ms, &job);
     if (rc >= 0)
         jobq__calls_withdraw(txn->store, &job, jobq__slice_text(id), s->is_hard);
     if (rc == JOBQ_EBUSY) { /* an application's transaction may hold the lock for any time */
@@ -95,15 +99,27 @@ static void cancel_member(jobq__txn *txn, const sweep *s)
         jobq__txn_fail(txn, rc);
 }
 
+/* Only the home queue has the summary. Other queues read it if a parent can reopen the flow. */
+static bool is_obsolete(jobq__txn *txn, const sweep *s)
+{
+    jobq__flow_summary summary;
+    jobq__txn home;
+    bool result;
+
+    jobq__txn_init(&home, txn->store, s->parent_queue);
+    result = jobq__flow_summary_get(s->parent_queue.p ? &home : txn, s->flow, &summary) &&
+             (!jobq__flow_is_stopped(&summary) || !jobq__flow_has_active_members(&summary));
+    jobq__txn_fail(txn, home.error);
+    jobq__txn_free(&home);
+    return result;
+}
+
 void jobq__sweep_continue(jobq__flow_pass *pass, jobq_slice subject)
 {
     jobq__txn *txn = pass->txn;
-    jobq__flow_summary summary;
     sweep s;
 
-    /* Only the home queue has the summary, and can tell that the rest of the sweep is needless. */
-    if (!decode_sweep(subject, &s) ||
-        (jobq__flow_summary_get(txn, s.flow, &summary) && !jobq__flow_has_active_members(&summary)))
+    if (!decode_sweep(subject, &s) || is_obsolete(txn, &s))
         return;
     for (; s.position < s.end && jobq__pass_has_time(pass); s.position++)
         cancel_member(txn, &s);

@@ -380,18 +380,6 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
 
 /* ---- failures and suspensions ---------------------------------------------------------------- */
 
-int jobq__steps_fail(jobq_job *job, jobq__begun_step *step, const char *error_class,
-                     const char *error_message)
-{
-    jobq__step_record record = step->record;
-
-    record.error_class = error_class;
-    record.error_message = error_message;
-    record.state = JOBQ_STEP_FAILED;
-    record.ended_at_ms = jobq__steps_now(job);
-    return jobq__steps_write(job, step, &(jobq__step_write){.record = &record});
-}
-
 /* The step that follows a failure may compensate for it, so that failure must never be reopened. */
 static int mark_failures_handled(jobq_job *job)
 {
@@ -416,7 +404,6 @@ static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 
     if (!record->failed_in_fence || record->failed_in_fence > job->fence - job->counters.deliveries)
         return;
-    step->is_reopened = true;
     step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
     record->state = JOBQ_STEP_RUNNING;
     record->started_at_ms = jobq__steps_now(job);

@@ -19,8 +19,7 @@ typedef struct jobq__begun_step {
     bool is_stored; /* `record` was read from the store or saved */
     /* If it is not stored: RUNNING, with its kind, position and start time. */
     jobq__step_record record;
-    bool is_reopened; /* it had failed, and is RUNNING again because the dead job was retried */
-    char *cursor;     /* the buffer of the last checkpoint */
+    char *cursor; /* the buffer of the last checkpoint */
     size_t cursor_capacity;
     struct jobq__begun_step *next_failed;
 } jobq__begun_step;
@@ -54,9 +53,6 @@ typedef struct {
 
 /* Checks the job's bounds and writes. Repeats the write after a temporary store error. */
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
-/* Stores the step as FAILED. */
-int jobq__steps_fail(jobq_job *job, jobq__begun_step *step, const char *error_class,
-                     const char *error_message);
 /* Suspends the job until `due_at_ms` (0 = no limit), or until the key that the last write awaited
  * is written. Without such a key, the job is due at once. */
 void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);

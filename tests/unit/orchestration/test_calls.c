@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/job/job.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "orchestration/flows/parent.h"
@@ -25,7 +26,8 @@ static jobq_queue *queue;
 static jobq_message *messages[MAX_CHILDREN];
 static jobq_step step, children[MAX_CHILDREN];
 static size_t child_count;
-static const char *failing;
+static const char *failing, *keys;
+static int64_t timeout_ms;
 static int children_run;
 
 /* ---- a store that counts its calls and can simulate a crash ---------------------------------- */
@@ -67,6 +69,8 @@ static int set_up(void **state)
 
     (void)state;
     failing = "bad";
+    keys = "";
+    timeout_ms = -1;
     child_count = 0;
     children_run = store_calls = crash_at = 0;
     assert_ok(jobq_queue_new("memory:", NULL, &queue));
@@ -134,7 +138,9 @@ static jobq_job *push_parent(void)
 static int call(jobq_job *job)
 {
     assert_non_null(job);
-    return jobq_job_call(job, "work", messages, child_count, &step, children);
+    return jobq_job_call(job, "work",
+                         &(jobq_call){messages, child_count, keys, strlen(keys), timeout_ms}, &step,
+                         children);
 }
 
 static void done(jobq_job *job)
@@ -370,9 +376,8 @@ static void test_paused_parent_outlasts_the_flow(void **state)
 }
 
 /* Runs the parent and the children until the parent is done. Returns whether a crash occurred. */
-static bool run_with_crash(int call_number)
+static bool run_with_crash(jobq_job *job, int call_number)
 {
-    jobq_job *job = push_parent();
     bool is_done = false, crashed = false;
 
     crash_at = store_calls + call_number;
@@ -414,7 +419,7 @@ static void test_crash_at_any_store_call_neither_loses_nor_repeats_children(void
         set_up(NULL);
         add("x", 1);
         add("y@a", 2);
-        crashed = run_with_crash(call_number);
+        crashed = run_with_crash(push_parent(), call_number);
         assert_int_equal(children_run, 3);
         assert_int_equal(backlog("a") + backlog("default"), 0);
     }
@@ -423,25 +428,65 @@ static void test_crash_at_any_store_call_neither_loses_nor_repeats_children(void
 /* Rule S11. */
 static void test_later_run_pushes_only_the_missing_children(void **state)
 {
-    jobq_job *job = push_parent();
+    (void)state;
+    for (int call_number = 1; backlog("default") <= 1; call_number++) {
+        jobq_job *job;
+
+        tear_down(NULL);
+        set_up(NULL);
+        add("x", MAX_CHILDREN);
+        job = push_parent();
+        crash_at = store_calls + call_number;
+        assert_int_equal(call(job), JOBQ_ENOMEM);
+        crash_at = 0;
+        assert_ok(jobq_job_release(job, 0));
+        jobq_job_free(job);
+    }
+    assert_int_equal(backlog("default"), 1 + JOBQ_PUSH_CHUNK);
+    assert_false(run_with_crash(NULL, /* call_number */ 1000000));
+    assert_int_equal(children_run, MAX_CHILDREN);
+}
+
+/* Rule S11. */
+static void test_children_inherit_priority_and_context(void **state)
+{
+    jobq_message *parent = message("parent");
 
     (void)state;
-    add("x@a", MAX_CHILDREN);
-    assert_ok(jobq_queue_set_capacity(queue, "a", 1, 600));
-    assert_error(call(job), JOBQ_EFULL, "queue \"a\" is full (capacity 600)");
-    assert_int_equal(run_children("a"), JOBQ_PUSH_CHUNK);
-    assert_ok(jobq_queue_set_capacity(queue, "a", 1, 0));
-    assert_ok(jobq_job_release(job, 0));
-    jobq_job_free(job);
+    set(parent, "priority", "9");
+    assert_ok(jobq_message_add_context(parent, "t", 1, "parent", 6));
+    assert_ok(jobq_queue_push(queue, parent));
+    jobq_message_free(parent);
+    add("x@a", 2);
+    set(messages[0], "priority", "0");
+    assert_ok(jobq_message_add_context(messages[0], "t", 1, "own", 3));
     suspend(reserve("default"));
-    assert_int_equal(run_children("a"), MAX_CHILDREN - JOBQ_PUSH_CHUNK);
-    done(resume(JOBQ_STEP_DONE));
+    for (int i = 0; i < 2; i++) {
+        jobq_job *job = reserve("a");
+
+        assert_int_equal(job->priority, i ? 0 : 9);
+        assert_int_equal(job->header.context_count, 1);
+        assert_memory_equal(job->header.context[0].value.p, i ? "own" : "parent", i ? 3 : 6);
+        done(job);
+    }
 }
 
 /* ---- failures -------------------------------------------------------------------------------- */
 
+/* Runs the child in queue "a" until it has stored a step, which it must find in that state. */
+static jobq_job *charge(jobq_step_state expected)
+{
+    jobq_job *job = reserve("a");
+
+    assert_ok(jobq_job_step_begin(job, "charge", &step));
+    assert_int_equal(step.state, expected);
+    if (expected == JOBQ_STEP_RUNNING)
+        assert_ok(jobq_job_step_done(job, &step, (jobq_step_value){0}));
+    return job;
+}
+
 /* Rule S12. */
-static void test_next_attempt_repeats_only_the_failed_children(void **state)
+static void test_retry_continues_only_the_failed_children(void **state)
 {
     jobq_job *job;
 
@@ -449,7 +494,8 @@ static void test_next_attempt_repeats_only_the_failed_children(void **state)
     add("good@a", 1);
     add("bad@a", 1);
     suspend(push_parent());
-    run_children("a");
+    run_child(reserve("a"));
+    run_child(charge(JOBQ_STEP_RUNNING));
     job = resume(JOBQ_STEP_FAILED);
     assert_string_equal(step.error_class, "failed_by_handler");
     assert_string_equal(step.error_message, "Oops: no luck");
@@ -459,8 +505,11 @@ static void test_next_attempt_repeats_only_the_failed_children(void **state)
     die(job);
     retry("p", /* flags */ 0);
     failing = "";
+    assert_null(reserve("a"));
     suspend(reserve("default"));
-    assert_int_equal(run_children("a"), 1);
+    advance(1001);
+    run_child(charge(JOBQ_STEP_DONE));
+    assert_null(reserve("a"));
     job = resume(JOBQ_STEP_DONE);
     assert_json(step.value, "[\"good\",\"bad\"]");
     done(job);
@@ -485,6 +534,77 @@ static void test_failure_is_kept_once_the_parent_has_continued(void **state)
     assert_int_equal(backlog("a"), 0);
 }
 
+/* Rule S12. */
+static void test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run(void **state)
+{
+    (void)state;
+    add("x@a", 1);
+    suspend(push_parent());
+    die(charge(JOBQ_STEP_RUNNING));
+    die(resume(JOBQ_STEP_FAILED));
+    retry(jobq_message_id(messages[0]), /* flags */ 0);
+    assert_null(reserve("a"));
+    advance(MINUTE_MS + 1000);
+    assert_null(reserve("default"));
+    assert_int_equal(backlog("a"), 0);
+    retry("p", /* flags */ 0);
+    suspend(reserve("default"));
+    done(charge(JOBQ_STEP_DONE));
+    done(resume(JOBQ_STEP_DONE));
+}
+
+/* Rule S12. */
+static void test_crash_at_any_store_call_of_a_retry_continues_the_children(void **state)
+{
+    bool crashed = true;
+
+    (void)state;
+    for (int call_number = 1; crashed; call_number++) {
+        tear_down(NULL);
+        set_up(NULL);
+        add("bad@a", 2);
+        suspend(push_parent());
+        run_children("a");
+        die(resume(JOBQ_STEP_FAILED));
+        retry("p", /* flags */ 0);
+        failing = "";
+        crashed = run_with_crash(reserve("default"), call_number);
+        assert_int_equal(children_run, 4);
+    }
+}
+
+/* Rules S13 and S14. */
+static void test_timeout_cancels_the_children_and_a_retry_waits_for_their_end(void **state)
+{
+    jobq_job *job, *slow;
+
+    (void)state;
+    timeout_ms = 20000;
+    add("fast@b", 1);
+    add("slow@a", 1);
+    add("unstarted@c", 1);
+    suspend(push_parent());
+    run_children("b");
+    advance(timeout_ms + 1);
+    slow = charge(JOBQ_STEP_RUNNING);
+    job = resume(JOBQ_STEP_FAILED);
+    assert_string_equal(step.error_class, "call_timed_out");
+    assert_json(children[0].value, "\"fast\"");
+    die(job);
+    assert_null(reserve("default"));
+    assert_int_equal(backlog("c"), 0);
+    retry("p", /* flags */ 0);
+    suspend(reserve("default"));
+    assert_ok(jobq_job_release(slow, 0));
+    jobq_job_free(slow);
+    assert_null(reserve("a"));
+    advance(1001);
+    suspend(reserve("default"));
+    done(charge(JOBQ_STEP_DONE));
+    assert_int_equal(run_children("b") + run_children("c"), 1);
+    done(resume(JOBQ_STEP_DONE));
+}
+
 static void assert_fails_with(const char *reason)
 {
     jobq_job *job = resume(JOBQ_STEP_FAILED);
@@ -507,18 +627,26 @@ static void test_every_end_of_a_child_wakes_the_parent(void **state)
     suspend(push_parent());
     cancel(jobq_message_id(messages[0]));
     assert_fails_with("cancelled");
-    assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
-    assert_fails_with("deleted");
     assert_ok(jobq_queue_steps(queue, "p", copy_flow_id, flow));
     cancel(flow);
     assert_fails_with("cancelled");
+    advance(61 * MINUTE_MS);
+    assert_null(reserve("a"));
+    assert_fails_with("expired");
+    assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
+    assert_fails_with("deleted");
+    die(resume(JOBQ_STEP_FAILED)); /* a deleted child is not pushed again */
+    advance(2 * DAY_MS);
+    assert_null(reserve("default"));
+    retry("p", /* flags */ 0);
+    die(resume(JOBQ_STEP_FAILED)); /* nor after its flow has expired */
+    assert_int_equal(backlog("a"), 0);
+    retry("p", JOBQ_RETRY_FRESH);
+    suspend(reserve("default"));
     assert_ok(jobq__store_clear(queue->store, &clear)); /* by a process that then dies */
     assert_null(reserve("default"));
     advance(MINUTE_MS + 1000);
     assert_fails_with("deleted");
-    advance(61 * MINUTE_MS);
-    assert_null(reserve("a"));
-    assert_fails_with("expired");
 }
 
 /* Rule S14. In another system, a limit dropped the child, and the parent hung and kept its
@@ -526,7 +654,6 @@ static void test_every_end_of_a_child_wakes_the_parent(void **state)
 static void test_limits_neither_drop_a_child_nor_block_it_behind_its_parent(void **state)
 {
     jobq_conf *limit = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
-    jobq_job *job;
 
     (void)state;
     assert_ok(jobq_conf_set(limit, "concurrency", "1", 1));
@@ -534,13 +661,7 @@ static void test_limits_neither_drop_a_child_nor_block_it_behind_its_parent(void
     jobq_conf_free(limit);
     add("x", 2);
     assert_ok(jobq_queue_set_capacity(queue, "default", strlen("default"), 2));
-    job = push_parent();
-    assert_error(call(job), JOBQ_EFULL, "queue \"default\" is full");
-    assert_false(jobq_job_is_suspended(job));
-    die(job);
-    assert_ok(jobq_queue_set_capacity(queue, "default", strlen("default"), 3));
-    retry("p", /* flags */ 0);
-    suspend(reserve("default"));
+    suspend(push_parent());
     run_child(reserve("default"));
     run_child(reserve("default"));
     done(resume(JOBQ_STEP_DONE));
@@ -599,6 +720,7 @@ static void test_results_that_are_too_large_fail_the_call_but_do_not_run_again(v
         assert_has(children[fitting + 1].error_message, "must not exceed 4194304 bytes");
         die(job);
         retry("p", /* flags */ 0);
+        suspend(reserve("default"));
     }
     assert_int_equal(backlog("a"), 0);
 }
@@ -612,14 +734,21 @@ static void test_invalid_call_pushes_nothing(void **state)
     add("x@a", 2);
     set(messages[1], "on_expire", "drop");
     assert_error(call(job), JOBQ_EINVAL, "on_expire");
-    assert_error(jobq_job_call(job, "many", messages, 10001, &step, children), JOBQ_ELIMIT,
-                 "at most 10000 children");
+    assert_error(jobq_job_call(job, "many",
+                               &(jobq_call){.messages = messages, .count = 10001, .timeout_ms = -1},
+                               &step, children),
+                 JOBQ_ELIMIT, "at most 10000 children");
     assert_int_equal(backlog("a"), 0);
     assert_ok(jobq_job_release(job, 0));
     jobq_job_free(job);
     jobq_message_free(messages[--child_count]);
     suspend(reserve("default"));
     run_children("a");
+    keys = "changed";
+    job = reserve("default");
+    assert_error(call(job), JOBQ_EINVAL, "with other keys in an earlier run");
+    assert_ok(jobq_job_release(job, 0));
+    jobq_job_free(job);
     add("x@a", 1);
     job = reserve("default");
     assert_error(call(job), JOBQ_EINVAL, "called 1 children in an earlier run, but has 2");
@@ -634,7 +763,8 @@ static jobq_job *call_grandchild(jobq_step_state expected)
     jobq_message *m = message("leaf@b");
     jobq_job *job = reserve("a");
 
-    assert_ok(jobq_job_call(job, "leaf", &m, 1, &step, children));
+    assert_ok(jobq_job_call(job, "leaf", &(jobq_call){.messages = &m, .count = 1, .timeout_ms = -1},
+                            &step, children));
     assert_int_equal(step.state, expected);
     jobq_message_free(m);
     return job;
@@ -668,7 +798,9 @@ static void test_cancelling_the_parent_cancels_its_descendants(void **state)
     assert_int_equal(backlog("a") + backlog("b"), 0);
     retry("p", /* flags */ 0);
     suspend(reserve("default"));
-    assert_int_equal(run_children("a") + run_children("c"), 1);
+    done(call_grandchild(JOBQ_STEP_SUSPENDED));
+    assert_int_equal(run_children("b") + run_children("c"), 1);
+    run_child(call_grandchild(JOBQ_STEP_DONE));
     job = resume(JOBQ_STEP_DONE);
     assert_json(step.value, "[\"finished\",\"middle\"]");
     done(job);
@@ -694,16 +826,22 @@ static void test_children_do_not_start_without_their_parent(void **state)
 }
 
 /* Rule S13. */
-static void test_children_and_flow_of_a_deleted_parent_go_away(void **state)
+static void test_flow_of_a_deleted_parent_goes_away_with_its_dead_children(void **state)
 {
+    char flow[JOBQ_FLOW_ID_SIZE];
+
     (void)state;
     add("x@a", 2);
     suspend(push_parent());
+    assert_ok(jobq_queue_steps(queue, "p", copy_flow_id, flow));
     assert_int_equal(jobq_queue_clear(queue, "default", strlen("default"), NULL, NULL), 1);
     for (int day = 0; day < 3; day++) {
         advance(DAY_MS + 1);
         assert_null(reserve("default"));
         assert_int_equal(backlog("a"), 0);
+        assert_int_equal(
+            jobq_queue_delete_dead_ids(queue, (const char *[]){flow}, 1, /* dry_run */ false, NULL),
+            day == 0 ? 2 : 0);
     }
     assert_int_equal(count_flow_keys(), 0);
 }
@@ -720,8 +858,12 @@ int main(void)
         TEST(test_paused_parent_outlasts_the_flow),
         TEST(test_crash_at_any_store_call_neither_loses_nor_repeats_children),
         TEST(test_later_run_pushes_only_the_missing_children),
-        TEST(test_next_attempt_repeats_only_the_failed_children),
+        TEST(test_children_inherit_priority_and_context),
+        TEST(test_retry_continues_only_the_failed_children),
         TEST(test_failure_is_kept_once_the_parent_has_continued),
+        TEST(test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run),
+        TEST(test_crash_at_any_store_call_of_a_retry_continues_the_children),
+        TEST(test_timeout_cancels_the_children_and_a_retry_waits_for_their_end),
         TEST(test_every_end_of_a_child_wakes_the_parent),
         TEST(test_limits_neither_drop_a_child_nor_block_it_behind_its_parent),
         TEST(test_child_cannot_join_the_ordered_group_of_its_parent),
@@ -730,7 +872,7 @@ int main(void)
         TEST(test_child_can_call_children),
         TEST(test_cancelling_the_parent_cancels_its_descendants),
         TEST(test_children_do_not_start_without_their_parent),
-        TEST(test_children_and_flow_of_a_deleted_parent_go_away),
+        TEST(test_flow_of_a_deleted_parent_goes_away_with_its_dead_children),
     };
 
     return cmocka_run_group_tests_name("orchestration/calls", tests, NULL, NULL);

@@ -323,7 +323,8 @@ static int run_steps(jobq_job *job)
     if (rc == 0 && step.state == JOBQ_STEP_RUNNING)
         rc = jobq_job_step_done(job, &step, value);
     if (rc == 0 && step.state == JOBQ_STEP_DONE)
-        rc = jobq_job_call(job, "child", &m, 1, &step, &child);
+        rc = jobq_job_call(job, "child", &(jobq_call){.messages = &m, .count = 1, .timeout_ms = -1},
+                           &step, &child);
     if (rc == 0 && (step.state == JOBQ_STEP_DONE ||
                     (step.state == JOBQ_STEP_FAILED && faults.has_lost_result)))
         rc = jobq_job_sleep(job, "pause", 100, &step);

@@ -6,7 +6,6 @@
  */
 #include "orchestration/steps/api/children.h"
 
-#include "core/client/capacity.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
@@ -20,31 +19,41 @@ enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
 typedef struct {
     const jobq__children *children;
     /* Of the last chunk: */
-    bool is_sealed, has_events;
+    bool is_sealed, has_events, must_retry;
 } creator;
-
-/* A queue of the chunk, and the number of its children in the chunk. */
-typedef struct chunk_queue {
-    struct chunk_queue *next;
-    jobq_slice name;
-    int64_t count;
-} chunk_queue;
 
 typedef struct {
     jobq__event_list events;
-    chunk_queue *queues;
     jobq_slice held_group; /* the parent's ordered group; empty if none, absent until it is read */
 } chunk;
+
+/* Adding a key fails if the child has it already, or has no room for it. */
+static void inherit_context(const jobq_job *parent, jobq_message *m)
+{
+    jobq__member_inherit_trace(parent, m);
+    for (size_t i = 0; i < parent->header.context_count; i++) {
+        const jobq__pair *pair = &parent->header.context[i];
+
+        if (!jobq__slice_equal(pair->key, jobq__slice_text("tracestate")))
+            jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
+    }
+    jobq__error_clear();
+}
 
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push)
 {
     const jobq_job *parent = children->parent;
     const jobq__flow_link link = {.id = children->flow, .home = parent->queue};
+    jobq_message *m = children->messages[index];
+    int rc;
 
-    jobq__member_inherit_trace(parent, children->messages[index]);
-    return jobq__member_prepare(store, children->messages[index], parent->queue.p,
-                                jobq__job_max_result(parent), link, (int64_t)index, push);
+    inherit_context(parent, m);
+    rc = jobq__member_prepare(store, m, parent->queue.p, jobq__job_max_result(parent), link,
+                              (int64_t)index, push);
+    if (!jobq__conf_is_set(m->options, priority))
+        push->priority = parent->priority;
+    return rc;
 }
 
 static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *children)
@@ -57,22 +66,26 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
         .keep_for_ms = KEEP_FOR_MS,
         .keep_dead_ms = children->parent->policy.keep_dead_ms,
         .created = (int64_t)children->count,
-        .created_at_ms = txn->now_ms,
-        .result_bytes = (int64_t)children->result_bytes};
+        .created_at_ms = txn->now_ms};
 
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
-    jobq__parent_watch_later(txn, &summary);
+    jobq__parent_watch_after(txn, summary.id, JOBQ__MIN_WATCH_MS);
     return summary;
 }
 
-static void count_child(jobq__txn *txn, chunk_queue **list, jobq_slice name)
+static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t generation)
 {
-    while (*list && !jobq__slice_equal((*list)->name, name))
-        list = &(*list)->next;
-    if (!*list && (*list = jobq__txn_alloc(txn, sizeof(**list))) != NULL)
-        (*list)->name = name;
-    if (*list)
-        (*list)->count++;
+    /* A child that has been asked to stop must be dead before it can be retried. */
+    if (summary->is_withdrawn && jobq__flow_has_active_members(summary))
+        jobq__txn_fail(txn, jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
+                                                   "the children are still being cancelled"));
+    summary->generation = generation;
+    summary->state = JOBQ_FLOW_RUNNING;
+    summary->retrying = summary->dead;
+    summary->finished_at_ms = 0;
+    summary->is_sealed = summary->is_withdrawn = summary->is_reported = summary->cancels_hard =
+        false;
+    jobq__parent_watch_after(txn, summary->id, 0); /* there may be no child to cause a round */
 }
 
 static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
@@ -111,25 +124,26 @@ static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group
 }
 
 /* Pushes the next child, or adds the event that takes it to its queue. Returns its size. */
-static size_t add_child(jobq__txn *txn, const jobq__children *children, size_t index,
+static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary,
                         chunk *current)
 {
     jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_PUSH};
     jobq_push push = {0};
     jobq__decoder in;
 
-    jobq__txn_fail(txn, jobq__child_prepare(txn->store, children, index, &push));
+    jobq__txn_fail(txn,
+                   jobq__child_prepare(txn->store, children, (size_t)summary->started++, &push));
     jobq__encode_push(jobq__txn_encoder(txn), &push);
     event.data = jobq__txn_encoded(txn);
     if (txn->error)
         return 0;
     in = jobq__decoder_of(event.data); /* a copy, because the message may be used again */
     jobq__decode_push(&in, &push);
-    count_child(txn, &current->queues, push.queue);
+    jobq__flow_note_queue(txn, summary, push.queue);
     if (jobq__slice_equal(push.queue, txn->queue)) {
         if (push.group.n > 0)
             check_group(txn, children->parent, push.group, current);
-        push.ignore_capacity = true; /* the chunk as a whole is checked */
+        push.ignore_capacity = true; /* the queue may be full of parents */
         jobq__txn_push(txn, &push);
     } else {
         event.to = push.queue;
@@ -147,11 +161,7 @@ static void add_chunk(jobq__txn *txn, creator *self, jobq__flow_summary *summary
     for (size_t n = 0; n < JOBQ_PUSH_CHUNK && bytes < JOBQ_PUSH_CHUNK_BYTES && !txn->error &&
                        summary->started < summary->created;
          n++)
-        bytes += add_child(txn, self->children, (size_t)summary->started++, &current);
-    for (const chunk_queue *queues = current.queues; queues && !txn->error; queues = queues->next) {
-        jobq__txn_fail(txn, jobq__capacity_check(txn->store, queues->name, queues->count));
-        jobq__flow_note_queue(txn, summary, queues->name);
-    }
+        bytes += add_child(txn, self->children, summary, &current);
     self->has_events = current.events.count > 0;
     jobq__event_list_append(&current.events, txn);
     jobq__buf_free(&current.events.events);
@@ -165,6 +175,8 @@ static void store_chunk(jobq__txn *txn, void *user_data)
 
     self->has_events = false;
     if (!jobq__flow_exists(txn, flow)) {
+        if (self->children->generation > 0)
+            jobq__txn_fail(txn, txn->error ? txn->error : JOBQ_ENOTFOUND);
         summary = begin_flow(txn, self->children);
     } else if (!jobq__flow_summary_get(txn, flow, &summary) || summary.is_discarded ||
                summary.created != (int64_t)self->children->count || summary.started < 0) {
@@ -176,6 +188,9 @@ static void store_chunk(jobq__txn *txn, void *user_data)
                      (int)flow.n, (const char *)flow.p, self->children->parent->id));
         return;
     }
+    if (summary.generation < self->children->generation)
+        reopen_flow(txn, &summary, self->children->generation);
+    self->must_retry = summary.retrying > 0;
     /* The event that stops a flow also seals it. */
     self->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
     if (self->is_sealed)
@@ -184,6 +199,23 @@ static void store_chunk(jobq__txn *txn, void *user_data)
     self->is_sealed = summary.started == summary.created;
     summary.is_sealed = self->is_sealed;
     jobq__flow_summary_put(txn, &summary);
+}
+
+static int retry_dead(jobq__store *store, const jobq__children *children)
+{
+    jobq__arena arena = {0};
+    jobq_slice *ids = jobq__arena_alloc(&arena, children->count * sizeof(*ids));
+    int *results = jobq__arena_alloc(&arena, children->count * sizeof(*results));
+    jobq_update_dead_params retry = {
+        .action = JOBQ_UPDATE_DEAD_RETRY, .ids = ids, .results = results};
+    int rc;
+
+    for (size_t i = 0; ids && i < children->count; i++)
+        if (children->outcomes[i].state != JOBQ_STEP_DONE)
+            ids[retry.count++] = jobq__slice_text(children->outcomes[i].child_id);
+    rc = ids && results ? jobq__store_update_dead(store, &retry) : jobq__error_nomem();
+    jobq__arena_free(&arena);
+    return rc;
 }
 
 int jobq__children_push(jobq__store *store, const jobq__children *children)
@@ -197,5 +229,5 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
         if (rc == 0 && self.has_events)
             jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
     }
-    return rc;
+    return rc == 0 && self.must_retry ? retry_dead(store, children) : rc;
 }

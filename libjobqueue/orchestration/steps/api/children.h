@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the flow whose members are the children of a call (flows/parent.h).
+ * Creates and reopens the flow whose members are the children of a call (flows/parent.h).
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_API_CHILDREN_H
 #define JOBQ_ORCHESTRATION_STEPS_API_CHILDREN_H
+
+#include <jobqueue/steps.h>
 
 #include "core/client/message.h"
 #include "core/job/job.h"
@@ -11,17 +13,19 @@
 typedef struct {
     const jobq_job *parent;
     jobq_slice flow;
-    jobq_message **messages;
+    int64_t generation; /* how often the call has reopened the flow */
+    jobq_message *const *messages;
+    jobq_step *outcomes; /* point into the parent's arena */
     size_t count;
-    size_t result_bytes; /* what the call's earlier flows have returned */
 } jobq__children;
 
 /* Validates and encodes one child. `push` borrows from its message. Returns 0 or
  * an error code. */
 int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
                         jobq_push *push);
-/* Stores the flow and the children that it does not have yet. Any number of processes may repeat
- * this at any time. Returns 0 or an error code. */
+/* Stores the flow and the children that it does not have yet. A new generation also retries the
+ * dead children. Any number of processes may repeat this at any time. Returns 0, JOBQ_ENOTFOUND if
+ * the flow has expired, a retryable error while it is being cancelled, or another error code. */
 int jobq__children_push(jobq__store *store, const jobq__children *children);
 
 #endif

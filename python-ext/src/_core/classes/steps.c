@@ -168,7 +168,10 @@ static PyObject *call_children(core_job *self, const char *name, jobq_message **
     if (!lock_job(self)) {
         return NULL;
     }
-    CORE_CALL(self->queue, rc, jobq_job_call(self->job, name, messages, n, &step, children));
+    CORE_CALL(self->queue, rc,
+              jobq_job_call(self->job, name,
+                            &(jobq_call){.messages = messages, .count = n, .timeout_ms = -1}, &step,
+                            children));
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
     for (size_t i = 0; list && step.state != JOBQ_STEP_SUSPENDED && i < n; i++) {
         core_list_add(&list, make_step(self->state, &children[i]));
