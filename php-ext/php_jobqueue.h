@@ -62,8 +62,8 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
     *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted,
-    *php_jobq_ce_suspended, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
-    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value;
+    *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed, *php_jobq_ce_child_failed,
+    *php_jobq_ce_invalid_step_value;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
@@ -82,6 +82,9 @@ void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
 void php_jobq_register_dashboard(void);
+/* Initializes a StepFailed from a FAILED step and its decoded error code. */
+void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
+                               zval *code);
 /* Initialize an UncommittedTransaction, or return its message. */
 void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
 zend_string *php_jobq_uncommitted_message(const zend_string *connection);
@@ -144,6 +147,8 @@ typedef struct {
     zval queue;               /* RESERVED: the Queue object it came from */
     zval step_guard;          /* the callback of Job::guardSteps(), or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
+    unsigned boundaries;      /* active calls that will stop the unwinding of a suspension */
+    bool has_unwound;         /* a step has ended this run */
     zend_object std;
 } php_jobq_job;
 
@@ -217,6 +222,10 @@ void php_jobq_queues_disconnect(void);
 
 /* Creates a Job and takes ownership of `payload`. It owns `job` only if `kind` is RESERVED. */
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
+/* Updates the integer properties, some of which a step resets. */
+void php_jobq_job_read_counters(php_jobq_job *job);
+/* Decrements job->boundaries, and stops the unwinding if a step of this job has started it. */
+void php_jobq_job_leave_boundary(php_jobq_job *job);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void php_jobq_job_detach(php_jobq_job *job);
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
@@ -566,6 +575,16 @@ php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a);
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
 /* Called by the VM between two instructions of user code. */
 void php_jobq_attempt_interrupt(php_jobq_attempt *a);
+/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it. `a` is
+ * NULL outside a worker. */
+bool php_jobq_is_not_retryable(const php_jobq_attempt *a, zend_class_entry *thrown);
+
+/* An exception as it is stored. For a StepFailed, this describes the original exception. */
+typedef struct {
+    zend_string *class_name, *message, *location, *trace;
+} php_jobq_error_text;
+php_jobq_error_text php_jobq_error_text_of(zend_object *exception);
+void php_jobq_error_text_free(php_jobq_error_text *text);
 /* Set the job's last error. They run no user code. */
 void php_jobq_record_exception(jobq_job *job, zend_object *exception);
 void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n);

@@ -14,8 +14,8 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_recorded_error, *php_jobq_ce_retry_after, *php_jobq_ce_queue_full,
     *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout,
-    *php_jobq_ce_uncommitted, *php_jobq_ce_suspended, *php_jobq_ce_signal_timed_out,
-    *php_jobq_ce_step_failed, *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value;
+    *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
+    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -80,9 +80,9 @@ ZEND_METHOD(JobQueue_UncommittedTransaction, __construct)
 static void set_string(zend_object *self, const char *name, size_t n, const char *string)
 {
     if (string) {
-        zend_update_property_string(php_jobq_ce_recorded_error, self, name, n, string);
+        zend_update_property_string(self->ce, self, name, n, string);
     } else {
-        zend_update_property_null(php_jobq_ce_recorded_error, self, name, n);
+        zend_update_property_null(self->ce, self, name, n);
     }
 }
 
@@ -101,6 +101,39 @@ void php_jobq_recorded_make(zval *out, const jobq_info *info)
     set_string(self, ZEND_STRL("location"), location);
     set_string(self, ZEND_STRL("recordedTrace"), trace);
     php_jobq_set_error_code(self, "recorded");
+}
+
+void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
+                               zval *code)
+{
+    set_string(self, ZEND_STRL("step"), name);
+    set_string(self, ZEND_STRL("errorClass"), step->error_class ? step->error_class : "");
+    set_string(self, ZEND_STRL("message"), step->error_message ? step->error_message : "");
+    set_string(self, ZEND_STRL("location"), step->error_where);
+    set_string(self, ZEND_STRL("recordedTrace"), step->error_trace);
+    if (Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING) {
+        zend_update_property(self->ce, self, ZEND_STRL("code"), code);
+    }
+    php_jobq_set_error_code(self, "step_failed");
+}
+
+ZEND_METHOD(JobQueue_StepFailed, __construct)
+{
+    zend_string *name;
+    zend_object *original;
+    zval rv;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_PATH_STR(name)
+        Z_PARAM_OBJ_OF_CLASS(original, zend_ce_throwable)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_error_text text = php_jobq_error_text_of(original);
+    const jobq_step step = {.error_class = ZSTR_VAL(text.class_name),
+                            .error_message = ZSTR_VAL(text.message),
+                            .error_where = ZSTR_VAL(text.location),
+                            .error_trace = ZSTR_VAL(text.trace)};
+    php_jobq_step_failed_init(Z_OBJ_P(ZEND_THIS), ZSTR_VAL(name), &step,
+                              php_jobq_exception_property(original, ZEND_STR_CODE, &rv));
+    php_jobq_error_text_free(&text);
 }
 
 void php_jobq_register_exceptions(void)
@@ -128,11 +161,12 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_uncommitted = register_class_JobQueue_UncommittedTransaction(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
-    php_jobq_ce_suspended = register_class_JobQueue_Suspended(zend_ce_error);
     php_jobq_ce_signal_timed_out = register_class_JobQueue_SignalTimedOut(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_invalid_step_value = register_class_JobQueue_InvalidStepValue(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
-    php_jobq_ce_step_failed = register_class_JobQueue_StepFailed(php_jobq_ce_queue_exception);
-    php_jobq_ce_child_failed = register_class_JobQueue_ChildFailed(php_jobq_ce_queue_exception);
+    php_jobq_ce_step_failed =
+        register_class_JobQueue_StepFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
+    php_jobq_ce_child_failed =
+        register_class_JobQueue_ChildFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
 }

@@ -90,6 +90,14 @@ static void make_context(zval *out, const jobq_job *job)
     }
 }
 
+void php_jobq_job_read_counters(php_jobq_job *job)
+{
+    for (uint32_t i = 0; i < JOBQ_ARRAY_LENGTH(integer_fields); i++) {
+        ZVAL_LONG(OBJ_PROP_NUM(&job->std, P_VERSION + i),
+                  (zend_long)jobq_job_get(job->job, integer_fields[i]));
+    }
+}
+
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
 {
     object_init_ex(out, php_jobq_ce_job);
@@ -101,9 +109,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     ZVAL_STRING(&properties[P_ID], jobq_job_id(job));
     ZVAL_STRING(&properties[P_NAME], jobq_job_name(job, NULL));
     ZVAL_STRING(&properties[P_QUEUE], jobq_job_queue(job, NULL));
-    for (uint32_t i = 0; i < JOBQ_ARRAY_LENGTH(integer_fields); i++) {
-        ZVAL_LONG(&properties[P_VERSION + i], (zend_long)jobq_job_get(job, integer_fields[i]));
-    }
+    php_jobq_job_read_counters(self);
     ZVAL_COPY_VALUE(&properties[P_PAYLOAD], payload);
     make_context(&properties[P_CONTEXT], job);
     php_jobq_time_from_ms(&properties[P_ENQUEUED_AT], jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));

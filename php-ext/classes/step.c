@@ -5,6 +5,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <zend_smart_str.h>
+
 #include "arginfo/step_arginfo.h"
 
 enum { P_NAME, P_CURSOR }; /* property indexes, in the order of the stub */
@@ -12,6 +14,7 @@ enum { P_NAME, P_CURSOR }; /* property indexes, in the order of the stub */
 typedef struct {
     jobq_step step;
     php_jobq_job *job; /* NULL once the step's function has ended */
+    bool is_detached;  /* created with `new`, so it stores nothing */
     zend_object std;
 } step_object;
 
@@ -43,15 +46,57 @@ static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *
         value.body ? php_jobq_decode(value.format, value.body, value.n, as_objects, out) : 0);
 }
 
-static zend_result throw_suspended(const char *name)
+/* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without a
+ * boundary, that would silently end the script. */
+static zend_result unwind(php_jobq_job *job, const char *name)
 {
-    return php_jobq_throw(php_jobq_ce_suspended,
-                          "the job is suspended at step \"%s\"; let this exception pass", name);
+    const php_jobq_attempt *a = attempt_of(job);
+    if (job->boundaries == 0) {
+        return php_jobq_throw_logic(
+            "step \"%s\" has ended the job's run; outside a handler, run steps inside Job::untilSuspended()",
+            name);
+    }
+    if (EG(active_fiber) && a && a->worker->child) {
+        /* The event loop that resumed the fiber is unwound too, and may be unusable afterwards. */
+        jobq_worker_retire(a->worker->worker, ZEND_STRL("a job was suspended inside a fiber"));
+    }
+    job->has_unwound = true;
+    if (!EG(exception)) {
+        zend_throw_graceful_exit();
+    }
+    return FAILURE;
+}
+
+void php_jobq_job_leave_boundary(php_jobq_job *job)
+{
+    job->boundaries--;
+    if (job->has_unwound && EG(exception) && zend_is_graceful_exit(EG(exception))) {
+        zend_clear_exception();
+    }
+}
+
+ZEND_METHOD(JobQueue_Job, untilSuspended)
+{
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
+    job->boundaries++;
+    fci.retval = return_value;
+    zend_call_function(&fci, &fcc);
+    if (Z_ISUNDEF_P(return_value)) {
+        RETVAL_NULL();
+    } else if (Z_ISREF_P(return_value)) {
+        zend_unwrap_reference(return_value);
+    }
+    php_jobq_job_leave_boundary(job);
 }
 
 /* Throws if the library has returned an error or suspended the job. It reports an interrupted
  * handler as a lost lease, but the handler expects JobTimeout or JobStop. */
-static zend_result check(const php_jobq_job *job, const char *name, int rc, const jobq_step *step)
+static zend_result check(php_jobq_job *job, const char *name, int rc, const jobq_step *step)
 {
     php_jobq_attempt *a = rc == JOBQ_ELEASE ? attempt_of(job) : NULL;
     if (a) {
@@ -63,51 +108,19 @@ static zend_result check(const php_jobq_job *job, const char *name, int rc, cons
     if (php_jobq_check(rc) == FAILURE) {
         return FAILURE;
     }
-    return step->state == JOBQ_STEP_SUSPENDED ? throw_suspended(name) : SUCCESS;
+    php_jobq_job_read_counters(job);
+    return step->state == JOBQ_STEP_SUSPENDED ? unwind(job, name) : SUCCESS;
 }
 
-/* The name comes from the store and no constructor runs, so the class must not have a destructor,
- * which would see an uninitialized object. */
-static zend_class_entry *replayable_class(const char *name)
+static void throw_step_failed(const char *name, const jobq_step *step)
 {
-    zend_string *key = zend_string_init(name, strlen(name), 0);
-    zend_class_entry *ce = zend_lookup_class(key);
-    zend_string_release(key);
-    return ce && instanceof_function(ce, zend_ce_throwable) && !ce->destructor &&
-                   !(ce->ce_flags & (ZEND_ACC_INTERFACE | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS))
-               ? ce
-               : NULL;
-}
-
-/* PDOException has a string as its code. */
-static bool is_code(const zval *code)
-{
-    return code && (Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING);
-}
-
-static void throw_stored_failure(const jobq_step *step)
-{
-    const char *class_name = step->error_class ? step->error_class : "";
-    zend_class_entry *ce = replayable_class(class_name);
-    zval properties;
-    if (EG(exception) || decode(NULL, step->value, &properties) == FAILURE) {
-        return;
+    zval code, exception;
+    if (decode(NULL, step->value, &code) == SUCCESS) {
+        object_init_ex(&exception, php_jobq_ce_step_failed);
+        php_jobq_step_failed_init(Z_OBJ(exception), name, step, &code);
+        zend_throw_exception_object(&exception);
+        zval_ptr_dtor(&code);
     }
-    zval *code = Z_TYPE(properties) == IS_ARRAY
-                     ? zend_hash_find(Z_ARRVAL(properties), ZSTR_KNOWN(ZEND_STR_CODE))
-                     : NULL;
-    php_jobq_throw(ce ? ce : php_jobq_ce_step_failed, "%s",
-                   step->error_message ? step->error_message : "");
-    if (!ce) {
-        php_jobq_set_error_code(EG(exception), "step_failed");
-        zend_update_property_string(php_jobq_ce_step_failed, EG(exception), ZEND_STRL("className"),
-                                    class_name);
-    }
-    if (is_code(code)) {
-        zend_update_property_ex(zend_get_exception_base(EG(exception)), EG(exception),
-                                ZSTR_KNOWN(ZEND_STR_CODE), code);
-    }
-    zval_ptr_dtor(&properties);
 }
 
 /* ---- preconditions --------------------------------------------------------------------------- */
@@ -116,8 +129,8 @@ static void throw_stored_failure(const jobq_step *step)
 static zend_result check_can_store(php_jobq_job *job, const char *name)
 {
     zval argument;
-    if (job->job && jobq_job_is_suspended(job->job)) {
-        return throw_suspended(name);
+    if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
+        return unwind(job, name);
     }
     if (!Z_ISUNDEF(job->step_guard)) {
         ZVAL_STRING(&argument, name);
@@ -131,10 +144,12 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
         return php_jobq_throw_logic("step \"%s\": this Job does not belong to a running attempt",
                                     name);
     }
+    if (job->decided && job->running_step) {
+        return unwind(job, name);
+    }
     if (job->decided) {
-        return php_jobq_throw_logic(
-            "step \"%s\" cannot run or be stored: the job's outcome is already set (%s)", name,
-            jobq_outcome_name(job->decision));
+        return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
+                                    name, jobq_outcome_name(job->decision));
     }
     const php_jobq_attempt *a = attempt_of(job);
     const char *connection = a ? php_jobq_transactions_find_open(a->worker) : NULL;
@@ -214,56 +229,82 @@ static zend_result store(step_object *self, zval *value,
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* Encodes {"code": ...}, or returns NULL if the code is 0. */
-static zend_string *encode_properties(zend_object *thrown)
+/* Returns the library's return code. */
+static int store_failure(step_object *self, zend_object *thrown, jobq_conf *options)
 {
-    zval rv, properties, *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
-    if (!is_code(code) || (Z_TYPE_P(code) == IS_LONG && Z_LVAL_P(code) == 0)) {
-        return NULL;
+    zval rv, *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
+    const bool has_code = Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING; /* as in PDO */
+    zend_string *encoded = has_code ? php_jobq_encode_string(code, "code") : NULL;
+    if (instanceof_function(thrown->ce, php_jobq_ce_retry_after)) {
+        php_jobq_conf_set(options, "backoff",
+                          zend_read_property(thrown->ce, thrown, ZEND_STRL("seconds"), true, &rv));
     }
-    array_init(&properties);
-    ZVAL_COPY(php_jobq_add_null(&properties, ZSTR_KNOWN(ZEND_STR_CODE), 0), code);
-    zend_string *encoded = php_jobq_encode_string(&properties, "properties");
-    zval_ptr_dtor(&properties);
-    return encoded;
+    zend_clear_exception(); /* an unusable code or delay must not hide the failure */
+    php_jobq_error_text text = php_jobq_error_text_of(thrown);
+    const jobq_step_failure failure = {
+        .error_class = ZSTR_VAL(text.class_name),
+        .message = ZSTR_VAL(text.message),
+        .where = ZSTR_VAL(text.location),
+        .trace = ZSTR_VAL(text.trace),
+        .code = value_of(encoded),
+        .is_final = php_jobq_is_not_retryable(attempt_of(self->job), thrown->ce),
+        .options = options};
+    const int rc = jobq_job_step_failed(self->job->job, &self->step, &failure);
+    php_jobq_error_text_free(&text);
+    zend_tmp_string_release(encoded);
+    return rc;
 }
 
-/* exit() and the destruction of a fiber unwind with objects that are not Throwable. */
-static void report_failure(step_object *self)
+/* Replaces the pending exception of a step's function by a suspension or a StepFailed. An
+ * interruption passes, and so does the unwinding of exit() or a suspension. */
+static void handle_failure(step_object *self, jobq_conf *options)
 {
-    zval rv;
-    zend_object *thrown = EG(exception);
-    jobq_job *job = self->job->job;
-    if (job && !jobq_job_is_suspended(job) && instanceof_function(thrown->ce, zend_ce_throwable)) {
-        zval *message = php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv);
-        zend_string *properties = encode_properties(thrown);
-        jobq_job_step_failed(job, &self->step,
-                             &(jobq_step_failure){.error_class = ZSTR_VAL(thrown->ce->name),
-                                                  .message = Z_TYPE_P(message) == IS_STRING
-                                                                 ? Z_STRVAL_P(message)
-                                                                 : "",
-                                                  .code = value_of(properties)});
-        zend_tmp_string_release(properties);
+    zval thrown;
+    php_jobq_job *job = self->job;
+    php_jobq_attempt *a = attempt_of(job);
+    if (!job->job || jobq_job_is_suspended(job->job) ||
+        (a && a->interrupt != JOBQ_INTERRUPT_NONE) ||
+        !instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
+        return;
     }
+    if (job->decided) {
+        php_jobq_report_exception("a step that had already set the job's outcome");
+        unwind(job, job->running_step);
+        return;
+    }
+    php_jobq_error_take(&thrown);
+    if (a) { /* an open transaction would block the store or a compensating step */
+        zend_tmp_string_release(php_jobq_transactions_roll_back(a->worker, /* after_job */ true));
+    }
+    if (store_failure(self, Z_OBJ(thrown), options) < 0) {
+        zend_throw_exception_object(&thrown);
+        return;
+    }
+    if (check(job, job->running_step, 0, &self->step) == SUCCESS) {
+        throw_step_failed(job->running_step, &self->step);
+    } else if (a) {
+        php_jobq_assign(&a->exception, &thrown); /* for the listeners of job.suspended */
+    }
+    zval_ptr_dtor(&thrown);
 }
 
-static void run_function(php_jobq_job *job, const char *name, const jobq_step *step, zval *function,
-                         bool takes_step, zval *return_value)
+static void run_function(php_jobq_job *job, const jobq_step *step, zval *function, bool takes_step,
+                         jobq_conf *options, zval *return_value)
 {
     zval object, result;
     object_init_ex(&object, step_ce);
     step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ(object));
     self->step = *step;
     self->job = job;
-    job->running_step = name;
-    ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), name);
+    ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), job->running_step);
     ZVAL_UNDEF(&result);
+    /* A store error after the function has succeeded is not a failure of the step. */
     if (decode(job, step->value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
         php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE ||
-        store(self, &result, jobq_job_step_done, return_value) == FAILURE) {
-        report_failure(self);
+        (store(self, &result, jobq_job_step_done, return_value) == FAILURE &&
+         EG(exception)->ce == php_jobq_ce_invalid_step_value)) {
+        handle_failure(self, options);
     }
-    job->running_step = NULL;
     self->job = NULL;
     zval_ptr_dtor(&result);
     zval_ptr_dtor(&object);
@@ -275,29 +316,46 @@ ZEND_METHOD(JobQueue_Job, step)
     size_t n;
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
+    zval *tries = NULL, *backoff = NULL;
     jobq_step step;
-    ZEND_PARSE_PARAMETERS_START(2, 2)
+    ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_PATH(name, n)
         Z_PARAM_FUNC(fci, fcc)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL_OR_NULL(tries)
+        Z_PARAM_ZVAL_OR_NULL(backoff)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_can_begin(ZEND_THIS, name);
-    if (!job || check(job, name, jobq_job_step_begin(job->job, name, &step), &step) == FAILURE) {
+    jobq_conf *options = job ? php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL) : NULL;
+    if (!options || (tries && php_jobq_conf_set(options, "tries", tries) == FAILURE) ||
+        (backoff && php_jobq_conf_set(options, "backoff", backoff) == FAILURE) ||
+        check(job, name, jobq_job_step_begin(job->job, name, &step), &step) == FAILURE) {
+        jobq_conf_free(options);
         RETURN_THROWS();
     }
     if (step.state == JOBQ_STEP_RUNNING) {
         const zend_function *function = fcc.function_handler; /* NULL for __call() */
-        run_function(job, name, &step, &fci.function_name,
-                     function && function->common.required_num_args > 0, return_value);
+        job->running_step = name;
+        run_function(job, &step, &fci.function_name,
+                     function && function->common.required_num_args > 0, options, return_value);
+        job->running_step = NULL;
     } else if (step.state == JOBQ_STEP_FAILED) {
-        throw_stored_failure(&step);
+        throw_step_failed(name, &step);
     } else {
         decode(job, step.value, return_value);
     }
+    jobq_conf_free(options);
 }
 
 ZEND_METHOD(JobQueue_Step, __construct)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
+    zend_string *name;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_STR(name)
+    ZEND_PARSE_PARAMETERS_END();
+    zend_update_property_str(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("name"), name);
+    zend_update_property_null(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("cursor"));
+    PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_detached = !EG(exception);
 }
 
 ZEND_METHOD(JobQueue_Step, checkpoint)
@@ -307,7 +365,9 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         Z_PARAM_ZVAL(cursor)
     ZEND_PARSE_PARAMETERS_END();
     step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
-    if (!self->job) {
+    if (self->is_detached) {
+        php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), cursor);
+    } else if (!self->job) {
         php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
     } else if (store(self, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), &stored);
@@ -321,6 +381,13 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
 static zend_result read_duration(double seconds, const char *name, int64_t *ms_out)
 {
     return php_jobq_seconds(seconds < 0 ? 0 : seconds, name, ms_out);
+}
+
+/* `seconds` is NULL if there is no timeout. */
+static zend_result read_timeout(zval *seconds, const char *name, int64_t *ms_out)
+{
+    *ms_out = -1;
+    return seconds ? read_duration(zval_get_double(seconds), name, ms_out) : SUCCESS;
 }
 
 ZEND_METHOD(JobQueue_Job, sleep)
@@ -417,19 +484,44 @@ static int compare_keys(Bucket *a, Bucket *b)
     return ((zend_long)a->h > (zend_long)b->h) - ((zend_long)a->h < (zend_long)b->h);
 }
 
-/* `items` are as in Queue::batch(), and `results` is an empty array. */
-static void call_children(zval *self, const char *name, HashTable *items, zval *results)
+/* Returns the bytes by which a later run recognizes the keys. A list needs none. */
+static zend_string *join_keys(HashTable *items)
 {
-    php_jobq_job *job = require_can_begin(self, name);
+    smart_str out = {0};
+    zend_string *key;
+    zend_ulong index;
+    if (zend_array_is_list(items)) {
+        return ZSTR_EMPTY_ALLOC();
+    }
+    ZEND_HASH_FOREACH_KEY (items, index, key) {
+        if (key) {
+            smart_str_append(&out, key);
+        } else {
+            smart_str_append_long(&out, (zend_long)index);
+        }
+        smart_str_appendc(&out, '\0');
+    }
+    ZEND_HASH_FOREACH_END();
+    return smart_str_extract(&out);
+}
+
+/* `items` are as in Queue::batch(), `within` may be NULL, and `results` is an empty array. */
+static void call_children(zval *self, const char *name, HashTable *items, zval *within,
+                          zval *results)
+{
+    int64_t ms;
+    php_jobq_job *job =
+        read_timeout(within, "within", &ms) == SUCCESS ? require_can_begin(self, name) : NULL;
     jobq_message **messages = job ? php_jobq_messages_new(items) : NULL;
     if (!messages) {
         return;
     }
     const size_t n = zend_hash_num_elements(items);
     jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
-    const int rc = jobq_job_call(job->job, name,
-                                 &(jobq_call){.messages = messages, .count = n, .timeout_ms = -1},
-                                 &step, children);
+    zend_string *keys = join_keys(items);
+    const jobq_call call = {messages, n, ZSTR_VAL(keys), ZSTR_LEN(keys), ms};
+    const int rc = jobq_job_call(job->job, name, &call, &step, children);
+    zend_string_release(keys);
     if (check(job, name, rc, &step) == SUCCESS) {
         collect_outcomes(job, name, items, children, results);
     }
@@ -441,13 +533,14 @@ ZEND_METHOD(JobQueue_Job, call)
 {
     char *name;
     size_t n;
-    zval *child, *payload = &EG(uninitialized_zval), items, results;
+    zval *child, *payload = &EG(uninitialized_zval), *within = NULL, items, results;
     HashTable *options = php_jobq_named_arguments(execute_data);
-    ZEND_PARSE_PARAMETERS_START(2, 3)
+    ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ZVAL(child)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(payload)
+        Z_PARAM_NUMBER_OR_NULL(within)
     ZEND_PARSE_PARAMETERS_END();
     HashTable *item = options ? zend_array_dup(options) : zend_new_array(2);
     Z_TRY_ADDREF_P(child);
@@ -457,7 +550,7 @@ ZEND_METHOD(JobQueue_Job, call)
     array_init(&items);
     add_next_index_array(&items, item);
     array_init(&results);
-    call_children(ZEND_THIS, name, Z_ARRVAL(items), &results);
+    call_children(ZEND_THIS, name, Z_ARRVAL(items), within, &results);
     if (!EG(exception)) {
         RETVAL_COPY(zend_hash_index_find(Z_ARRVAL(results), 0));
     }
@@ -481,10 +574,12 @@ ZEND_METHOD(JobQueue_Job, callAll)
 {
     char *name;
     size_t n;
-    zval *jobs, items, results;
-    ZEND_PARSE_PARAMETERS_START(2, 2)
+    zval *jobs, *within = NULL, items, results;
+    ZEND_PARSE_PARAMETERS_START(2, 3)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ITERABLE(jobs)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_NUMBER_OR_NULL(within)
     ZEND_PARSE_PARAMETERS_END();
     array_init(&items);
     php_jobq_each(jobs, collect_item, Z_ARRVAL(items));
@@ -493,7 +588,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
     zend_hash_sort(sorted, compare_keys, /* renumber */ false);
     array_init(&results);
     if (!EG(exception)) {
-        call_children(ZEND_THIS, name, sorted, &results);
+        call_children(ZEND_THIS, name, sorted, within, &results);
     }
     RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* for the order of the keys */
     zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);

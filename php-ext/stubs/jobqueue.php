@@ -290,15 +290,7 @@ class RetryAfter extends QueueException
     public function __construct(int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
 
-/**
- * Thrown by a step to end the handler's run, so that the job can continue later. It is not a failure, and `catch (\Exception)`
- * does not catch it. The job is suspended even if the handler catches it.
- */
-final class Suspended extends \Error
-{
-}
-
-/** A step's result or cursor cannot be stored. A retry would only repeat the step's effects. The cause is the previous exception. */
+/** The error of a step whose result or cursor cannot be stored. A retry would only repeat the step's effects. */
 final class InvalidStepValue extends QueueException implements NotRetryable
 {
 }
@@ -308,17 +300,30 @@ final class SignalTimedOut extends QueueException implements NotRetryable
 {
 }
 
-/** Stands for the stored exception of a step if its class cannot be instantiated. */
-final class StepFailed extends QueueException
+/**
+ * A step has failed permanently. It has the message and code of the original exception. That
+ * exception itself is not available, because every run must see the same failure.
+ */
+final class StepFailed extends QueueException implements NotRetryable
 {
-    public string $className = "";
+    /** The name of the step. */
+    public readonly string $step;
+    /** The class of the original exception. Use is_a($e->errorClass, X::class, true) to test it. */
+    public readonly string $errorClass;
+    /** Where the original exception was thrown. */
+    public readonly ?string $location;
+    /** The stack trace of the original exception, without argument values. */
+    public readonly ?string $recordedTrace;
+
+    /** A step's function can throw this to fail with $original and without further tries. */
+    public function __construct(string $step, \Throwable $original) {}
 }
 
 /** A child of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child. */
-final class ChildFailed extends QueueException
+final class ChildFailed extends QueueException implements NotRetryable
 {
     public string $id = "";
-    /** attempts_exhausted, cancelled, expired, ... */
+    /** attempts_exhausted, cancelled, expired, call_timed_out, ... */
     public string $reason = "";
     /** @var array<array-key, mixed> the results of the children that succeeded, by key */
     public array $results = [];
@@ -391,7 +396,7 @@ final class Job
     public readonly string $queue;
     /** The payload version, which selects the handler together with the name. */
     public readonly int $version;
-    /** The number of this attempt: failures + crashes + 1. */
+    /** The number of this attempt: failures + crashes + 1. Storing a step or checkpoint resets it. */
     public readonly int $attempt;
     /** Attempts that threw, timed out or called exit(). */
     public readonly int $failures;
@@ -518,26 +523,26 @@ final class Job
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *
-     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the next
-     * attempt calls it again, unless the handler catches the exception and begins another step. Later runs then throw an
-     * exception with the same class, message and code and no other properties, or StepFailed if the class is gone.
+     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the job is
+     * suspended for the backoff and the step is tried again. The handler sees only the final failure, as StepFailed.
+     * If $function calls release(), fail() or delete(), nothing is stored and the run ends as in a suspension.
      *
      * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
      * \LogicException inside another step or a transaction (see Worker::addConnection()), and LeaseLost if this run no longer owns the job.
      *
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
-     * @throws Suspended the worker is stopping
-     * @throws InvalidStepValue the result cannot be stored
+     * @param int|null $tries replaces the job's option for this step; 0 is unlimited
+     * @param int|float|array|string|null $backoff replaces the job's option for this step
+     * @phpstan-param int|float|list<int|float>|string|null $backoff
+     * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, int|float|array|string|null $backoff = null): mixed {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
-     * Its handler then runs again from the top.
-     *
-     * @throws Suspended
+     * Its handler then runs again from the top. A suspension runs finally blocks, but no catch block.
      */
     public function sleep(string $name, int|float $seconds): void {}
 
@@ -545,7 +550,6 @@ final class Job
      * Returns the value of the oldest unused signal with this name (see Queue::signal()), and suspends the job until there is one.
      *
      * @param int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
-     * @throws Suspended
      * @throws SignalTimedOut
      */
     public function waitFor(string $name, int|float|null $timeout = null): mixed {}
@@ -555,6 +559,7 @@ final class Job
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
      * @param string|object $job the child's name, or an object of a class with #[AsJob]
+     * @param int|float|null $within seconds after which the child is cancelled and ChildFailed is thrown; null is no limit
      * @param ?string $queue default queue for pushing and processing jobs (default default)
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
      * @param int|float|null $timeout maximum run time of one attempt (default 60)
@@ -575,26 +580,35 @@ final class Job
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array $context string metadata stored with the child
      * @phpstan-param array<string, string> $context
-     * @throws Suspended
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, int|float|null $within = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
 
     /**
      * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
-     * keys of $jobs. If ChildFailed fails this attempt, the next attempt repeats only the failed children.
+     * keys of $jobs.
      * The items are as in Queue::batch(). They are pushed in the order of their keys, which must be the same in every run.
      *
      * @template TKey of array-key
      * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs
      * @phpstan-return array<TKey, mixed>
-     * @throws Suspended
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs): array {}
+    public function callAll(string $name, iterable $jobs, int|float|null $within = null): array {}
 
     /**
-     * Returns whether a step has thrown Suspended in this run. The job is then suspended whatever the handler does next.
+     * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
+     * A worker does this around its middleware and handler. For a job from Queue::reserve(), run the steps in $function:
+     * elsewhere, a suspension throws \LogicException.
+     *
+     * @template T
+     * @phpstan-param callable(): T $function
+     * @phpstan-return T|null
+     */
+    public function untilSuspended(callable $function): mixed {}
+
+    /**
+     * Returns whether a step has suspended the job in this run. The job is then suspended whatever the handler does next.
      * For a job from Queue::reserve(), call release() to store that.
      */
     public function isSuspended(): bool {}
@@ -1466,12 +1480,13 @@ final class Step
     /** The value of the last checkpoint() in this or an earlier run, or null if there is none. */
     public readonly mixed $cursor;
 
-    private function __construct() {}
+    /** Creates a step that stores nothing, for calling a step's function without a worker. */
+    public function __construct(string $name) {}
 
     /**
      * Stores the cursor, which may be any value that a payload can contain. Each call is one write to the store.
+     * If the worker is stopping, the job is then suspended.
      *
-     * @throws Suspended the worker is stopping; the cursor is stored
      * @throws LeaseLost
      * @throws PayloadException
      * @throws \LogicException a database transaction is open, or the step has ended

@@ -31,12 +31,11 @@ static bool is_instance(void *thrown, const char *name)
     return ce && instanceof_function(thrown, ce);
 }
 
-/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it. */
-static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
+bool php_jobq_is_not_retryable(const php_jobq_attempt *a, zend_class_entry *thrown)
 {
     return instanceof_function(thrown, php_jobq_ce_not_retryable) ||
-           !jobq_worker_may_retry(a->worker->worker, a->job, is_instance, thrown,
-                                  instanceof_function(thrown, php_jobq_ce_retry_after));
+           (a && !jobq_worker_may_retry(a->worker->worker, a->job, is_instance, thrown,
+                                        instanceof_function(thrown, php_jobq_ce_retry_after)));
 }
 
 /* Also searches the previous exceptions, because a library may have wrapped the original. */
@@ -69,7 +68,7 @@ static void classify_exception(php_jobq_attempt *a, zend_object *exception)
         set_outcome(a, JOBQ_OUTCOME_TIMED_OUT, PHP_JOBQ_NO_DELAY);
     } else if (a->interrupt == JOBQ_INTERRUPT_STOP && exception->ce == php_jobq_ce_job_stop) {
         set_outcome(a, JOBQ_OUTCOME_STOPPED, PHP_JOBQ_NO_DELAY);
-    } else if (is_not_retryable(a, exception->ce)) {
+    } else if (php_jobq_is_not_retryable(a, exception->ce)) {
         set_outcome(a, JOBQ_OUTCOME_NOT_RETRYABLE, PHP_JOBQ_NO_DELAY);
     } else if (instanceof_function(exception->ce, php_jobq_ce_retry_after)) {
         set_outcome(a, JOBQ_OUTCOME_FAILED, retry_after(exception));
@@ -98,11 +97,7 @@ static bool apply_explicit_outcome(php_jobq_attempt *a)
 static void handle_exception(php_jobq_attempt *a)
 {
     if (jobq_job_is_suspended(a->job)) {
-        if (is_caused_by(EG(exception), php_jobq_ce_suspended)) {
-            zend_clear_exception();
-        } else {
-            php_jobq_report_exception("a handler whose job was already suspended");
-        }
+        php_jobq_report_exception("a handler whose job was already suspended");
         return;
     }
     ZVAL_OBJ_COPY(&a->exception, EG(exception));
@@ -228,7 +223,9 @@ static void call_handler(void *argument)
 {
     php_jobq_attempt *a = argument;
     if (php_jobq_handler_build(a) == SUCCESS) {
+        job_of(a)->boundaries++;
         php_jobq_handler_run(a);
+        php_jobq_job_leave_boundary(job_of(a));
     }
 }
 
@@ -260,7 +257,9 @@ static void fire_outcome_event(php_jobq_attempt *a)
                        : a->outcome == JOBQ_OUTCOME_DONE      ? "job.processed"
                        : a->outcome == JOBQ_OUTCOME_SUSPENDED ? "job.suspended"
                                                               : NULL;
-    name = Z_TYPE(a->exception) == IS_OBJECT && !a->decided ? "job.exception" : name;
+    if (Z_TYPE(a->exception) == IS_OBJECT && !a->decided && a->outcome != JOBQ_OUTCOME_SUSPENDED) {
+        name = "job.exception";
+    }
     if (!name || !php_jobq_listeners(&a->worker->listeners, name)) {
         return;
     }

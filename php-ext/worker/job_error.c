@@ -83,24 +83,46 @@ static void append_chain(smart_str *out, zend_object *exception)
     }
 }
 
-void php_jobq_record_exception(jobq_job *job, zend_object *exception)
+static zend_string *read_string(zend_object *exception, const char *name)
+{
+    zval rv;
+    zval *value = zend_read_property(zend_get_exception_base(exception), exception, name,
+                                     strlen(name), true, &rv);
+    return Z_TYPE_P(value) == IS_STRING ? zend_string_copy(Z_STR_P(value)) : ZSTR_EMPTY_ALLOC();
+}
+
+php_jobq_error_text php_jobq_error_text_of(zend_object *exception)
 {
     smart_str location = {0}, trace = {0};
-    zval rv;
-    zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
+    zend_string *message = read_string(exception, "message");
+    if (exception->ce == php_jobq_ce_step_failed) {
+        return (php_jobq_error_text){read_string(exception, "errorClass"), message,
+                                     read_string(exception, "location"),
+                                     read_string(exception, "recordedTrace")};
+    }
     append_location(&location, exception);
     append_trace(&trace, exception);
     append_chain(&trace, exception);
-    smart_str_0(&location);
-    smart_str_0(&trace);
-    zend_string *name = exception->ce->name;
-    size_t name_n = strlen(ZSTR_VAL(name)); /* omits the NUL and path in an anonymous class name */
-    bool has_message = Z_TYPE_P(message) == IS_STRING;
-    jobq_job_set_error(job, ZSTR_VAL(name), name_n, has_message ? Z_STRVAL_P(message) : "",
-                       has_message ? Z_STRLEN_P(message) : 0, ZSTR_VAL(location.s),
-                       ZSTR_LEN(location.s), ZSTR_VAL(trace.s), ZSTR_LEN(trace.s));
-    smart_str_free(&location);
-    smart_str_free(&trace);
+    const char *name = ZSTR_VAL(exception->ce->name); /* an anonymous class's path follows a NUL */
+    return (php_jobq_error_text){zend_string_init(name, strlen(name), false), message,
+                                 smart_str_extract(&location), smart_str_extract(&trace)};
+}
+
+void php_jobq_error_text_free(php_jobq_error_text *text)
+{
+    zend_string_release(text->class_name);
+    zend_string_release(text->message);
+    zend_string_release(text->location);
+    zend_string_release(text->trace);
+}
+
+void php_jobq_record_exception(jobq_job *job, zend_object *exception)
+{
+    php_jobq_error_text text = php_jobq_error_text_of(exception);
+    jobq_job_set_error(job, ZSTR_VAL(text.class_name), ZSTR_LEN(text.class_name),
+                       ZSTR_VAL(text.message), ZSTR_LEN(text.message), ZSTR_VAL(text.location),
+                       ZSTR_LEN(text.location), ZSTR_VAL(text.trace), ZSTR_LEN(text.trace));
+    php_jobq_error_text_free(&text);
 }
 
 void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n)

@@ -36,6 +36,11 @@ $worker->handle('parent', function (Job $job) {
     } catch (ChildFailed $e) {
         $results += ['reason' => $e->reason, 'results' => $e->results, 'errors' => $e->errors];
     }
+    try {
+        $job->call('slow', 'queue', within: 0, queue: 'unserved');
+    } catch (ChildFailed $e) {
+        $results['within'] = $e->reason;
+    }
     print_exception(fn () => $job->callAll('repeated', (function () {
         yield from ['queue'];
         yield from ['queue'];
@@ -43,11 +48,14 @@ $worker->handle('parent', function (Job $job) {
     print_exception(fn () => $job->call('unique', 'queue', unique: 'key'));
     return $results;
 });
+$worker->handle('keys', fn (Job $job) => show('changed keys', exception_class(fn () => $job->callAll('all', ["run $job->deliveries" => 'queue']))));
 $id = $queue->push('parent', track: true);
 work($worker, ['default', 'other']);
 foreach ($queue->wait($id, 0) as $label => $value) {
     show($label, $value);
 }
+$queue->push('keys');
+work($worker);
 ?>
 --EXPECTF--
 Queue job bad %s failed permanently: out of paper
@@ -60,3 +68,5 @@ generator: {"a":16,"7":"default"}
 reason: "attempts_exhausted"
 results: {"good":25}
 errors: {"bad":"RuntimeException: out of paper"}
+within: "call_timed_out"
+changed keys: "ValueError"

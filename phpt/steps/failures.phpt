@@ -1,11 +1,11 @@
 --TEST--
-The failure of a step is replayed only if the handler went on to another step
+A step is retried, and every run then sees the same StepFailed
 --EXTENSIONS--
 jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\{Job, Queue, StepFailed, Worker};
+use JobQueue\{Event, Job, Queue, RetryAfter, Step, StepFailed, Worker};
 
 final class Declined extends DomainException
 {
@@ -24,34 +24,54 @@ final class Conflict extends Exception
 }
 
 $queue = new Queue('memory:');
-$worker = new Worker($queue, processes: 0);
-$worker->handle('caught', function (Job $job) {
-    print_exception(fn () => $job->step('charge', fn () => throw new Declined($job->deliveries)));
+$worker = new Worker($queue, processes: 0, tries: 2, backoff: 0, dontRetry: [Conflict::class]);
+$worker->on('job.suspended', fn (Event $e) => isset($e->data['exception']) && print "retry after {$e->data['exception']->getMessage()}\n");
+$worker->handle('caught', function (Job $job, string $case) {
     try {
-        $job->step('anonymous', fn () => throw new class ('no name') extends Exception {});
-    } catch (Exception $e) {
-        show('class of an anonymous exception', $e instanceof StepFailed ? "StepFailed for $e->className" : 'original');
-    }
-    // Rule S3: the code is replayed too. That of a PDOException is a string.
-    foreach ([new RuntimeException('busy', 429), new Conflict(), new Error()] as $thrown) {
-        try {
-            $job->step('code', fn () => throw $thrown);
-        } catch (Throwable $e) {
-            show('code of ' . $e::class, $e->getCode());
-        }
+        $job->step($case, fn () => throw match ($case) {
+            'retried' => new Declined($job->deliveries),
+            'dontRetry' => new Conflict(),
+            'final' => new StepFailed($case, new class ('busy', 429) extends Exception {}),
+        });
+    } catch (StepFailed $e) {
+        show($e->step, [$e->errorClass, $e->getMessage(), $e->getCode(), $e->getPrevious()]);
     }
     $job->sleep('pause', 1);
 });
-$queue->push('caught');
-work($worker);
-echo "-- replay\n";
-$queue->advanceTime(1);
-work($worker);
+function charge(int $run): never
+{
+    throw $run === 2 ? new RetryAfter(10000, 'limit') : new Declined($run);
+}
+$worker->handle(
+    'uncaught',
+    fn (Job $job) => $job->step('charge', fn () => charge($job->deliveries), tries: 3, backoff: [1000]),
+    failed: fn ($info, $e) => print "$e->className, $e->location, " . strtok($e->recordedTrace, "\n") . "\n",
+);
+foreach (['retried', 'dontRetry', 'final'] as $case) {
+    $queue->push('caught', $case);
+    work($worker);
+    $queue->advanceTime(1);
+    work($worker);
+}
+
+echo "-- uncaught, with its own options\n";
+$queue->push('uncaught');
+foreach ([0, 2000, 2000, 20000] as $seconds) {
+    echo "+$seconds\n";
+    $queue->advanceTime($seconds);
+    work($worker);
+}
+
+echo "-- without a worker\n";
+$step = new Step('detached');
+$step->checkpoint([$step->cursor]);
+show($step->name, $step->cursor);
 
 echo "-- misuse\n";
 $queue->push('any');
 $job = $queue->reserve();
-print_exception(fn () => $job->step('outer', fn () => $job->sleep('inner', 1)));
+print_exception(fn () => $job->step('outer', fn () => $job->sleep('inner', 1), tries: 1));
+show('bad tries', exception_class(fn () => $job->step('bad', fn () => 1, tries: -1)));
 print_exception(fn () => $job->step('closure', fn () => ['f' => fn () => 1]));
 print_exception(fn () => $job->step('large', fn () => str_repeat('x', 9 << 20)));
 print_exception(fn () => $job->step('', fn () => 1));
@@ -67,25 +87,33 @@ print_exception(fn () => $queue->signal('unknown', 'go'));
 print_exception(fn () => $queue->steps('unknown'));
 ?>
 --EXPECTF--
-Declined: declined 1
-class of an anonymous exception: "original"
-code of RuntimeException: 429
-code of Conflict: "23000"
-code of Error: 0
--- replay
-Declined: declined 1
-class of an anonymous exception: "StepFailed for Exception@anonymous"
-code of RuntimeException: 429
-code of Conflict: "23000"
-code of Error: 0
+retry after declined 1
+retried: ["Declined","declined 2",0,null]
+retried: ["Declined","declined 2",0,null]
+dontRetry: ["Conflict","","23000",null]
+dontRetry: ["Conflict","","23000",null]
+final: ["Exception@anonymous","busy",429,null]
+final: ["Exception@anonymous","busy",429,null]
+-- uncaught, with its own options
++0
+retry after declined 1
++2000
+retry after limit
++2000
++20000
+Queue job uncaught %s failed permanently: declined 3
+Declined, step "charge" at %s:%d, #0 %s: charge()
+-- without a worker
+detached: [null]
 -- misuse
-LogicException: step "inner" cannot begin inside step "outer"; steps cannot be nested
-JobQueue\InvalidStepValue: step "closure" ran, but its value cannot be stored: payload.f: cannot serialize a Closure
-JobQueue\InvalidStepValue: step "large" ran, but its value cannot be stored: the value of step "large" has 9437189 bytes, max_payload allows 1048576
+JobQueue\StepFailed: step "inner" cannot begin inside step "outer"; steps cannot be nested
+bad tries: "ValueError"
+JobQueue\StepFailed: step "closure" ran, but its value cannot be stored: payload.f: cannot serialize a Closure
+JobQueue\StepFailed: step "large" ran, but its value cannot be stored: the value of step "large" has 9437189 bytes, max_payload allows 1048576
 ValueError: a step name must be 1 to 128 bytes of UTF-8 without control characters, got ""
 ValueError: seconds must be a number of seconds, 0 or more
 LogicException: checkpoint() cannot be called after the step has ended
 an optional parameter gets no Step: 7
-LogicException: step "late" cannot run or be stored: the job's outcome is already set (done)
+LogicException: step "late" cannot run: the job's outcome is already set (done)
 JobQueue\NotFound: job "unknown" does not exist
 JobQueue\NotFound: job "unknown" does not exist

@@ -12,7 +12,7 @@ $worker = new Worker($queue, processes: 0);
 $worker->handle('order', function (Job $job) {
     try {
         show('charge', $job->step('charge', fn () => $job->deliveries === 1 ? $job->release() : 'ch_1'));
-    } catch (LogicException $e) {
+    } catch (Throwable $e) {
         echo $e->getMessage(), "\n";
     }
 });
@@ -20,5 +20,4 @@ $queue->push('order');
 work($worker);
 ?>
 --EXPECT--
-step "charge" cannot run or be stored: the job's outcome is already set (released)
 charge: "ch_1"

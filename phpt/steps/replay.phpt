@@ -21,7 +21,7 @@ final class Import
     {
         show('enum', $job->step('enum', fn () => Size::Large));
         foreach ([1, 2] as $n) {
-            show("occurrence $n", $job->step('loop', fn () => "$n in attempt $job->attempt"));
+            show("occurrence $n", $job->step('loop', fn () => "$n in run $job->deliveries"));
         }
         show('imported', $job->step('rows', function (Step $step) use ($job) {
             show("cursor of $step->name", $step->cursor);
@@ -64,17 +64,17 @@ work($worker);
 ?>
 --EXPECTF--
 enum: "large"
-occurrence 1: "1 in attempt 1"
-occurrence 2: "2 in attempt 1"
+occurrence 1: "1 in run 1"
+occurrence 2: "2 in run 1"
 cursor of rows: null
 enum: "large"
-occurrence 1: "1 in attempt 1"
-occurrence 2: "2 in attempt 1"
+occurrence 1: "1 in run 1"
+occurrence 2: "2 in run 1"
 cursor of rows: 2
 imported: 3
 function enum 0 done: "large"
-function loop 0 done: "1 in attempt 1"
-function loop 1 done: "2 in attempt 1"
+function loop 0 done: "1 in run 1"
+function loop 1 done: "2 in run 1"
 function rows 0 done: 3
 with maps: object: "stdClass"
 the function runs

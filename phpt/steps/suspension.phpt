@@ -1,5 +1,5 @@
 --TEST--
-Sleeps and waits suspend the job without a try, even if the handler catches the exception
+Sleeps and waits suspend the job without a try, and no catch block sees that
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -31,30 +31,38 @@ $queue->signal($id, 'never', 'too late');
 $queue->signal($id, 'late');
 work($worker);
 
-echo "-- caught by the handler and by middleware\n";
+echo "-- catch and finally in the handler and in middleware\n";
 $worker = new Worker($queue, processes: 0, tries: 1);
 $worker->on('job.exception', fn () => print "job.exception\n");
 $worker->middleware(function (Job $job, mixed $payload, callable $next) {
     try {
         $next();
-    } catch (Throwable $e) {
-        throw new RuntimeException('wrapped', previous: $e);
+    } catch (Throwable) {
+        echo "must not be caught\n";
+    } finally {
+        echo 'finally, ';
     }
 });
 $worker->handle('catches', function (Job $job, string $then) {
     try {
-        $job->sleep('pause', 60);
-    } catch (Throwable $e) {
-        show('next step', exception_class(fn () => $job->step('next', fn () => print "must not run\n")));
+        $sleep = fn () => $job->sleep('pause', 60);
+        $then === 'fiber' ? (new Fiber($sleep))->start() : array_map($sleep, [1]);
+        echo "must not continue\n";
+    } catch (Throwable) {
+        echo "must not be caught\n";
+    } finally {
+        if ($then === 'return') {
+            return;
+        }
         match ($then) {
-            'return' => null,
-            'fail' => $job->fail($e),
+            'fail' => $job->fail('no'),
             'delete' => $job->delete(),
-            'throw' => throw $e,
+            'step' => $job->step('next', fn () => print "must not run\n"),
+            'fiber' => null,
         };
     }
 });
-foreach (['return', 'fail', 'delete', 'throw'] as $then) {
+foreach (['return', 'fail', 'delete', 'step', 'fiber'] as $then) {
     $id = $queue->push('catches', $then);
     work($worker);
     show($then, job_summary($queue->find($id)));
@@ -63,13 +71,16 @@ foreach (['return', 'fail', 'delete', 'throw'] as $then) {
 echo "-- reserve()\n";
 $id = $queue->push('manual', queue: 'manual');
 $job = $queue->reserve('manual');
-print_exception(fn () => $job->sleep('pause', 60));
+show('returns', $job->untilSuspended(fn () => 7));
+print_exception(fn () => $job->untilSuspended(fn () => throw new Exception('passes')));
+show('suspends', [$job->untilSuspended(fn () => $job->sleep('pause', 60)), $job->isSuspended()]);
 $job->release();
 show('after release()', job_summary($queue->find($id)));
 $queue->advanceTime(60);
 $job = $queue->reserve('manual');
 $job->sleep('pause', 60);
 show('attempt', $job->attempt);
+print_exception(fn () => $job->sleep('outside', 60));
 ?>
 --EXPECTF--
 early signal: {"by":"Ada"}
@@ -84,16 +95,16 @@ timeout: "the signal \"never\" did not arrive in time"
 late signal: null
 event: job.processed
 cleanup, suspended: false
--- caught by the handler and by middleware
-next step: "JobQueue\\Suspended"
-return: "catches delayed - no history failures=0 crashes=0 releases=0"
-next step: "JobQueue\\Suspended"
-fail: "catches delayed - no history failures=0 crashes=0 releases=0"
-next step: "JobQueue\\Suspended"
-delete: "catches delayed - no history failures=0 crashes=0 releases=0"
-next step: "JobQueue\\Suspended"
-throw: "catches delayed - no history failures=0 crashes=0 releases=0"
+-- catch and finally in the handler and in middleware
+finally, return: "catches delayed - no history failures=0 crashes=0 releases=0"
+finally, fail: "catches delayed - no history failures=0 crashes=0 releases=0"
+finally, delete: "catches delayed - no history failures=0 crashes=0 releases=0"
+finally, step: "catches delayed - no history failures=0 crashes=0 releases=0"
+finally, fiber: "catches delayed - no history failures=0 crashes=0 releases=0"
 -- reserve()
-JobQueue\Suspended: the job is suspended at step "pause"; let this exception pass
+returns: 7
+Exception: passes
+suspends: [null,true]
 after release(): "manual delayed - no history failures=0 crashes=0 releases=0"
 attempt: 1
+LogicException: step "outside" has ended the job's run; outside a handler, run steps inside Job::untilSuspended()

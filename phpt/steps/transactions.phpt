@@ -21,6 +21,7 @@ function try_steps(Job $job, PDO $pdo): void
     $pdo->rollBack();
     show('left open', exception_class(fn () => $job->step('left open', fn () => $pdo->beginTransaction())));
     $pdo->rollBack();
+    print_exception(fn () => $job->step('throws', fn () => $pdo->beginTransaction() && throw new Exception('rolled back'), tries: 1));
     show('committed in the step', $job->step('commits', function (Step $step) use ($pdo) {
         $pdo->beginTransaction();
         show('checkpoint', exception_class(fn () => $step->checkpoint(1)));
@@ -52,6 +53,7 @@ sleep: "LogicException"
 waitFor: "LogicException"
 call: "LogicException"
 left open: "LogicException"
+JobQueue\StepFailed: rolled back
 checkpoint: "LogicException"
 committed in the step: true
 -- reserve()

@@ -80,6 +80,15 @@ final class InteractsWithJobsTest extends TestCase
         $this->assertSame([42, 2], $this->jobQueue()->wait($id, 0));
     }
 
+    public function testAFailedTryOfAStepIsThrown(): void
+    {
+        $error = new \RuntimeException('reset');
+        $this->jobWorker()->handle('order', fn(Job $job) => $job->step('charge', fn() => throw $error, tries: 2));
+        $this->jobQueue()->push('order');
+
+        $this->assertSame($error, $this->thrownBy($this->runPendingJobs(...)));
+    }
+
     public function testASignalTimesOutWhenTheTimeIsAdvanced(): void
     {
         $this->jobWorker()->handle('order', fn(Job $job) => $job->waitFor('approved', timeout: 86400));

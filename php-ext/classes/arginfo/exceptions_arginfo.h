@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: e4c5b7532e5fb46fc49b3f42ea091dcc765bec5e */
+ * Stub hash: 874e298bcae28cba7b56a7f74fc9047e3bc20c1f */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
@@ -14,10 +14,16 @@ ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_RetryAfter___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO_WITH_DEFAULT_VALUE(0, previous, Throwable, 1, "null")
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_StepFailed___construct, 0, 0, 2)
+	ZEND_ARG_TYPE_INFO(0, step, IS_STRING, 0)
+	ZEND_ARG_OBJ_INFO(0, original, Throwable, 0)
+ZEND_END_ARG_INFO()
+
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable);
 ZEND_METHOD(JobQueue_UncommittedTransaction, __construct);
 ZEND_METHOD(JobQueue_RetryAfter, __construct);
+ZEND_METHOD(JobQueue_StepFailed, __construct);
 
 
 static const zend_function_entry class_JobQueue_ExceptionInterface_methods[] = {
@@ -113,11 +119,6 @@ static const zend_function_entry class_JobQueue_RetryAfter_methods[] = {
 };
 
 
-static const zend_function_entry class_JobQueue_Suspended_methods[] = {
-	ZEND_FE_END
-};
-
-
 static const zend_function_entry class_JobQueue_InvalidStepValue_methods[] = {
 	ZEND_FE_END
 };
@@ -129,6 +130,7 @@ static const zend_function_entry class_JobQueue_SignalTimedOut_methods[] = {
 
 
 static const zend_function_entry class_JobQueue_StepFailed_methods[] = {
+	ZEND_ME(JobQueue_StepFailed, __construct, arginfo_class_JobQueue_StepFailed___construct, ZEND_ACC_PUBLIC)
 	ZEND_FE_END
 };
 
@@ -432,17 +434,6 @@ static zend_class_entry *register_class_JobQueue_RetryAfter(zend_class_entry *cl
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_Suspended(zend_class_entry *class_entry_Error)
-{
-	zend_class_entry ce, *class_entry;
-
-	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "Suspended", class_JobQueue_Suspended_methods);
-	class_entry = zend_register_internal_class_ex(&ce, class_entry_Error);
-	class_entry->ce_flags |= ZEND_ACC_FINAL;
-
-	return class_entry;
-}
-
 static zend_class_entry *register_class_JobQueue_InvalidStepValue(zend_class_entry *class_entry_JobQueue_QueueException, zend_class_entry *class_entry_JobQueue_NotRetryable)
 {
 	zend_class_entry ce, *class_entry;
@@ -467,30 +458,50 @@ static zend_class_entry *register_class_JobQueue_SignalTimedOut(zend_class_entry
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_StepFailed(zend_class_entry *class_entry_JobQueue_QueueException)
+static zend_class_entry *register_class_JobQueue_StepFailed(zend_class_entry *class_entry_JobQueue_QueueException, zend_class_entry *class_entry_JobQueue_NotRetryable)
 {
 	zend_class_entry ce, *class_entry;
 
 	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "StepFailed", class_JobQueue_StepFailed_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
+	zend_class_implements(class_entry, 1, class_entry_JobQueue_NotRetryable);
 
-	zval property_className_default_value;
-	ZVAL_EMPTY_STRING(&property_className_default_value);
-	zend_string *property_className_name = zend_string_init("className", sizeof("className") - 1, 1);
-	zend_declare_typed_property(class_entry, property_className_name, &property_className_default_value, ZEND_ACC_PUBLIC, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING));
-	zend_string_release(property_className_name);
+	zval property_step_default_value;
+	ZVAL_UNDEF(&property_step_default_value);
+	zend_string *property_step_name = zend_string_init("step", sizeof("step") - 1, 1);
+	zend_declare_typed_property(class_entry, property_step_name, &property_step_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING));
+	zend_string_release(property_step_name);
+
+	zval property_errorClass_default_value;
+	ZVAL_UNDEF(&property_errorClass_default_value);
+	zend_string *property_errorClass_name = zend_string_init("errorClass", sizeof("errorClass") - 1, 1);
+	zend_declare_typed_property(class_entry, property_errorClass_name, &property_errorClass_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING));
+	zend_string_release(property_errorClass_name);
+
+	zval property_location_default_value;
+	ZVAL_UNDEF(&property_location_default_value);
+	zend_string *property_location_name = zend_string_init("location", sizeof("location") - 1, 1);
+	zend_declare_typed_property(class_entry, property_location_name, &property_location_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_location_name);
+
+	zval property_recordedTrace_default_value;
+	ZVAL_UNDEF(&property_recordedTrace_default_value);
+	zend_string *property_recordedTrace_name = zend_string_init("recordedTrace", sizeof("recordedTrace") - 1, 1);
+	zend_declare_typed_property(class_entry, property_recordedTrace_name, &property_recordedTrace_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_recordedTrace_name);
 
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_ChildFailed(zend_class_entry *class_entry_JobQueue_QueueException)
+static zend_class_entry *register_class_JobQueue_ChildFailed(zend_class_entry *class_entry_JobQueue_QueueException, zend_class_entry *class_entry_JobQueue_NotRetryable)
 {
 	zend_class_entry ce, *class_entry;
 
 	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "ChildFailed", class_JobQueue_ChildFailed_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
+	zend_class_implements(class_entry, 1, class_entry_JobQueue_NotRetryable);
 
 	zval property_id_default_value;
 	ZVAL_EMPTY_STRING(&property_id_default_value);

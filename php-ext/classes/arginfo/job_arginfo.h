@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: f52676b4558ffb36f71053be2d2d7dab9a41fe90 */
+ * Stub hash: 53a71b2d155a53e53bb2d84c608c35b3430e37a1 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -54,6 +54,8 @@ ZEND_END_ARG_INFO()
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_step, 0, 2, IS_MIXED, 0)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, function, IS_CALLABLE, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, tries, IS_LONG, 1, "null")
+	ZEND_ARG_TYPE_MASK(0, backoff, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_ARRAY|MAY_BE_STRING|MAY_BE_NULL, "null")
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_sleep, 0, 2, IS_VOID, 0)
@@ -70,12 +72,18 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_call, 0, 2, I
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
 	ZEND_ARG_TYPE_MASK(0, job, MAY_BE_STRING|MAY_BE_OBJECT, NULL)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, payload, IS_MIXED, 0, "null")
+	ZEND_ARG_TYPE_MASK(0, within, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
 	ZEND_ARG_VARIADIC_TYPE_INFO(0, options, IS_MIXED, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_callAll, 0, 2, IS_ARRAY, 0)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
 	ZEND_ARG_OBJ_TYPE_MASK(0, jobs, Traversable, MAY_BE_ARRAY, NULL)
+	ZEND_ARG_TYPE_MASK(0, within, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_untilSuspended, 0, 1, IS_MIXED, 0)
+	ZEND_ARG_TYPE_INFO(0, function, IS_CALLABLE, 0)
 ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Job_isSuspended arginfo_class_JobQueue_Job_isCancelled
@@ -131,6 +139,7 @@ ZEND_METHOD(JobQueue_Job, sleep);
 ZEND_METHOD(JobQueue_Job, waitFor);
 ZEND_METHOD(JobQueue_Job, call);
 ZEND_METHOD(JobQueue_Job, callAll);
+ZEND_METHOD(JobQueue_Job, untilSuspended);
 ZEND_METHOD(JobQueue_Job, isSuspended);
 ZEND_METHOD(JobQueue_Job, guardSteps);
 ZEND_METHOD(JobQueue_Job, resultOf);
@@ -162,6 +171,7 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, waitFor, arginfo_class_JobQueue_Job_waitFor, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, call, arginfo_class_JobQueue_Job_call, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, callAll, arginfo_class_JobQueue_Job_callAll, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, untilSuspended, arginfo_class_JobQueue_Job_untilSuspended, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, isSuspended, arginfo_class_JobQueue_Job_isSuspended, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, guardSteps, arginfo_class_JobQueue_Job_guardSteps, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, resultOf, arginfo_class_JobQueue_Job_resultOf, ZEND_ACC_PUBLIC)

@@ -1,7 +1,8 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 03c89572adbc808bbea742d005c90ebe3a53eda7 */
+ * Stub hash: 328dc0c090824eaf4173df447b47343858359842 */
 
-ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Step___construct, 0, 0, 0)
+ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Step___construct, 0, 0, 1)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Step_checkpoint, 0, 1, IS_VOID, 0)
@@ -14,7 +15,7 @@ ZEND_METHOD(JobQueue_Step, checkpoint);
 
 
 static const zend_function_entry class_JobQueue_Step_methods[] = {
-	ZEND_ME(JobQueue_Step, __construct, arginfo_class_JobQueue_Step___construct, ZEND_ACC_PRIVATE)
+	ZEND_ME(JobQueue_Step, __construct, arginfo_class_JobQueue_Step___construct, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Step, checkpoint, arginfo_class_JobQueue_Step_checkpoint, ZEND_ACC_PUBLIC)
 	ZEND_FE_END
 };

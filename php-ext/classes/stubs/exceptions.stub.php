@@ -127,15 +127,7 @@ class RetryAfter extends QueueException
     public function __construct(int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
 
-/**
- * Thrown by a step to end the handler's run, so that the job can continue later. It is not a failure, and `catch (\Exception)`
- * does not catch it. The job is suspended even if the handler catches it.
- */
-final class Suspended extends \Error
-{
-}
-
-/** A step's result or cursor cannot be stored. A retry would only repeat the step's effects. The cause is the previous exception. */
+/** The error of a step whose result or cursor cannot be stored. A retry would only repeat the step's effects. */
 final class InvalidStepValue extends QueueException implements NotRetryable
 {
 }
@@ -145,17 +137,30 @@ final class SignalTimedOut extends QueueException implements NotRetryable
 {
 }
 
-/** Stands for the stored exception of a step if its class cannot be instantiated. */
-final class StepFailed extends QueueException
+/**
+ * A step has failed permanently. It has the message and code of the original exception. That
+ * exception itself is not available, because every run must see the same failure.
+ */
+final class StepFailed extends QueueException implements NotRetryable
 {
-    public string $className = "";
+    /** The name of the step. */
+    public readonly string $step;
+    /** The class of the original exception. Use is_a($e->errorClass, X::class, true) to test it. */
+    public readonly string $errorClass;
+    /** Where the original exception was thrown. */
+    public readonly ?string $location;
+    /** The stack trace of the original exception, without argument values. */
+    public readonly ?string $recordedTrace;
+
+    /** A step's function can throw this to fail with $original and without further tries. */
+    public function __construct(string $step, \Throwable $original) {}
 }
 
 /** A child of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child. */
-final class ChildFailed extends QueueException
+final class ChildFailed extends QueueException implements NotRetryable
 {
     public string $id = "";
-    /** attempts_exhausted, cancelled, expired, ... */
+    /** attempts_exhausted, cancelled, expired, call_timed_out, ... */
     public string $reason = "";
     /** @var array<array-key, mixed> the results of the children that succeeded, by key */
     public array $results = [];

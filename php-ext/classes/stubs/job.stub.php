@@ -25,7 +25,7 @@ final class Job
     public readonly string $queue;
     /** The payload version, which selects the handler together with the name. */
     public readonly int $version;
-    /** The number of this attempt: failures + crashes + 1. */
+    /** The number of this attempt: failures + crashes + 1. Storing a step or checkpoint resets it. */
     public readonly int $attempt;
     /** Attempts that threw, timed out or called exit(). */
     public readonly int $failures;
@@ -152,26 +152,26 @@ final class Job
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *
-     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the next
-     * attempt calls it again, unless the handler catches the exception and begins another step. Later runs then throw an
-     * exception with the same class, message and code and no other properties, or StepFailed if the class is gone.
+     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the job is
+     * suspended for the backoff and the step is tried again. The handler sees only the final failure, as StepFailed.
+     * If $function calls release(), fail() or delete(), nothing is stored and the run ends as in a suspension.
      *
      * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
      * \LogicException inside another step or a transaction (see Worker::addConnection()), and LeaseLost if this run no longer owns the job.
      *
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
-     * @throws Suspended the worker is stopping
-     * @throws InvalidStepValue the result cannot be stored
+     * @param int|null $tries replaces the job's option for this step; 0 is unlimited
+     * @param int|float|array|string|null $backoff replaces the job's option for this step
+     * @phpstan-param int|float|list<int|float>|string|null $backoff
+     * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, int|float|array|string|null $backoff = null): mixed {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
-     * Its handler then runs again from the top.
-     *
-     * @throws Suspended
+     * Its handler then runs again from the top. A suspension runs finally blocks, but no catch block.
      */
     public function sleep(string $name, int|float $seconds): void {}
 
@@ -179,7 +179,6 @@ final class Job
      * Returns the value of the oldest unused signal with this name (see Queue::signal()), and suspends the job until there is one.
      *
      * @param int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
-     * @throws Suspended
      * @throws SignalTimedOut
      */
     public function waitFor(string $name, int|float|null $timeout = null): mixed {}
@@ -189,27 +188,37 @@ final class Job
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
      * @param string|object $job the child's name, or an object of a class with #[AsJob]
+     * @param int|float|null $within seconds after which the child is cancelled and ChildFailed is thrown; null is no limit
      * @param mixed $options push options by name
-     * @throws Suspended
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, mixed ...$options): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, int|float|null $within = null, mixed ...$options): mixed {}
 
     /**
      * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
-     * keys of $jobs. If ChildFailed fails this attempt, the next attempt repeats only the failed children.
+     * keys of $jobs.
      * The items are as in Queue::batch(). They are pushed in the order of their keys, which must be the same in every run.
      *
      * @template TKey of array-key
      * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs
      * @phpstan-return array<TKey, mixed>
-     * @throws Suspended
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs): array {}
+    public function callAll(string $name, iterable $jobs, int|float|null $within = null): array {}
 
     /**
-     * Returns whether a step has thrown Suspended in this run. The job is then suspended whatever the handler does next.
+     * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
+     * A worker does this around its middleware and handler. For a job from Queue::reserve(), run the steps in $function:
+     * elsewhere, a suspension throws \LogicException.
+     *
+     * @template T
+     * @phpstan-param callable(): T $function
+     * @phpstan-return T|null
+     */
+    public function untilSuspended(callable $function): mixed {}
+
+    /**
+     * Returns whether a step has suspended the job in this run. The job is then suspended whatever the handler does next.
      * For a job from Queue::reserve(), call release() to store that.
      */
     public function isSuspended(): bool {}

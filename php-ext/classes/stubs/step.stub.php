@@ -18,12 +18,13 @@ final class Step
     /** The value of the last checkpoint() in this or an earlier run, or null if there is none. */
     public readonly mixed $cursor;
 
-    private function __construct() {}
+    /** Creates a step that stores nothing, for calling a step's function without a worker. */
+    public function __construct(string $name) {}
 
     /**
      * Stores the cursor, which may be any value that a payload can contain. Each call is one write to the store.
+     * If the worker is stopping, the job is then suspended.
      *
-     * @throws Suspended the worker is stopping; the cursor is stored
      * @throws LeaseLost
      * @throws PayloadException
      * @throws \LogicException a database transaction is open, or the step has ended

@@ -64,9 +64,7 @@ final class WorkerTracing
         try {
             return $handler();
         } catch (\Throwable $error) {
-            if (!$job->isSuspended()) {
-                Spans::recordError($span, $error::class === $wrapper ? $error->getPrevious() : $error);
-            }
+            Spans::recordError($span, $error::class === $wrapper ? $error->getPrevious() : $error);
             throw $error;
         } finally {
             $tracing->end();
@@ -122,7 +120,7 @@ final class WorkerTracing
     private function recordOutcome(Event $event): void
     {
         $this->hasOutcome = true;
-        if ($this->span && $event->name === 'job.exception') {
+        if ($this->span && in_array($event->name, ['job.exception', 'job.suspended'], true) && isset($event->data['exception'])) {
             $error = $event->data['exception'];
             Spans::recordError($this->span, $error instanceof \Throwable ? $error : null);
         }

@@ -31,10 +31,12 @@ final class JobRunner
         $worker->on('job.processing', function (Event $event): void {
             $this->started = $event->job;
         });
-        $worker->on('job.exception', function (Event $event): void {
-            $error = $event->data['exception'];
-            $this->exception = $error instanceof \Throwable ? $error : null;
-        });
+        foreach (['job.exception', 'job.suspended'] as $name) { // a failed try of a step suspends the job
+            $worker->on($name, function (Event $event): void {
+                $error = $event->data['exception'] ?? null;
+                $this->exception = $error instanceof \Throwable ? $error : null;
+            });
+        }
     }
 
     /** Runs one attempt and returns true, or returns false if no job is ready. Throws if the attempt fails. */
