@@ -147,10 +147,14 @@ JOBS = [
     (
         "dispatches and writes in cursor()",
         """array_map('insert', ['cursor', 'cursor']);
-        foreach (DB::table('entries')->where('value', 'cursor')->cursor() as $row) {
-            dispatch(job('from a cursor'));
-            insert('in a cursor');
-        }
+        $iterate = function () {
+            foreach (DB::table('entries')->where('value', 'cursor')->cursor() as $row) {
+                dispatch(job('from a cursor'));
+                insert('in a cursor');
+            }
+        };
+        // Outside a transaction, SQLite refuses a write during a read that another writer overlaps.
+        DB::getDriverName() === 'sqlite' ? DB::transaction($iterate) : $iterate();
         return entries('in a cursor');""",
         2,
     ),

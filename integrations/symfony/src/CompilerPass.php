@@ -76,7 +76,8 @@ final class CompilerPass implements CompilerPassInterface
         foreach ($ids as $name => $id) {
             $container->register("jobqueue.schema_filter.$name", SchemaFilter::class)
                 ->addTag('doctrine.dbal.schema_filter', ['connection' => $name]);
-            $container->register("jobqueue.observer.$name", TransactionObserver::class);
+            $container->register("jobqueue.observer.$name", TransactionObserver::class)
+                ->addArgument(new ServiceClosureArgument(new Reference($id)));
             // DoctrineBundle instantiates a tagged middleware again for each connection, so the tag goes on a factory.
             $container->register("jobqueue.observer_middleware.$name", TransactionObserver::class)
                 ->setFactory('current')->addArgument([$observers[$name] = new Reference("jobqueue.observer.$name")])

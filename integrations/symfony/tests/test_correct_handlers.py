@@ -23,6 +23,9 @@ PROCEDURE = {
     "mariadb": """CREATE PROCEDURE book()
         BEGIN START TRANSACTION; INSERT INTO entries VALUES ('p', 'procedure'); COMMIT; END""",
 }
+# Writes to the application's SQLite file as a worker could at any time, unless the file is locked.
+OTHER_WRITER = """(new PDO('sqlite:' . $db->getParams()['path'], options: [
+    PDO::ATTR_TIMEOUT => 0, PDO::ATTR_ERRMODE => PDO::ERRMODE_SILENT]))->exec('PRAGMA user_version = 1')"""
 
 
 def execute(sql):
@@ -79,6 +82,12 @@ def handlers(database):
             ($GLOBALS['logged'] = Doctrine\\DBAL\\DriverManager::getConnection($db->getParams(), $config))->fetchOne('SELECT 1')""",
         "reads what the middleware saw": "return $GLOBALS['log']->lines",
     }
+    if database == "sqlite":
+        # Outside a transaction, SQLite refuses a write during a read that another writer overlaps.
+        name = "dispatches while it iterates"
+        table[name] = f"$db->transactional(function () use ($em) {{ {table[name]}; }})"
+        name = "stops iterating early"
+        table[name] = table[name].replace("break;", f"break; {OTHER_WRITER};")
     if database in PROCEDURE:
         table["calls a procedure"] = execute(PROCEDURE[database]) + execute("CALL book()")
     return table
@@ -122,6 +131,9 @@ def test_handlers_inside_the_middleware_doctrine_transaction(make_app, database)
     names = ["flushes", "rolls back a savepoint", "catches a constraint error in a savepoint"]
     names += ["throws in transactional()", "dispatches while it iterates"]
     table = {name: handlers(database)[name] for name in names}
+    if database == "sqlite":
+        read = "$db->fetchOne('SELECT count(*) FROM entries')"
+        table["reads before another writer"] = f"{read}; {OTHER_WRITER}; $add('after a read')"
     compare(make_app, database, table, "--bus=transactional")
 
 
@@ -145,3 +157,14 @@ def test_handlers_without_auto_commit(make_app, database):
     }
     boot = "$this->db->setAutoCommit(false)"
     compare(make_app, database, table, on_boot=boot, same_connection=False)
+
+
+def test_other_sqlite_transactions_do_not_take_the_write_lock(make_app):
+    probe = f"$db->beginTransaction(); $free[] = {OTHER_WRITER} !== false; $db->rollBack()"
+    with make_app(POOL) as app:
+        use_doctrine(app, "sqlite")
+        without_store, with_store, without_auto_commit = app.run(
+            f"""$db = $this->db; {probe}; $this->transports->get('async')->setup(); {probe};
+            $db->setAutoCommit(false); {probe}; return $free"""
+        )
+        assert without_store and not with_store and without_auto_commit

@@ -30,6 +30,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     public function beginTransaction(): void
     {
         parent::beginTransaction();
+        $this->owner->lockSqliteStore($this->getNativeConnection());
         $this->owner->current = \WeakReference::create($this);
     }
 

@@ -11,7 +11,7 @@ use Doctrine\DBAL\Driver\Middleware;
 use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
 
 /**
- * The Doctrine middleware that observes the transactions of one connection. It sends no statements.
+ * The Doctrine middleware that observes the transactions of one connection.
  *
  * @internal
  */
@@ -22,6 +22,26 @@ final class TransactionObserver implements Middleware
 
     /** Whether the driver supplied the connection inside a transaction, as dama/doctrine-test-bundle does. */
     public bool $inOuterTransaction = false;
+
+    /** @param \Closure(): \Doctrine\DBAL\Connection $connection returns the observed connection */
+    public function __construct(private readonly \Closure $connection) {}
+
+    /**
+     * Takes the write lock for a new transaction if the database is an SQLite file that contains a store. A transaction that reads
+     * first would fail with "database is locked" if a worker wrote in between.
+     */
+    public function lockSqliteStore(mixed $native): void
+    {
+        $isSqlite = $native instanceof \SQLite3 || $native instanceof \PDO && $native->getAttribute(\PDO::ATTR_DRIVER_NAME) === 'sqlite';
+        // Without auto-commit a transaction is always open, so workers would never get the lock.
+        if ($isSqlite && ! $this->inOuterTransaction && ($this->connection)()->isAutoCommit()) {
+            try {
+                $native->exec('DELETE FROM jobqueue_queue WHERE 0');
+            } catch (\Exception) {
+                // There is no store, or the file is read-only or stays locked, which the transaction's first write reports.
+            }
+        }
+    }
 
     public function wrap(Driver $driver): Driver
     {
