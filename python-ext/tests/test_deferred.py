@@ -63,7 +63,7 @@ WORKER = """
         record(job.wait_for("go"))
     @on("calls")
     def calls(job, payload):
-        job.call("child", "a", "child", delay=1)
+        job.call("child", "a", "child", queue="other")
         record("parent")
     """
 
@@ -200,10 +200,13 @@ def test_locked_job_delays_only_deferred_work(
 
 @on_servers
 def test_locked_parent_delays_only_itself(db: Database, dsn: str, program: Program) -> None:
+    program.queue.pause("other")  # the child must not run before the parent is locked
     with running_worker(program):
         id = program.queue.push("calls")
-        wait_for(lambda: program.queue.stats("default").delayed == 2, "the call")
+        wait_for(lambda: program.queue.stats("default").delayed == 1, "the suspension")
+        wait_for(lambda: program.queue.stats("other").ready == 1, "the call")
         lock(db, dsn, id)
+        program.queue.resume("other")
         wait_for(lambda: program.records() == ["child"], "the child", 8)
         expect_progress(program)
         db.connection.commit()
