@@ -9,7 +9,7 @@
 
 #include "arginfo/step_arginfo.h"
 
-enum { P_NAME, P_CURSOR }; /* property indexes, in the order of the stub */
+enum { P_NAME, P_CURSOR, P_FAILURES }; /* property indexes, in the order of the stub */
 
 typedef struct {
     jobq_step step;
@@ -297,6 +297,7 @@ static void run_function(php_jobq_job *job, const jobq_step *step, zval *functio
     self->step = *step;
     self->job = job;
     ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), job->running_step);
+    ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)step->failures);
     ZVAL_UNDEF(&result);
     /* A store error after the function has succeeded is not a failure of the step. */
     if (decode(job, step->value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
@@ -355,6 +356,7 @@ ZEND_METHOD(JobQueue_Step, __construct)
     ZEND_PARSE_PARAMETERS_END();
     zend_update_property_str(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("name"), name);
     zend_update_property_null(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("cursor"));
+    zend_update_property_long(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("failures"), 0);
     PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_detached = !EG(exception);
 }
 
@@ -371,6 +373,7 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
     } else if (store(self, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), &stored);
+        ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)self->step.failures);
         zval_ptr_dtor(&stored);
     }
 }

@@ -46,6 +46,7 @@ typedef struct {
     const char *error_class, *error_message; /* for a child job, the class is the reason */
     const char *child_id;                    /* NULL unless this is the outcome of a child job */
     const char *error_where, *error_trace;   /* of a function, or NULL; the first names the step */
+    int64_t failures;                        /* of a function, since its last checkpoint */
 } jobq_step;
 
 /* What the function of a step threw. Each pointer may be NULL. */
@@ -122,7 +123,6 @@ typedef struct {
     jobq_step step; /* SUSPENDED while the job waits for it. A call's value lists the results */
     int64_t started_at_ms, ended_at_ms;
     int64_t due_at_ms;   /* when a sleep ends, a wait times out or a function is retried */
-    int64_t failures;    /* how often a function has thrown since its last checkpoint */
     const char *flow_id; /* the flow whose members are a call's children, or NULL */
 } jobq_step_info;
 

@@ -137,7 +137,8 @@ jobq_step jobq__step_of_record(const jobq__step_record *record)
                        .error_class = record->error_class,
                        .error_message = record->error_message,
                        .error_where = record->error_where,
-                       .error_trace = record->error_trace};
+                       .error_trace = record->error_trace,
+                       .failures = record->failures};
 }
 
 /* ---- validation and names -------------------------------------------------------------------- */

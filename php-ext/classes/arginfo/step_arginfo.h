@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 328dc0c090824eaf4173df447b47343858359842 */
+ * Stub hash: 1b47192386bbc3e88e0b54b60e16cb8a3fda32ad */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Step___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
@@ -39,6 +39,12 @@ static zend_class_entry *register_class_JobQueue_Step(void)
 	zend_string *property_cursor_name = zend_string_init("cursor", sizeof("cursor") - 1, 1);
 	zend_declare_typed_property(class_entry, property_cursor_name, &property_cursor_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_ANY));
 	zend_string_release(property_cursor_name);
+
+	zval property_failures_default_value;
+	ZVAL_UNDEF(&property_failures_default_value);
+	zend_string *property_failures_name = zend_string_init("failures", sizeof("failures") - 1, 1);
+	zend_declare_typed_property(class_entry, property_failures_name, &property_failures_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG));
+	zend_string_release(property_failures_name);
 
 	return class_entry;
 }

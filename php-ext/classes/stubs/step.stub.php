@@ -17,6 +17,8 @@ final class Step
     public readonly string $name;
     /** The value of the last checkpoint() in this or an earlier run, or null if there is none. */
     public readonly mixed $cursor;
+    /** The failed tries of this step since its cursor last changed. */
+    public readonly int $failures;
 
     /** Creates a step that stores nothing, for calling a step's function without a worker. */
     public function __construct(string $name) {}

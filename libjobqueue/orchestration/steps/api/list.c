@@ -52,7 +52,6 @@ static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
     info->started_at_ms = record.started_at_ms;
     info->ended_at_ms = record.ended_at_ms;
     info->due_at_ms = record.due_at_ms;
-    info->failures = record.failures;
     info->flow_id = record.flow_id;
     out->position = is_signal ? JOBQ__STEPS_MAX + (info->occurrence & INT32_MAX) : record.position;
     return true;

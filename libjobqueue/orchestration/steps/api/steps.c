@@ -88,6 +88,8 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     jobq__begun_step *begun = find_running(job, step);
     const int rc = begun ? store_value(job, begun, JOBQ_STEP_RUNNING, cursor) : JOBQ_EINVAL;
 
+    if (begun)
+        step->failures = begun->record.failures;
     if (rc == 0 && jobq__steps_suspend_if_stopping(job, step))
         /* The function may catch the suspension, and must not store a partial result then. */
         begun->record.state = JOBQ_STEP_SUSPENDED;
