@@ -49,12 +49,23 @@ final class CompilerPass implements CompilerPassInterface
     private static function withOwn(array $middleware): array
     {
         foreach (['dispatch_after_current_bus' => 'deferred_dispatch_guard', 'send_message' => 'child_middleware'] as $next => $own) {
-            $positions = array_keys(array_intersect(array_column($middleware, 'id'), [$next, "messenger.middleware.$next"]));
-            array_splice($middleware, $positions[0] ?? 0, 0, [['id' => "jobqueue.$own"]]);
+            array_splice($middleware, self::positionsOf($next, $middleware)[0] ?? 0, 0, [['id' => "jobqueue.$own"]]);
+        }
+        if ($positions = self::positionsOf('handle_message', $middleware)) {
+            array_splice($middleware, $positions[0], 0, [['id' => 'jobqueue.suspension_boundary']]);
         }
         $first = ['tracing_middleware', 'abort_middleware', 'step_middleware', 'transaction_guard'];
 
         return [...array_map(static fn(string $own) => ['id' => "jobqueue.$own"], $first), ...$middleware];
+    }
+
+    /**
+     * @param list<array{id: string}> $middleware
+     * @return list<int>
+     */
+    private static function positionsOf(string $name, array $middleware): array
+    {
+        return array_keys(array_intersect(array_column($middleware, 'id'), [$name, "messenger.middleware.$name"]));
     }
 
     private function addFailureTransports(ContainerBuilder $container): void

@@ -15,6 +15,8 @@ use JobQueue\Symfony\Pool\WorkerMode;
 use JobQueue\Symfony\Steps\ChildMiddleware;
 use JobQueue\Symfony\Steps\DeferredDispatchGuard;
 use JobQueue\Symfony\Steps\StepMiddleware;
+use JobQueue\Symfony\Steps\StepRetries;
+use JobQueue\Symfony\Steps\SuspensionBoundary;
 use JobQueue\Symfony\Testing\MessageRunner;
 use Psr\Log\LogLevel;
 use Symfony\Component\Config\Definition\Configurator\DefinitionConfigurator;
@@ -50,7 +52,19 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 ->args([service('jobqueue.connections')])
             ->set('jobqueue.abort_middleware', AbortMiddleware::class)
             ->set(Steps::class)
-                ->args([service('jobqueue.step_middleware'), service('jobqueue.transports'), service('messenger.routable_message_bus'), service('messenger.senders_locator')])
+                ->args([
+                    service('jobqueue.step_middleware'),
+                    service('jobqueue.step_retries'),
+                    service('jobqueue.transports'),
+                    service('jobqueue.store_connections'),
+                    service('messenger.routable_message_bus'),
+                    service('messenger.senders_locator'),
+                ])
+            ->set('jobqueue.step_retries', StepRetries::class)
+                ->args([service('messenger.retry_strategy_locator'), service('jobqueue.connections'), service('logger')])
+                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.suspension_boundary', SuspensionBoundary::class)
+                ->args([service('jobqueue.step_middleware')])
             ->set('jobqueue.step_middleware', StepMiddleware::class)
                 ->args([service('jobqueue.transports'), service('jobqueue.connections'), service('logger')])
                 ->tag('monolog.logger', ['channel' => 'messenger'])

@@ -30,6 +30,15 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal the handler that is running */
     public ?HandlerDescriptor $handler = null;
 
+    /**
+     * @internal
+     * @var list<HandlerDescriptor> the handlers after the one that is running
+     */
+    public array $nextHandlers = [];
+
+    /** @internal whether the next lookup of handlers returns only one. See SuspensionBoundary. */
+    public bool $takesOneHandler = false;
+
     /** @internal the name of the handler that has used a step in this run */
     public ?string $stepHandler = null;
 

@@ -15,6 +15,7 @@ use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageRetriedEvent;
+use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /**
  * Turns what Messenger's worker does with a message into the outcome of its job.
@@ -64,6 +65,9 @@ final class OutcomeListener implements EventSubscriberInterface
             return;
         }
         $stamp->error = $stamp->retrying = $event->getThrowable();
+        if ($stamp->stepHandler !== null && $stamp->job?->failures === 0) {
+            $event->addStamps(new RedeliveryStamp(0)); // Storing a step has renewed the retries.
+        }
         try {
             // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
             $note = Transport::noteOf($event->getEnvelope());

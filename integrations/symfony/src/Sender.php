@@ -63,6 +63,12 @@ final class Sender
         return $id;
     }
 
+    /** Returns whether a push waits for the commit of Doctrine's open transactions. */
+    public function waitsForCommit(): bool
+    {
+        return $this->afterCommit && ! $this->view();
+    }
+
     /** Returns the number of waiting jobs as the open transaction on the store's database sees it, or null if there is no transaction. */
     public function countInTransaction(string $queue): ?int
     {

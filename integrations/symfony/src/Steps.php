@@ -5,18 +5,24 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\InvalidStepValue;
+use JobQueue\ChildFailed;
 use JobQueue\Job;
 use JobQueue\NotFound;
+use JobQueue\SignalTimedOut;
 use JobQueue\Step;
+use JobQueue\StepFailed;
+use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Steps\ChildStamp;
 use JobQueue\Symfony\Steps\StepMiddleware;
+use JobQueue\Symfony\Steps\StepRetries;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\LogicException;
-use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Stamp\BusNameStamp;
+use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
+use Symfony\Component\Messenger\Stamp\DispatchAfterCurrentBusStamp;
+use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
 use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
 
@@ -25,62 +31,96 @@ use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
  *
  * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come from a
  * jobqueue transport. JobQueue\Job documents the methods of the same names.
+ *
+ * Without a worker, as on sync://, nothing waits: functions and children run in place, sleeps return and waits time out.
  */
 final class Steps
 {
     /** @internal */
     public function __construct(
         private readonly StepMiddleware $current,
+        private readonly StepRetries $retries,
         private readonly Transports $transports,
+        private readonly StoreConnections $connections,
         private readonly MessageBusInterface $bus,
         private readonly SendersLocatorInterface $senders,
     ) {}
 
-    /** Returns the message's job. Its `id` is the same in every run. Do not call its release(), delete() or fail(). */
+    /**
+     * Returns the message's job. Its `id` is the same in every run. Do not call its release(), delete() or fail().
+     *
+     * @throws LogicException also without a worker
+     */
     public function job(): Job
     {
-        return $this->current->envelope?->last(JobStamp::class)->job ?? throw new LogicException(
-            'Steps can only be used while a worker handles a message from a jobqueue transport. Route the message to such a transport.',
-        );
+        return Transport::stampOf($this->envelope())->job ?? throw new LogicException('The message is not reserved.');
     }
 
     /**
-     * Runs the function, and stores and returns its result. Later runs return the stored result.
+     * Runs the function until it has succeeded once, and returns a copy of its result in this and every later run.
      *
-     * @param (callable(): mixed)|(callable(Step): mixed) $function
+     * @template T
+     * @param (callable(): T)|(callable(Step): T) $function objects in its result go through the transport's serializer
+     * @param int|null $tries 0 is unlimited, and null asks the transport's retry strategy
+     * @param int|float|list<int|float>|null $backoff seconds before each retry; null asks the retry strategy
+     * @return T
+     * @throws StepFailed after the last try. Unless it is caught, it fails the message without a retry.
      */
-    public function step(string $name, callable $function): mixed
+    public function step(string $name, callable $function, ?int $tries = null, int|float|array|null $backoff = null): mixed
     {
-        [$outer, $this->current->step] = [$this->current->step, $name];
-        try {
-            return $this->job()->step($name, $function);
-        } catch (InvalidStepValue $e) {
-            throw new UnrecoverableMessageHandlingException($e->getMessage(), previous: $e);
-        } finally {
-            $this->current->step = $outer;
+        $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
+        $call = static fn(Step $step) => $function(...array_slice([$step], 0, (int) $takesStep));
+        if ($this->runsInPlace()) {
+            try {
+                return $call(new Step($name));
+            } catch (\Throwable $e) {
+                throw new StepFailed($name, $e);
+            }
         }
+        $values = Transport::stampOf($this->envelope())->transport->stepValues();
+        $run = function (Step $step) use ($call, $values, $tries, $backoff): mixed {
+            $this->current->step = $step->name;
+            try {
+                return $values->pack($call($step));
+            } catch (\Throwable $e) {
+                throw $this->retries->decide($this->envelope(), $step, $e, $tries, $backoff !== null);
+            } finally {
+                $this->current->step = null;
+            }
+        };
+
+        /** @var T */
+        return $values->unpack($this->job()->step($name, $run, $tries ?? 0, $backoff));
     }
 
     /** Suspends the message until $seconds after it first reached this step. */
     public function sleep(string $name, int|float $seconds): void
     {
-        $this->job()->sleep($name, $seconds);
+        if (! $this->runsInPlace()) {
+            $this->job()->sleep($name, $seconds);
+        }
     }
 
-    /** Suspends the message until it has a signal with this name, and returns the signal's value. */
+    /**
+     * Suspends the message until it has a signal with this name, and returns the signal's value.
+     *
+     * @throws SignalTimedOut after $timeout seconds. Unless it is caught, it fails the message without a retry.
+     */
     public function waitFor(string $name, int|float|null $timeout = null): mixed
     {
-        return $this->job()->waitFor($name, $timeout);
+        return $this->runsInPlace() ? throw self::timedOut($name) : $this->job()->waitFor($name, $timeout);
     }
 
     /**
      * Sends a child message once, suspends this message until the child has ended, and returns the result of the child's handler.
      *
      * @param object $message a message or an envelope that is routed to one jobqueue transport of the same store
+     * @param int|float|null $within seconds after which the child is cancelled and the call fails; null is no limit
+     * @throws ChildFailed unless it is caught, it fails the message without a retry
      */
-    public function call(string $name, object $message): mixed
+    public function call(string $name, object $message, int|float|null $within = null): mixed
     {
-        return $this->callAll($name, [$message])[0];
+        return $this->callAll($name, [$message], $within)[0];
     }
 
     /**
@@ -90,19 +130,29 @@ final class Steps
      * @param iterable<TKey, object> $messages
      * @return array<TKey, mixed>
      */
-    public function callAll(string $name, iterable $messages): array
+    public function callAll(string $name, iterable $messages, int|float|null $within = null): array
     {
-        $children = function () use ($name, $messages): \Generator {
+        if ($this->runsInPlace()) {
+            return $this->callInPlace($name, $messages);
+        }
+        $transports = [];
+        $children = function () use ($name, $messages, &$transports): \Generator {
             foreach ($messages as $key => $message) {
-                yield $key => $this->childOf($name, Envelope::wrap($message));
+                [$transports[$key], $child] = $this->route($name, Envelope::wrap($message));
+                yield $key => $transports[$key]->describeChild($child);
             }
         };
+        try {
+            return self::unpack($this->job()->callAll($name, $children(), $within), $transports);
+        } catch (ChildFailed $e) {
+            $e->results = self::unpack($e->results, $transports);
 
-        return $this->job()->callAll($name, $children());
+            throw $e;
+        }
     }
 
     /**
-     * Sends a signal to a message, before or while its handler waits for it.
+     * Sends a signal to a message, before or while its handler waits for it. In a transaction, it is sent when a message would be.
      *
      * @param string|Envelope $message the message's id, or the envelope that dispatch() returned
      * @throws NotFound no jobqueue transport has the message, for example because it has been handled
@@ -113,28 +163,117 @@ final class Steps
         if (! is_string($id)) {
             throw new InvalidArgumentException("Cannot send the signal \"$name\": the envelope was not sent to a jobqueue transport.");
         }
-        foreach ($this->transports->onePerStore() as $transport) {
-            try {
-                $transport->signal($id, $name, $value);
+        $now = $later = [];
+        foreach (array_filter(array_map($this->transports->find(...), $this->transports->names())) as $transport) {
+            $transport->waitsForCommit() ? $later[$transport->storeKey] = $transport : $now[$transport->storeKey] = $transport;
+        }
+        $send = static fn(Transport $transport) => $transport->signal($id, $name, $value);
+        if ($error = self::sendToFirst(array_diff_key($now, $later), $send)) {
+            $later ? $this->connections->afterCommit(static fn() => ($error = self::sendToFirst($later, $send)) && throw $error) : throw $error;
+        }
+    }
 
-                return;
+    /**
+     * Returns null once a store has accepted the signal, and otherwise the error.
+     *
+     * @param array<Transport> $transports
+     */
+    private static function sendToFirst(array $transports, \Closure $send): ?\Exception
+    {
+        foreach ($transports as $transport) {
+            try {
+                $send($transport);
+
+                return null;
             } catch (NotFound $error) {
                 continue;
             }
         }
 
-        throw $error ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
+        return $error ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
     }
 
-    /** @return array<mixed> an item for Job::callAll() */
-    private function childOf(string $name, Envelope $child): array
+    private function runsInPlace(): bool
     {
-        $parent = $this->current->envelope;
-        assert($parent !== null);
-        $bus = $child->last(BusNameStamp::class) ? [] : $parent->all(BusNameStamp::class);
+        return ! ($this->current->innermost ?? $this->current->envelope)?->last(ConsumedByWorkerStamp::class);
+    }
+
+    private function envelope(): Envelope
+    {
+        return ($this->runsInPlace() ? null : $this->current->envelope) ?? throw new LogicException(
+            'The message has no job, because no worker received it from a jobqueue transport. Route the message to such a transport.',
+        );
+    }
+
+    private static function timedOut(string ...$names): SignalTimedOut
+    {
+        return new SignalTimedOut('The wait for "' . implode('", "', $names) . '" timed out at once, because the message is handled without a worker.');
+    }
+
+    /**
+     * @template TKey of array-key
+     * @param iterable<TKey, object> $messages
+     * @return array<TKey, mixed>
+     */
+    private function callInPlace(string $name, iterable $messages): array
+    {
+        $results = $errors = [];
+        foreach ($messages as $key => $message) {
+            $child = Envelope::wrap($message)->withoutAll(DispatchAfterCurrentBusStamp::class);
+            // The bus handles a received message instead of sending it. Handlers can be limited to the transport of that name.
+            $received = new ReceivedStamp($this->routesOf($child)[0] ?? 'sync');
+            try {
+                $results[$key] = Transport::resultOf($this->dispatchChild($child->with($received)));
+            } catch (\Throwable $e) {
+                $errors[$key] = $e->getMessage();
+            }
+        }
+        if ($errors) {
+            $failure = new ChildFailed("Step \"$name\": a child failed: " . reset($errors));
+            [$failure->reason, $failure->results, $failure->errors] = ['failed_by_handler', $results, $errors];
+
+            throw $failure;
+        }
+
+        return $results;
+    }
+
+    /**
+     * @template TKey of array-key
+     * @param array<TKey, mixed> $results
+     * @param array<Transport> $transports those of the children, by key
+     * @return array<TKey, mixed>
+     */
+    private static function unpack(array $results, array $transports): array
+    {
+        foreach ($results as $key => $result) {
+            $results[$key] = $transports[$key]->stepValues()->unpack($result);
+        }
+
+        return $results;
+    }
+
+    /** Uses the parent's bus, unless the child names one. */
+    private function dispatchChild(Envelope $child): Envelope
+    {
+        $bus = $child->last(BusNameStamp::class) ? null : $this->current->innermost?->last(BusNameStamp::class);
+
+        return $this->bus->dispatch($bus ? $child->with($bus) : $child);
+    }
+
+    /** @return list<string> transport names */
+    private function routesOf(Envelope $child): array
+    {
+        return array_map(strval(...), array_keys(iterator_to_array($this->senders->getSenders($child))));
+    }
+
+    /** @return array{Transport, Envelope} the child's transport, and the envelope to send */
+    private function route(string $name, Envelope $child): array
+    {
+        $parent = $this->envelope();
         // The middleware adds the application's stamps, as for any dispatch. ChildMiddleware returns the envelope instead of sending it.
-        $child = $this->bus->dispatch($child->with(new ChildStamp(), ...$bus));
-        $names = array_map(strval(...), array_keys(iterator_to_array($this->senders->getSenders($child))));
+        $child = $this->dispatchChild($child->with(new ChildStamp()));
+        $names = $this->routesOf($child);
         $transport = count($names) === 1 ? $this->transports->find($names[0]) : null;
         if ($transport?->storeKey !== Transport::stampOf($parent)->transport->storeKey) {
             throw new InvalidArgumentException(sprintf(
@@ -145,6 +284,6 @@ final class Steps
             ));
         }
 
-        return $transport->describeChild($child);
+        return [$transport, $child];
     }
 }

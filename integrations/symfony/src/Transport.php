@@ -6,21 +6,25 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\DuplicateJob;
+use JobQueue\InvalidStepValue;
 use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
+use JobQueue\NotRetryable;
 use JobQueue\PayloadException;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
 use JobQueue\Stats;
+use JobQueue\Symfony\Steps\StepValues;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
 use Symfony\Component\Messenger\Exception\LogicException;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Exception\TransportException;
+use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 use Symfony\Component\Messenger\Stamp\BusNameStamp;
 use Symfony\Component\Messenger\Stamp\DelayStamp;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
@@ -122,6 +126,18 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         ($this->sender->view() ?? $this->store)->signal($id, $name, $value);
     }
 
+    /** @internal Returns whether messages and signals wait for the commit of Doctrine's open transactions. */
+    public function waitsForCommit(): bool
+    {
+        return $this->sender->waitsForCommit();
+    }
+
+    /** @internal */
+    public function stepValues(): StepValues
+    {
+        return new StepValues($this->serializer);
+    }
+
     /** @return array{string, array<string, mixed>} the message's class and the job's payload */
     private function encode(Envelope $envelope): array
     {
@@ -181,7 +197,13 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** The handler's own exception has the useful class and stack trace. */
     private static function causeOf(?\Throwable $error): ?\Throwable
     {
-        return $error instanceof HandlerFailedException ? $error->getPrevious() ?? $error : $error;
+        if (! $error instanceof HandlerFailedException) {
+            return $error;
+        }
+        $cause = $error->getPrevious() ?? $error;
+
+        // See SuspensionBoundary.
+        return $cause instanceof UnrecoverableMessageHandlingException && $cause->getPrevious() instanceof NotRetryable ? $cause->getPrevious() : $cause;
     }
 
     /**
@@ -263,19 +285,23 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         });
     }
 
-    /** Stores the first result that is not null for the parent. A child that was rejected must not look successful. */
+    /** @internal Returns the first result of a handler that is not null. */
+    public static function resultOf(Envelope $envelope): mixed
+    {
+        return array_reduce($envelope->all(HandledStamp::class), static fn(mixed $result, HandledStamp $handled) => $result ?? $handled->getResult());
+    }
+
+    /** Stores the result for the parent. A child that was rejected must not look successful. */
     private static function finishChild(JobStamp $stamp, Job $job, Envelope $envelope): void
     {
-        foreach ($envelope->all(HandledStamp::class) as $handled) {
-            $stamp->result ??= $handled->getResult();
-        }
         try {
+            $stamp->result = $stamp->transport->stepValues()->pack(self::resultOf($envelope));
             match (true) {
                 $stamp->error !== null => $job->fail(self::causeOf($stamp->error) ?? $stamp->error),
                 $stamp->inPool => $job->delete(),
                 default => $job->done($stamp->result),
             };
-        } catch (PayloadException $e) {
+        } catch (PayloadException|InvalidStepValue $e) {
             $job->fail($e);
         }
     }

@@ -79,8 +79,10 @@ def test_retries_and_the_failure_transport_keep_the_steps(app, failure_transport
     assert (app.failed_ids(), app.dead_reasons()) == ([], [])
 
 
-def test_other_handlers_run_once_and_a_caught_suspension_is_not_a_success(app):
-    catches = f"try {{ $this->note({WAIT} . {WAIT}); }} catch (Throwable) {{}}"
+def test_other_handlers_run_once_and_no_catch_sees_a_suspension(app):
+    catches = (
+        f"try {{ $this->note({WAIT} . {WAIT}); }} catch (Throwable) {{ $this->note('caught'); }}"
+    )
     other = "$this->note('other')"
     id = app.run(
         f"""$envelope = $this->bus->dispatch({message(catches, other)});
@@ -131,7 +133,7 @@ def test_misuse_fails_with_a_clear_error(make_app):
         in_memory(
             app,
             "".join(f"$send({arguments}); $this->runner->run();" for arguments in cases)
-            + f"""try {{ $send({message(CHARGE)}, new Stamp\\TransportNamesStamp('sync')); }}
+            + f"""try {{ $send({message("$this->steps->job()")}, new Stamp\\TransportNamesStamp('sync')); }}
             catch (Exception\\HandlerFailedException $e) {{ $this->note($e->getMessage()); }}
             try {{ $this->steps->signal('unknown', 'go'); }} catch (JobQueue\\NotFound) {{ $this->note('not found'); }}""",
         )
@@ -141,3 +143,155 @@ def test_misuse_fails_with_a_clear_error(make_app):
             assert expected in error
         assert "Route the message to such a transport" in app.notes()[0]
         assert app.notes()[1:] == ["not found"]
+
+
+def saga(faulty, fault):
+    """Returns a handler in which the step `faulty` first runs the code `fault`."""
+    return f"""$do = fn ($name) => $this->steps->step($name, function () use ($name) {{
+            if ($name === '{faulty}') {{ {fault}; }}
+            $this->note($name);
+        }});
+        $undo = [];
+        try {{
+            $do('reserve'); $undo[] = 'release';
+            $do('charge'); $undo[] = 'refund';
+            $do('ship');
+        }} catch (Throwable $e) {{
+            array_map($do, array_reverse($undo));
+            $this->note([$e::class, $e->step, $e->errorClass, $e->getMessage(), $e->getCode()]);
+            throw $e;
+        }}"""
+
+
+SAGA = ["reserve", "charge", "ship"]
+DECLINE = "throw new DomainException('declined', 7)"
+
+
+def declined(step):
+    return ["JobQueue\\StepFailed", step, "DomainException", "declined", 7]
+
+
+def test_a_saga_continues_after_a_step_fails_once(app):
+    app.send(saga("charge", f"if ($this->first()) {DECLINE}"))
+    app.work("async")
+    wait_until(lambda: app.events("Handled"))
+    assert (app.notes(), errors(app)) == (SAGA, [])
+
+
+def test_a_saga_compensates_after_a_step_fails_for_good(app):
+    app.send(saga("ship", f"$this->note('try'); $this->db->beginTransaction(); {DECLINE}"))
+    app.work("async")
+    wait_until(lambda: errors(app) and app.dead_reasons())
+    assert app.notes() == [*SAGA[:2], *["try"] * 3, "refund", "release", declined("ship")]
+    error = app.run("return $this->transports->get('async')->store->dead()[0]->lastError")
+    assert (error["class"], error["message"]) == ("DomainException", "declined")
+    assert 'step "ship"' in str(error)
+
+
+def test_a_saga_continues_after_its_process_is_killed(app):
+    app.send(saga("ship", "if ($this->first()) posix_kill(getmypid(), 9)"))
+    if app.worker != POOL:
+        app.configure(redeliver_timeout=2)
+        app.work("async").output(status=-9)
+        app.configure(redeliver_timeout=3600)
+    app.work("async")
+    wait_until(lambda: app.events("Handled"))
+    assert app.notes() == SAGA
+
+
+def test_a_checkpoint_renews_the_retries_of_its_step(make_app):
+    body = f"$this->note($step->failures); $step->failures === 2 && $step->checkpoint(1); {DECLINE}"
+    handler = f"$this->steps->step('a', function ($step) {{ {body}; }})"
+    with make_app(TRANSPORT) as app:
+        in_memory(app, f"$send({message(handler)}); $this->runner->run()")
+        assert app.notes() == [0, 1, 2, 1, 2]
+
+
+@pytest.mark.parametrize(
+    "error, options, tries_so_far",
+    [
+        ("DomainException()", "", [1, 2, 3, 4, 4]),
+        ("DomainException()", "tries: 2, backoff: 2500", [1, 1, 1, 2, 2]),
+        ("Exception\\UnrecoverableMessageHandlingException()", "", [1, 1, 1, 1, 1]),
+        (
+            "Exception\\RecoverableMessageHandlingException(retryDelay: 500_000)",
+            "",
+            [1, 2, 3, 4, 5],
+        ),
+    ],
+)
+def test_a_step_is_retried_as_a_message_would_be(make_app, error, options, tries_so_far):
+    handler = f"$this->steps->step('a', fn () => [$GLOBALS['n']++, throw new {error}], {options})"
+    with make_app(TRANSPORT) as app:
+        app.env["TEST_PLAIN_DSN"] = "jobqueue:memory:"
+        in_memory(
+            app,
+            f"""$GLOBALS['n'] = 0; $send({message(handler)}, new Stamp\\TransportNamesStamp('plain'));
+            $this->runner->run();
+            for ($i = 0; $i < 5; $i++) {{ $this->note($GLOBALS['n']); $this->runner->advance(1000); }}""",
+        )
+        assert app.notes() == tries_so_far
+
+
+def test_a_stored_step_renews_the_retries_of_the_message(make_app):
+    handler = f"if ($this->steps->job()->fence >= 3) {CHARGE}; {DECLINE}"
+    with make_app(TRANSPORT) as app:
+        in_memory(app, f"$send({message(handler)}); $this->runner->run()")
+        assert len(errors(app)) == 5
+
+
+def test_results_keep_their_types_and_a_call_can_time_out(app):
+    value = "[new DateTimeImmutable('@5'), JobQueue\\State::Dead, new Run('x'), ['symfony:object' => 1]]"
+    app.send(
+        f"""$own = $this->steps->step('own', fn () => {value});
+        $high = [new Stamp\\TransportNamesStamp('high')];
+        $sent = $this->steps->step('send', fn () => $this->bus->dispatch(new Run(''), $high));
+        $child = $this->steps->call('child', {message(f"return {value}")});
+        try {{ $this->steps->call('late', $sent::wrap(new Run(''), $high), within: 0.01); }}
+        catch (JobQueue\\ChildFailed $e) {{ $this->note([$own == {value}, $child == $own, $e->reason]); }}"""
+    )
+    app.work("async")
+    wait_until(lambda: app.notes() or errors(app))
+    assert app.notes() == [[True, True, "call_timed_out"]]
+
+
+def test_middleware_keeps_working_after_a_suspension(app):
+    later = message("$this->note('deferred')")
+    app.send(WAIT, f"$this->bus->dispatch({later}, [new Stamp\\DispatchAfterCurrentBusStamp()])")
+    app.work("async")
+    wait_until(lambda: app.notes() == ["deferred"])
+
+
+@pytest.mark.parametrize("inside_a_step", [False, True])
+def test_nothing_waits_on_the_sync_transport(make_app, inside_a_step):
+    handler = f"""$this->steps->sleep('pause', 3600);
+        try {{ {WAIT}; }} catch (JobQueue\\SignalTimedOut) {{ $this->note('timed out'); }}
+        try {{ $this->steps->callAll('both', ['a' => {message(FAIL)}, 'b' => new Run('return 7')]); }}
+        catch (JobQueue\\ChildFailed $e) {{ $this->note($e->results); }}
+        try {{ {saga("charge", DECLINE)} }} catch (JobQueue\\StepFailed) {{}}"""
+    code = f"$this->bus->dispatch({message(handler)}, [new Stamp\\TransportNamesStamp('sync')])"
+    if inside_a_step:
+        outer = message(f"$this->steps->step('outer', fn () => {code})")
+        code = f"$send({outer}); $this->runner->run()"
+    with make_app(TRANSPORT) as app:
+        in_memory(app, code)
+        assert app.notes() == ["timed out", {"b": 7}, "reserve", "release", declined("charge")]
+        assert errors(app) == []
+
+
+@pytest.mark.parametrize("transport", ["async", "plain"], ids=["same database", "after_commit"])
+def test_a_signal_follows_the_transaction(make_app, transport):
+    with make_app(TRANSPORT) as app:
+        app.use_database("sqlite", as_store=True)
+        app.env["TEST_PLAIN_DSN"] += "?after_commit=true"
+        app.run(
+            f"""$this->db->beginTransaction();
+            $sent = $this->bus->dispatch({message(f"$this->note([{WAIT}, {WAIT}])")}, [new Stamp\\TransportNamesStamp('{transport}')]);
+            $this->steps->signal($sent, 'go', 'with the message');
+            $this->db->commit();
+            foreach (['rollBack', 'commit'] as $end) {{
+                $this->db->beginTransaction(); $this->steps->signal($sent, 'go', $end); $this->db->$end();
+            }}"""
+        )
+        app.work(transport, stop_after=1).output()
+        assert app.notes() == [["with the message", "commit"]]

@@ -12,7 +12,7 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\DispatchAfterCurrentBusStamp;
 
 /**
- * Refuses DispatchAfterCurrentBusStamp inside a step. Messenger drops such a message if the handler is suspended or fails later, and
+ * Refuses DispatchAfterCurrentBusStamp inside a step. Messenger drops such a message if the handler fails later, and
  * the stored step would not dispatch it again.
  *
  * @internal
@@ -27,7 +27,7 @@ final class DeferredDispatchGuard implements MiddlewareInterface
             $envelope = $envelope->withoutAll(DispatchAfterCurrentBusStamp::class);
         } elseif ($this->current->step !== null && $envelope->last(DispatchAfterCurrentBusStamp::class)) {
             throw new UnrecoverableMessageHandlingException(sprintf(
-                'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, because a later suspension or failure would lose it. '
+                'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, because a later failure would lose it. '
                     . 'Remove the stamp, or dispatch it after the last step.',
                 $this->current->step,
                 $envelope->getMessage()::class,

@@ -10,7 +10,7 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Handler\HandlersLocatorInterface;
 
 /**
- * Records which handler of a message is running. Messenger calls each handler before it asks for the next.
+ * Supplies the handlers of a message one at a time when SuspensionBoundary asks for that, and records which one is running.
  *
  * @internal
  */
@@ -21,14 +21,13 @@ final class HandlerTracker implements HandlersLocatorInterface
     public function getHandlers(Envelope $envelope): iterable
     {
         $stamp = $envelope->last(JobStamp::class);
-        foreach ($this->handlers->getHandlers($envelope) as $handler) {
-            if ($stamp) {
-                $stamp->handler = $handler;
-            }
-            yield $handler;
+        if (! $stamp?->takesOneHandler) {
+            return $this->handlers->getHandlers($envelope);
         }
-        if ($stamp) {
-            $stamp->handler = null;
-        }
+        $stamp->takesOneHandler = false;
+        $stamp->nextHandlers = $stamp->nextHandlers ?: iterator_to_array($this->handlers->getHandlers($envelope), false);
+        $stamp->handler = array_shift($stamp->nextHandlers);
+
+        return $stamp->handler ? [$stamp->handler] : [];
     }
 }

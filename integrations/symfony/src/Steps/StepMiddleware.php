@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Job;
-use JobQueue\Suspended;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Transports;
@@ -20,7 +19,6 @@ use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
 use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
-use Symfony\Component\Messenger\Stamp\HandledStamp;
 use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
 
 /**
@@ -38,6 +36,9 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 
     /** The name of the step whose function is running. */
     public ?string $step = null;
+
+    /** The message whose handler is running. It may come from any transport, or from a dispatch in another handler. */
+    public ?Envelope $innermost = null;
 
     public function __construct(private readonly Transports $transports, private readonly Connections $connections, private readonly LoggerInterface $logger) {}
 
@@ -78,20 +79,16 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         } catch (\Throwable $e) {
             $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
             if (! $job->isSuspended()) {
-                throw $e instanceof HandlerFailedException && $stamp->stepHandler !== null
-                    ? new HandlerFailedException(self::withoutStepHandler($result, $stamp), $e->getWrappedExceptions()) : $e;
+                throw $e;
             }
-            foreach ($e instanceof HandlerFailedException ? $e->getWrappedExceptions(null, true) : [$e] as $error) {
-                if (! $error instanceof Suspended) {
-                    $context = ['id' => $job->id, 'error' => $error->getMessage(), 'exception' => $error];
-                    $this->logger->error('A handler of the suspended message {id} failed, and will run again when the message continues: {error}', $context);
-                }
-            }
+            $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
+            $this->logger->error('A handler of the suspended message {id} failed, and will run again when the message continues: {error}', $context);
         }
         if (! $job->isSuspended()) {
             return $result;
         }
-        $stamp->transport->suspend($stamp, self::withoutStepHandler($result, $stamp));
+        $stamp->transport->suspend($stamp, $result);
+        $this->connections->resetManagers(clear: true); // Symfony does this only after a handled or failed message.
         $this->logger->info('Message {id} is suspended.', ['id' => $job->id]);
 
         return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
@@ -119,14 +116,6 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if ($problem !== null) {
             throw new UnrecoverableMessageHandlingException("Step \"$step\": $problem.");
         }
-    }
-
-    /** The handler with the steps runs in every run of the job. It only seems to have succeeded if it has caught Suspended. */
-    private static function withoutStepHandler(Envelope $envelope, JobStamp $stamp): Envelope
-    {
-        $others = array_filter($envelope->all(HandledStamp::class), static fn(HandledStamp $handled) => $handled->getHandlerName() !== $stamp->stepHandler);
-
-        return $envelope->withoutAll(HandledStamp::class)->with(...$others);
     }
 
     private function requeue(DeadJobStamp $dead): void

@@ -45,7 +45,7 @@ framework:
             failed:
                 dsn: '%env(TEST_FAILURE_DSN)%'
                 retry_strategy: { delay: 2000, jitter: 0 }
-            plain: '%env(TEST_PLAIN_DSN)%'
+            plain: { dsn: '%env(TEST_PLAIN_DSN)%', retry_strategy: { delay: 200000 } }
             doctrine: 'doctrine://messages?queue_name=other'
             sync: 'sync://'
         routing:
