@@ -165,6 +165,7 @@ static const jobq__command commands[] = {
         .arguments = "ID NAME [JSON]",
         .summary = "send a signal to a job",
         .details = "A signal may be sent before the wait. Its value is null by default.",
+        .options = JOBQ__OPTS_SIGNAL_KEY,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .min_args = 2,
         .max_args = 3,

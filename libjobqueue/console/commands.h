@@ -26,6 +26,7 @@ enum {
     JOBQ__OPTS_TTL = 1 << 14,
     JOBQ__OPTS_HARD = 1 << 15,
     JOBQ__OPTS_FORCE = 1 << 16,
+    JOBQ__OPTS_SIGNAL_KEY = 1 << 17,
     JOBQ__OPTS_MINUTES = 1 << 18,
     JOBQ__OPTS_WAIT = 1 << 19,
     JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,

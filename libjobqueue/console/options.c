@@ -162,6 +162,8 @@ static const cli_option options[] = {
     {"hard", NULL,
      "interrupt running jobs as on a timeout: raise an exception, then kill the process",
      JOBQ__OPTS_HARD, FIELD(hard), set_flag},
+    {"key", "KEY", "an idempotency key; repeating the signal with it has no effect",
+     JOBQ__OPTS_SIGNAL_KEY, FIELD(signal_key), set_string},
     {"force", NULL, "skip the confirmation prompt", JOBQ__OPTS_FORCE, FIELD(force), set_flag},
     {"context", "KEY=VALUE", "attach a context value to the job; may be repeated",
      JOBQ__OPTS_CONTEXT, FIELD(contexts), add_pair},

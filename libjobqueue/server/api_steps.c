@@ -97,7 +97,8 @@ static int send_signal(jobq__request *request)
         value = (jobq_step_value){request->body, request->body_length, JOBQ_FORMAT_JSON};
     if (jobq__request_required(request, "name", &name) < 0)
         return JOBQ_EINVAL;
-    rc = jobq_queue_signal(request->queue, request->segment, name, value);
+    rc = jobq_queue_signal(request->queue, request->segment, name, value,
+                           jobq__request_string(request, "key"));
     if (rc == JOBQ_EPAYLOAD)
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "the signal's value must be JSON: %s",
@@ -107,6 +108,7 @@ static int send_signal(jobq__request *request)
 
 const jobq__route jobq__api_step_routes[] = {
     {"GET", "/api/jobs/{id}/steps", .handle = list_steps},
-    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .changes = true, .parameters = "name"},
+    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .changes = true,
+     .parameters = "name, key"},
     {0},
 };

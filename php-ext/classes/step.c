@@ -410,30 +410,61 @@ ZEND_METHOD(JobQueue_Job, sleep)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, waitFor)
+/* Sets `value` and returns the name of the signal, or returns NULL after throwing. */
+static const char *wait_for(zval *self, const char *const *names, size_t count, zval *timeout,
+                            zval *value)
 {
-    char *name;
-    size_t n;
-    double timeout = 0;
-    bool timeout_is_null = true;
-    int64_t ms = -1;
+    int64_t ms;
+    size_t index;
     jobq_step step;
-    ZEND_PARSE_PARAMETERS_START(1, 2)
-        Z_PARAM_PATH(name, n)
-        Z_PARAM_OPTIONAL
-        Z_PARAM_DOUBLE_OR_NULL(timeout, timeout_is_null)
-    ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_can_begin(ZEND_THIS, name);
-    if (!job || (!timeout_is_null && read_duration(timeout, "timeout", &ms) == FAILURE) ||
-        check(job, name, jobq_job_wait_for(job->job, name, ms, &step), &step) == FAILURE) {
-        RETURN_THROWS();
+    const char *name = count ? names[0] : "";
+    php_jobq_job *job = require_can_begin(self, name);
+    if (!job || read_timeout(timeout, "timeout", &ms) == FAILURE ||
+        check(job, name, jobq_job_wait_for_any(job->job, names, count, ms, &step, &index), &step) ==
+            FAILURE) {
+        return NULL;
     }
     if (step.state == JOBQ_STEP_TIMED_OUT) {
         php_jobq_throw_coded(php_jobq_ce_signal_timed_out, "signal_timed_out",
-                             "the signal \"%s\" did not arrive in time", name);
+                             "the signal \"%s\"%s did not arrive in time", name,
+                             count > 1 ? " and its alternatives" : "");
+        return NULL;
+    }
+    return decode(job, step.value, value) == SUCCESS ? names[index] : NULL;
+}
+
+ZEND_METHOD(JobQueue_Job, waitFor)
+{
+    zend_string *name;
+    zval *timeout = NULL;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
+        Z_PARAM_PATH_STR(name)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_NUMBER_OR_NULL(timeout)
+    ZEND_PARSE_PARAMETERS_END();
+    wait_for(ZEND_THIS, (const char *[]){ZSTR_VAL(name)}, 1, timeout, return_value);
+}
+
+ZEND_METHOD(JobQueue_Job, waitForAny)
+{
+    HashTable *list;
+    zval *timeout = NULL, value;
+    php_jobq_names names;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
+        Z_PARAM_ARRAY_HT(list)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_NUMBER_OR_NULL(timeout)
+    ZEND_PARSE_PARAMETERS_END();
+    if (php_jobq_strings_read(&names, list, "names") == FAILURE) {
         RETURN_THROWS();
     }
-    decode(job, step.value, return_value);
+    const char *name = wait_for(ZEND_THIS, names.names, names.count, timeout, &value);
+    if (name) {
+        array_init(return_value);
+        add_next_index_string(return_value, name);
+        add_next_index_zval(return_value, &value);
+    }
+    php_jobq_names_free(&names);
 }
 
 /* ---- call() and callAll() -------------------------------------------------------------------- */
@@ -604,19 +635,20 @@ ZEND_METHOD(JobQueue_Job, callAll)
 
 ZEND_METHOD(JobQueue_Queue, signal)
 {
-    char *id, *name;
-    size_t id_n, name_n;
+    char *id, *name, *key = NULL;
+    size_t id_n, name_n, key_n;
     zval *value = &EG(uninitialized_zval);
-    ZEND_PARSE_PARAMETERS_START(2, 3)
+    ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_PATH(id, id_n)
         Z_PARAM_PATH(name, name_n)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(value)
+        Z_PARAM_PATH_OR_NULL(key, key_n)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
     zend_string *encoded = queue ? php_jobq_encode_string(value, "payload") : NULL;
     if (encoded) {
-        php_jobq_check(jobq_queue_signal(queue->queue, id, name, value_of(encoded)));
+        php_jobq_check(jobq_queue_signal(queue->queue, id, name, value_of(encoded), key));
         zend_string_release(encoded);
     }
     if (EG(exception) && EG(exception)->ce == php_jobq_ce_not_found) {

@@ -555,6 +555,15 @@ final class Job
     public function waitFor(string $name, int|float|null $timeout = null): mixed {}
 
     /**
+     * Like waitFor(), for the first signal with one of these names. Returns its name and value.
+     *
+     * @phpstan-param list<string> $names
+     * @phpstan-return array{string, mixed}
+     * @throws SignalTimedOut
+     */
+    public function waitForAny(array $names, int|float|null $timeout = null): array {}
+
+    /**
      * Pushes a child job once, suspends this job until the child has ended, and returns the child's result. The
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
@@ -1187,10 +1196,11 @@ final class Queue
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
      *
      * @param mixed $value any value that a payload can contain
+     * @param string|null $key an idempotency key; repeating the signal with it has no effect
      * @throws NotFound the job does not exist or is done
      * @throws PayloadException the value cannot be stored, or the job has too many unused signals
      */
-    public function signal(string $id, string $name, mixed $value = null): void {}
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void {}
 
     /**
      * Returns the job's stored steps in the order in which they began, and its unused signals. The job is waiting for the

@@ -115,5 +115,5 @@ ValueError: seconds must be a number of seconds, 0 or more
 LogicException: checkpoint() cannot be called after the step has ended
 an optional parameter gets no Step: 7
 LogicException: step "late" cannot run: the job's outcome is already set (done)
-JobQueue\NotFound: job "unknown" does not exist
-JobQueue\NotFound: job "unknown" does not exist
+JobQueue\NotFound: job "unknown" does not exist; it may be done, or be a flow member that has not started
+JobQueue\NotFound: job "unknown" does not exist; it may be done, or be a flow member that has not started

@@ -80,6 +80,10 @@ $queue->advanceTime(60);
 $job = $queue->reserve('manual');
 $job->sleep('pause', 60);
 show('attempt', $job->attempt);
+$queue->signal($id, 'no', 1, key: 'event');
+$queue->signal($id, 'no', 2, key: 'event');
+show('any', $job->waitForAny(['yes', 'no']));
+print_exception(fn () => $job->waitForAny(['yes', 'no'], timeout: 0));
 print_exception(fn () => $job->sleep('outside', 60));
 ?>
 --EXPECTF--
@@ -107,4 +111,6 @@ Exception: passes
 suspends: [null,true]
 after release(): "manual delayed - no history failures=0 crashes=0 releases=0"
 attempt: 1
+any: ["no",1]
+JobQueue\SignalTimedOut: the signal "yes" and its alternatives did not arrive in time
 LogicException: step "outside" has ended the job's run; outside a handler, run steps inside Job::untilSuspended()

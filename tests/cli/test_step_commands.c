@@ -88,7 +88,7 @@ static int tear_down(void **state)
 static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
 {
     (void)state;
-    assert_ok(jobq_job_wait_for(job, "approved", 60000, &step));
+    assert_ok(jobq_job_wait_for_any(job, (const char *[]){"approved"}, 1, 60000, &step, NULL));
     settle(jobq_job_done);
     run(0, "show j");
     assert_output("waiting    for the signal \"approved\" until 2");
@@ -102,10 +102,10 @@ static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
     assert_output("job \"nobody\" does not exist");
     run(0, "signal j approved {\"by\":7}");
     assert_output("j: signal \"approved\" sent");
-    run(0, "signal j other --json");
+    run(0, "signal j other --json --key=event");
     assert_output("{\"id\":\"j\",\"signal\":\"other\"}");
     reserve();
-    assert_ok(jobq_job_wait_for(job, "approved", 60000, &step));
+    assert_ok(jobq_job_wait_for_any(job, (const char *[]){"approved"}, 1, 60000, &step, NULL));
     run(0, "show j --json");
     assert_output("\"value\":{\"by\":7}");
     assert_output("\"name\":\"other\",\"occurrence\":0,\"kind\":\"signal\"");

@@ -41,7 +41,8 @@ static int wait_for_signal(jobq_job *job, int ending)
 {
     jobq_step step;
 
-    if (!take_step(job, "before") || jobq_job_wait_for(job, "go", -1, &step) < 0)
+    if (!take_step(job, "before") ||
+        jobq_job_wait_for_any(job, (const char *[]){"go"}, 1, -1, &step, NULL) < 0)
         return JOBQ_OUTCOME_FAILED;
     if (step.state == JOBQ_STEP_DONE)
         return take_step(job, "after") ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
@@ -214,7 +215,7 @@ static void test_suspension_survives_every_end_of_the_handler(void **state)
     assert_int_equal(pool_run(p, "processes=3 stop_when_empty=1 timeout_grace=0.2"), 0);
     for (int i = 0; i < ENDINGS; i++) {
         pool_assert_job(p, ids[i], "delayed failures=0 crashes=0");
-        assert_ok(jobq_queue_signal(p->queue, ids[i], "go", one));
+        assert_ok(jobq_queue_signal(p->queue, ids[i], "go", one, NULL));
     }
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "before"), ENDINGS);
@@ -244,7 +245,7 @@ static void test_signals_race_with_suspensions(void **state)
         strcpy(id, pool_push(p, "wait", RETURNS, "tries=1"));
         if (i % 2)
             wait_until(pool_ledger_count(p, "before") > i, 30);
-        assert_ok(jobq_queue_signal(p->queue, id, "go", one));
+        assert_ok(jobq_queue_signal(p->queue, id, "go", one, NULL));
     }
     wait_until(pool_ledger_count(p, "after") == JOBS, 30);
     pool_stop(p, 30);

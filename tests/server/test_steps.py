@@ -48,7 +48,9 @@ def test_a_signal_ends_the_wait(server: Server, queue: Queue, waiting: str) -> N
     for query in ({}, {"name": "approved", "body": b"{by"}, {"name": "a\n"}):
         assert api.request("POST", SIGNAL, waiting, **query).status == 400, query
     assert api.request("POST", SIGNAL, "unknown", name="approved").error == (404, "not_found")
-    api.post(SIGNAL, waiting, name="other")
+    for _ in range(2):
+        api.post(SIGNAL, waiting, name="other", key="event")
+    assert api.get(STEPS, waiting)["total"] == 4
     assert api.get(STEPS, waiting)["steps"][-1]["kind"] == "signal"
     assert queue.reserve() is None
 

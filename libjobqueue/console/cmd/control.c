@@ -234,7 +234,8 @@ static int send_signal(jobq__cli *cli, jobq_writer *writer)
                                jobq_error_message(jobq_error_last()));
     if ((code = jobq__cli_open(cli)) != 0)
         return code;
-    return jobq_queue_signal(cli->queue, args->items[0], args->items[1], value) < 0
+    return jobq_queue_signal(cli->queue, args->items[0], args->items[1], value,
+                             cli->parsed.signal_key) < 0
                ? jobq__cli_fail(cli)
                : JOBQ__EXIT_OK;
 }

@@ -74,10 +74,11 @@ JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_ste
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */
 JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms,
                             jobq_step *step_out);
-/* Takes the oldest unused signal of this name: DONE with its value, TIMED_OUT or SUSPENDED. The
- * timeout (-1 = none) counts from when the first run reached this step. @since 0.1 */
-JOBQ_API int jobq_job_wait_for(jobq_job *job, const char *name, int64_t timeout_ms,
-                               jobq_step *step_out);
+/* Takes the oldest unused signal that has one of the names: DONE with its value, TIMED_OUT or
+ * SUSPENDED. If it is DONE, *index_out (optional) is the index of its name. The first name is also
+ * the step's. The timeout (-1 = none) counts from when the first run reached it. @since 0.1 */
+JOBQ_API int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
+                                   int64_t timeout_ms, jobq_step *step_out, size_t *index_out);
 
 /* The children of a call. Their queue, priority and context default to those of their parent. */
 typedef struct {
@@ -102,10 +103,11 @@ JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 
-/* Stores a signal for the job, before or during its wait. Returns 0, JOBQ_ENOTFOUND if the job is
+/* Stores a signal for the job, before or during its wait. If the job has received a signal with this
+ * name and idempotency `key` (NULL = none), nothing is stored. Returns 0, JOBQ_ENOTFOUND if the job is
  * unknown or done, JOBQ_ELIMIT, JOBQ_EPAYLOAD, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
-                               jobq_step_value value);
+                               jobq_step_value value, const char *key);
 
 typedef enum {
     JOBQ_STEP_KIND_FUNCTION,
@@ -124,6 +126,7 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms;
     int64_t due_at_ms;   /* when a sleep ends, a wait times out or a function is retried */
     const char *flow_id; /* the flow whose members are a call's children, or NULL */
+    const char *signals; /* of a wait: the names it awaits, joined by ", ", or the one it took */
 } jobq_step_info;
 
 /* Calls `visit` for each stored step of the job, in the order in which they began. The argument is

@@ -30,11 +30,11 @@ int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push)
 }
 
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
-                                 jobq_step_value value)
+                                 jobq_step_value value, int64_t token)
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, JOBQ__OWNER_SIGNALS);
-    jobq__encode_int(out, (int64_t)(jobq__rng_u64() | 1));
+    jobq__encode_int(out, token ? token : (int64_t)(jobq__rng_u64() | 1));
     jobq__encode_bytes(out, jobq__slice(id, strlen(id) + 1));
     jobq__encode_bytes(out, jobq__slice(name, strlen(name) + 1));
     jobq__encode_int(out, value.format);
@@ -110,7 +110,7 @@ static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
     }
     rc = jobq__signal_deliver(txn->store, id, name,
                               (jobq_step_value){.format = format, .body = body.p, .n = body.n},
-                              token);
+                              token, /* no_wait */ true);
     if (rc == JOBQ_ENOTFOUND) /* the job has ended since */
         jobq__error_clear();
     else

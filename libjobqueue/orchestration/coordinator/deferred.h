@@ -16,8 +16,9 @@
 
 /* These replace the contents of `out` by the message, and return 0 or JOBQ_ENOMEM. */
 int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
+/* A `token` of 0 is replaced by a random one. */
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
-                                 jobq_step_value value);
+                                 jobq_step_value value, int64_t token);
 
 /* Returns how many of the unsealed entries one round may take. A signal must wait for the commit of
  * the pushes before it, because one of them may create its job. */

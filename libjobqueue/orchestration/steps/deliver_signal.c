@@ -27,7 +27,8 @@ int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
     if (!batch->first || jobq__queue_is_internal(batch->first->queue))
-        return fail_not_found(id, "does not exist");
+        return fail_not_found(
+            id, "does not exist; it may be done, or be a flow member that has not started");
     out->queue = batch->first->queue;
     if ((rc = jobq__store_attachments(store, out)) < 0)
         return rc;
@@ -72,27 +73,30 @@ static bool has_attachment(const jobq_attachments *stored, jobq_slice key)
 
 /* Returns JOBQ_EEXISTS, without an error message, if a concurrent sender has taken the number. */
 static int try_delivery(jobq__store *store, const jobq_attachments *job, const char *name,
-                        jobq_step_value value, int64_t token)
+                        jobq_step_value value, int64_t token, bool no_wait)
 {
     const jobq__step_record record = {.kind = JOBQ_STEP_KIND_SIGNAL,
                                       .state = JOBQ_STEP_DONE,
+                                      .position = jobq__signal_count(job->items, job->item_count),
                                       .started_at_ms = job->now_ms,
                                       .value = value};
-    jobq__step_key key, token_key;
-    jobq_kv writes[2] = {
-        [1] = {jobq__step_key_make(&token_key, JOBQ__KEY_TOKEN, name, token), jobq__slice("", 0)}};
+    jobq__step_key key, arrival_key, token_key;
+    jobq_kv writes[3] = {
+        [1] = {jobq__step_key_make(&arrival_key, JOBQ__KEY_ARRIVAL, "*", record.position),
+               jobq__slice_text("1")},
+        [2] = {jobq__step_key_make(&token_key, JOBQ__KEY_TOKEN, name, token), jobq__slice("", 0)}};
     jobq_attachments call = {.queue = job->queue,
                              .id = job->id,
                              .writes = writes,
-                             .write_count = token ? 2 : 1,
+                             .write_count = token ? 3 : 2,
                              .only_new = true,
-                             .no_wait = token != 0,
+                             .no_wait = no_wait,
                              .out = job->out};
     jobq__buf encoded = {0};
     int64_t number = 0;
     int rc;
 
-    if (token && has_attachment(job, writes[1].key))
+    if (token && has_attachment(job, writes[2].key))
         return 0;
     jobq__step_record_encode(&encoded, &record);
     rc = encoded.failed ? jobq__error_nomem() : number_signal(job, name, encoded.n, &number);
@@ -106,7 +110,7 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
 }
 
 int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
-                         jobq_step_value value, int64_t token)
+                         jobq_step_value value, int64_t token, bool no_wait)
 {
     int rc;
 
@@ -115,7 +119,7 @@ int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
         jobq_attachments job;
 
         rc = jobq__signal_read_job(store, id, &batch, &job);
-        rc = rc < 0 ? rc : try_delivery(store, &job, name, value, token);
+        rc = rc < 0 ? rc : try_delivery(store, &job, name, value, token, no_wait);
         jobq__batch_free(&batch);
     } while (rc == JOBQ_EEXISTS);
     return rc;

@@ -44,6 +44,15 @@ bool jobq__signal_is_used(jobq_slice stored)
     return stored.p && jobq__slice_equal(stored, jobq__slice_text(JOBQ__SIGNAL_USED));
 }
 
+int64_t jobq__signal_count(const jobq_kv *items, size_t count)
+{
+    int64_t signals = 0;
+
+    for (size_t i = 0; i < count; i++)
+        signals += *(const char *)items[i].key.p == JOBQ__KEY_SIGNAL;
+    return signals;
+}
+
 /* A text is stored with its NUL, so that it can be used without a copy. */
 static void encode_text(jobq__buf *out, const char *text)
 {
@@ -86,7 +95,7 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
     encode_value(out, record->value);
     encode_text(out, record->error_class);
     encode_text(out, record->error_message);
-    encode_text(out, record->flow_id);
+    encode_text(out, record->kind == JOBQ_STEP_KIND_WAIT ? record->signals : record->flow_id);
     jobq__encode_bytes(out, record->children);
     jobq__encode_int(out, record->failed_in_fence);
     jobq__encode_int(out, record->failures);
@@ -116,7 +125,10 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     out->value = decode_value(&in);
     out->error_class = decode_text(&in);
     out->error_message = decode_text(&in);
-    out->flow_id = decode_text(&in);
+    if (kind == JOBQ_STEP_KIND_WAIT)
+        out->signals = decode_text(&in);
+    else
+        out->flow_id = decode_text(&in);
     out->children = jobq__decode_bytes(&in);
     out->failed_in_fence = jobq__decode_int(&in);
     out->failures = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);

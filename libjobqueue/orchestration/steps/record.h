@@ -19,9 +19,10 @@ enum {
 
 /* A key is one of these letters, a name, a NUL and a number. */
 enum {
-    JOBQ__KEY_STEP = 's',   /* the number is the occurrence */
-    JOBQ__KEY_SIGNAL = 'g', /* the signals of each name are numbered from 0, without gaps */
-    JOBQ__KEY_TOKEN = 't',  /* the number identifies a deferred signal that has been delivered */
+    JOBQ__KEY_STEP = 's',    /* the number is the occurrence */
+    JOBQ__KEY_SIGNAL = 'g',  /* the signals of each name are numbered from 0, without gaps */
+    JOBQ__KEY_TOKEN = 't',   /* the number identifies a delivered signal that may be repeated */
+    JOBQ__KEY_ARRIVAL = 'a', /* numbers all signals of the job; the name is "*" */
     /* These have the id of a call's flow as their name (flows/parent.h): */
     JOBQ__KEY_MARKER = 'm',
     JOBQ__KEY_REPORT = 'r'
@@ -40,11 +41,12 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 typedef struct {
     jobq_step_kind kind;
     jobq_step_state state; /* RUNNING has a checkpoint or a retry. A sleep stays SUSPENDED */
-    int64_t position;      /* orders steps that began in the same millisecond */
+    int64_t position;      /* orders signals, and steps that began in the same millisecond */
     int64_t started_at_ms, ended_at_ms, due_at_ms;
     jobq_step_value value;
     const char *error_class, *error_message, *flow_id; /* each may be NULL */
     jobq_slice children;                               /* of a call; may be absent */
+    const char *signals;                               /* see jobq_step_info; NULL for one name */
     /* Of a function that threw. Its `value` remains the last checkpoint. */
     int64_t failures;
     const char *error_where, *error_trace;
@@ -59,6 +61,8 @@ typedef struct {
 /* Replaces the record of a signal that a wait has taken, so that its number is not used again. */
 #define JOBQ__SIGNAL_USED "used"
 bool jobq__signal_is_used(jobq_slice stored);
+/* Counts the signals, used or not, among a job's attachments. */
+int64_t jobq__signal_count(const jobq_kv *items, size_t count);
 
 /* Appends the sealed record. */
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record);

@@ -30,6 +30,7 @@ struct jobq__steps {
     size_t begun_capacity, begun_count;
     jobq__begun_step *failed;          /* the failures that no new step has followed yet */
     size_t stored_steps, stored_bytes; /* without signals */
+    int64_t signal_count;              /* used or not, at the last read */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
     int64_t last_call_ms;              /* how long that call took */
     jobq__step_key awaited;            /* by the last write; empty if none */
@@ -118,17 +119,24 @@ jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key)
     return item ? item->value : jobq__slice(NULL, 0);
 }
 
-jobq_slice jobq__steps_next_signal(const jobq_job *job, const char *name, jobq__step_key *out)
+int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out)
 {
-    entry *counters = find_entry(job->steps, key_of_name(name));
+    entry *counters = find_or_add_entry(&job->arena, job->steps, key_of_name(name));
 
+    if (!counters)
+        return jobq__error_nomem();
     for (;; counters->used_signals++) {
         const jobq_slice key =
             jobq__step_key_make(out, JOBQ__KEY_SIGNAL, name, counters->used_signals);
 
         if (!jobq__signal_is_used(jobq__steps_get(job, key)))
-            return key;
+            return 0;
     }
+}
+
+void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out)
+{
+    jobq__step_key_make(out, JOBQ__KEY_ARRIVAL, "*", job->steps->signal_count);
 }
 
 jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle)
@@ -200,19 +208,32 @@ static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments
     return 0;
 }
 
-static int load(jobq_job *job)
+/* Caches the attachments that this run has not seen yet. */
+static int read_attachments(jobq_job *job, struct jobq__steps *steps)
 {
-    struct jobq__steps *steps = jobq__arena_alloc(&job->arena, sizeof(*steps));
     jobq_attachments call = {.read = true};
-    const int rc = steps ? call_store(job, steps, &call) : jobq__error_nomem();
+    const int rc = call_store(job, steps, &call);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < call.item_count; i++)
-        if (!remember(&job->arena, steps, call.items[i]))
+        if (!find_entry(steps, call.items[i].key) && !remember(&job->arena, steps, call.items[i]))
             return jobq__error_nomem();
+    steps->signal_count = jobq__signal_count(call.items, call.item_count);
     job->steps = steps;
     return 0;
+}
+
+static int load(jobq_job *job)
+{
+    struct jobq__steps *steps = jobq__arena_alloc(&job->arena, sizeof(*steps));
+
+    return steps ? read_attachments(job, steps) : jobq__error_nomem();
+}
+
+int jobq__steps_read_signals(jobq_job *job)
+{
+    return read_attachments(job, job->steps);
 }
 
 static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t size,

@@ -34,9 +34,12 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
 jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle);
 /* Returns the value of an attachment as this run last saw it, or an absent slice. */
 jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key);
-/* Returns the key of the oldest signal that no wait has taken, for a name that the run has begun.
- * The signal may not exist yet. */
-jobq_slice jobq__steps_next_signal(const jobq_job *job, const char *name, jobq__step_key *out);
+/* Sets the key of the oldest signal of this name that no wait has taken. It may not exist yet. */
+int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out);
+/* Sets the key that is written with the first signal, of any name, since signals were read. */
+void jobq__steps_next_arrival(const jobq_job *job, jobq__step_key *out);
+/* Adds the signals that have arrived during this run to the cache. */
+int jobq__steps_read_signals(jobq_job *job);
 int64_t jobq__steps_now(const jobq_job *job); /* the store's clock */
 /* Returns by how many milliseconds jobq__steps_now can be behind, if a reply was read late. */
 int64_t jobq__steps_clock_lag(const jobq_job *job);

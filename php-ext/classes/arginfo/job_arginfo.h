@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 53a71b2d155a53e53bb2d84c608c35b3430e37a1 */
+ * Stub hash: c384c6c7837edb6bccf2b12c3eb906492fc2e3e4 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -65,6 +65,11 @@ ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_waitFor, 0, 1, IS_MIXED, 0)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_MASK(0, timeout, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_waitForAny, 0, 1, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO(0, names, IS_ARRAY, 0)
 	ZEND_ARG_TYPE_MASK(0, timeout, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
 ZEND_END_ARG_INFO()
 
@@ -137,6 +142,7 @@ ZEND_METHOD(JobQueue_Job, progress);
 ZEND_METHOD(JobQueue_Job, step);
 ZEND_METHOD(JobQueue_Job, sleep);
 ZEND_METHOD(JobQueue_Job, waitFor);
+ZEND_METHOD(JobQueue_Job, waitForAny);
 ZEND_METHOD(JobQueue_Job, call);
 ZEND_METHOD(JobQueue_Job, callAll);
 ZEND_METHOD(JobQueue_Job, untilSuspended);
@@ -169,6 +175,7 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, step, arginfo_class_JobQueue_Job_step, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, sleep, arginfo_class_JobQueue_Job_sleep, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, waitFor, arginfo_class_JobQueue_Job_waitFor, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, waitForAny, arginfo_class_JobQueue_Job_waitForAny, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, call, arginfo_class_JobQueue_Job_call, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, callAll, arginfo_class_JobQueue_Job_callAll, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, untilSuspended, arginfo_class_JobQueue_Job_untilSuspended, ZEND_ACC_PUBLIC)

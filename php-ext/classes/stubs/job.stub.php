@@ -184,6 +184,15 @@ final class Job
     public function waitFor(string $name, int|float|null $timeout = null): mixed {}
 
     /**
+     * Like waitFor(), for the first signal with one of these names. Returns its name and value.
+     *
+     * @phpstan-param list<string> $names
+     * @phpstan-return array{string, mixed}
+     * @throws SignalTimedOut
+     */
+    public function waitForAny(array $names, int|float|null $timeout = null): array {}
+
+    /**
      * Pushes a child job once, suspends this job until the child has ended, and returns the child's result. The
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *

@@ -332,10 +332,11 @@ final class Queue
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
      *
      * @param mixed $value any value that a payload can contain
+     * @param string|null $key an idempotency key; repeating the signal with it has no effect
      * @throws NotFound the job does not exist or is done
      * @throws PayloadException the value cannot be stored, or the job has too many unused signals
      */
-    public function signal(string $id, string $name, mixed $value = null): void {}
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void {}
 
     /**
      * Returns the job's stored steps in the order in which they began, and its unused signals. The job is waiting for the

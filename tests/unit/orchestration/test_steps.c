@@ -134,13 +134,13 @@ static jobq_step_state sleep_for(int64_t ms)
 
 static jobq_step_state wait_for(int64_t timeout_ms)
 {
-    assert_ok(jobq_job_wait_for(job, "go", timeout_ms, &step));
+    assert_ok(jobq_job_wait_for_any(job, (const char *[]){"go"}, 1, timeout_ms, &step, NULL));
     return step.state;
 }
 
 static void send_signal(const char *value)
 {
-    assert_ok(jobq_queue_signal(queue, id, "go", json(value)));
+    assert_ok(jobq_queue_signal(queue, id, "go", json(value), NULL));
 }
 
 static int64_t number_of(jobq_info_number_field which)
@@ -260,14 +260,15 @@ static void test_invalid_arguments_are_rejected(void **state)
     start(NULL, NULL);
     for (size_t i = 0; i < 4; i++) {
         assert_code(jobq_job_step_begin(job, names[i], &step), JOBQ_EINVAL);
-        assert_code(jobq_queue_signal(queue, id, names[i], json("1")), JOBQ_EINVAL);
+        assert_code(jobq_queue_signal(queue, id, names[i], json("1"), NULL), JOBQ_EINVAL);
     }
     memset(longest, 'x', JOBQ__STEP_NAME_MAX + 1);
     assert_code(jobq_job_step_begin(job, longest, &step), JOBQ_EINVAL);
     assert_runs(longest + 1, "1");
     assert_code(jobq_job_sleep(job, "a", -1, &step), JOBQ_EINVAL);
-    assert_code(jobq_job_wait_for(job, "a", INT64_MAX, &step), JOBQ_EINVAL);
-    assert_code(jobq_queue_signal(queue, id, "a", json("{")), JOBQ_EPAYLOAD);
+    assert_code(jobq_job_wait_for_any(job, (const char *[]){"a"}, 1, INT64_MAX, &step, NULL),
+                JOBQ_EINVAL);
+    assert_code(jobq_queue_signal(queue, id, "a", json("{"), NULL), JOBQ_EPAYLOAD);
 }
 
 /* Rules S2, S3. */
@@ -691,7 +692,7 @@ static void test_signal_is_taken_whenever_it_arrives(void **state)
     assert_value("3");
     wait_for(-1);
     end_suspended();
-    assert_ok(jobq_queue_signal(queue, id, "other", json("0")));
+    assert_ok(jobq_queue_signal(queue, id, "other", json("0"), NULL));
     assert_false(run());
     send_signal("4"); /* during the wait */
     assert_true(run());
@@ -721,6 +722,55 @@ static void test_timeout_is_stored(void **state)
     assert_int_equal(wait_for(0), JOBQ_STEP_TIMED_OUT);
 }
 
+/* Returns the name of the signal, or else of the step's state. */
+static const char *wait_for_answer(int64_t timeout_ms)
+{
+    static const char *const names[] = {"yes", "no"};
+    size_t index = 0;
+
+    assert_ok(jobq_job_wait_for_any(job, names, 2, timeout_ms, &step, &index));
+    return step.state == JOBQ_STEP_DONE ? names[index] : jobq_step_state_name(step.state);
+}
+
+/* Rule S7. */
+static void test_wait_takes_the_first_of_several_signals(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_string_equal(wait_for_answer(0), "timed_out");
+    send_signal("0");
+    assert_ok(jobq_queue_signal(queue, id, "no", json("1"), NULL));
+    assert_ok(jobq_queue_signal(queue, id, "yes", json("2"), NULL));
+    assert_string_equal(wait_for_answer(0), "no");
+    assert_string_equal(wait_for_answer(0), "yes");
+    assert_string_equal(wait_for_answer(-1), "suspended");
+    end_suspended();
+    assert_false(run());
+    assert_ok(jobq_queue_signal(queue, id, "no", json("3"), NULL));
+    assert_true(run());
+    assert_string_equal(wait_for_answer(0), "timed_out");
+    assert_code(jobq_job_wait_for_any(job, (const char *[]){"yes"}, 1, 0, &step, NULL),
+                JOBQ_EINVAL);
+    assert_error_contains("took the signal \"no\"");
+    assert_string_equal(wait_for_answer(0), "yes");
+    assert_string_equal(wait_for_answer(-1), "no");
+    assert_value("3");
+}
+
+/* Rule S7. */
+static void test_signal_with_a_key_is_stored_once(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    assert_ok(jobq_queue_signal(queue, id, "go", json("1"), "a"));
+    assert_int_equal(wait_for(0), JOBQ_STEP_DONE);
+    assert_ok(jobq_queue_signal(queue, id, "go", json("2"), "a"));
+    assert_ok(jobq_queue_signal(queue, id, "go", json("3"), "b"));
+    assert_int_equal(wait_for(0), JOBQ_STEP_DONE);
+    assert_value("3");
+    assert_code(jobq_queue_signal(queue, id, "go", json("4"), ""), JOBQ_EINVAL);
+}
+
 /* Metrics and the long-wait check measure from the time at which a job became available. */
 static void test_wait_time_counts_from_the_signal(void **state)
 {
@@ -737,12 +787,12 @@ static void test_wait_time_counts_from_the_signal(void **state)
 static void test_signal_needs_an_unfinished_job(void **state)
 {
     (void)state;
-    assert_code(jobq_queue_signal(queue, "missing", "go", json("1")), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_signal(queue, "missing", "go", json("1"), NULL), JOBQ_ENOTFOUND);
     assert_error_contains("job \"missing\" does not exist");
     start("track", "true");
     assert_runs("a", "1");
     assert_ok(jobq_job_done(job));
-    assert_code(jobq_queue_signal(queue, id, "go", json("1")), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_signal(queue, id, "go", json("1"), NULL), JOBQ_ENOTFOUND);
     assert_error_contains("is done");
     assert_listing("a#0 function done; ");
 }
@@ -756,7 +806,7 @@ static void test_number_of_steps_and_signals_is_bounded(void **state)
     start(NULL, NULL);
     for (int i = 0; i < JOBQ__UNUSED_SIGNALS_MAX; i++)
         send_signal("1");
-    assert_code(jobq_queue_signal(queue, id, "other", json("1")), JOBQ_ELIMIT);
+    assert_code(jobq_queue_signal(queue, id, "other", json("1"), NULL), JOBQ_ELIMIT);
     wait_for(-1);
     send_signal("1");
     for (int i = 1; i < JOBQ__STEPS_MAX; i++)
@@ -814,7 +864,8 @@ static void test_fresh_retry_recovers_from_a_damaged_record(void **state)
     assert_code(jobq_job_step_begin(job, "b", &step), JOBQ_EPAYLOAD);
     assert_error_contains("step \"b\"");
     assert_error_contains("retry --fresh");
-    assert_code(jobq_job_wait_for(job, "go", -1, &step), JOBQ_EPAYLOAD);
+    assert_code(jobq_job_wait_for_any(job, (const char *[]){"go"}, 1, -1, &step, NULL),
+                JOBQ_EPAYLOAD);
     assert_listing("b#0 function failed; go#0 signal failed; a#0 function done; ");
     assert_ok(jobq_job_fail(job));
     retry_dead(JOBQ_RETRY_FRESH);
@@ -871,6 +922,8 @@ int main(void)
         STEP_TEST(test_chain_waits_for_a_suspended_member),
         STEP_TEST(test_signal_is_taken_whenever_it_arrives),
         STEP_TEST(test_timeout_is_stored),
+        STEP_TEST(test_wait_takes_the_first_of_several_signals),
+        STEP_TEST(test_signal_with_a_key_is_stored_once),
         STEP_TEST(test_wait_time_counts_from_the_signal),
         STEP_TEST(test_signal_needs_an_unfinished_job),
         STEP_TEST(test_number_of_steps_and_signals_is_bounded),

@@ -53,6 +53,8 @@ static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
     info->ended_at_ms = record.ended_at_ms;
     info->due_at_ms = record.due_at_ms;
     info->flow_id = record.flow_id;
+    if (record.kind == JOBQ_STEP_KIND_WAIT)
+        info->signals = record.signals ? record.signals : info->name;
     out->position = is_signal ? JOBQ__STEPS_MAX + (info->occurrence & INT32_MAX) : record.position;
     return true;
 }

@@ -11,13 +11,15 @@
 #include "orchestration/coordinator/deferred.h"
 #include "orchestration/steps/record.h"
 #include "util/error.h"
+#include "util/hash.h"
 
-static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq_step_value value)
+static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq_step_value value,
+                        int64_t token)
 {
     jobq__buf message = {0};
     int rc = jobq__check_id(id, strlen(id)) < 0
                  ? JOBQ_ENOTFOUND
-                 : jobq__deferred_encode_signal(&message, id, name, value);
+                 : jobq__deferred_encode_signal(&message, id, name, value, token);
 
     if (rc == 0)
         rc = jobq__view_add_message(view, jobq__slice_text(id), jobq__slice(message.p, message.n));
@@ -28,8 +30,11 @@ static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq
                                    id);
 }
 
-int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_step_value value)
+int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_step_value value,
+                      const char *key)
 {
+    const int64_t token =
+        key ? (int64_t)(jobq__hash64(JOBQ__HASH64_START, key, strlen(key)) | 1) : 0;
     int rc;
 
     jobq__error_clear();
@@ -38,9 +43,12 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
     if ((rc = jobq__step_check_name("signal", name)) < 0 ||
         (rc = jobq__step_check_value("signal", name, value, queue->conf->s.max_payload)) < 0)
         return rc;
+    if (key && !*key)
+        return jobq__error_invalid("key", "the key of signal \"%s\" must not be empty", name);
     if (queue->parent)
-        return defer_signal(queue, id, name, value);
+        return defer_signal(queue, id, name, value, token);
     rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0));
-    rc = rc < 0 ? rc : jobq__signal_deliver(queue->store, id, name, value, /* token */ 0);
+    rc = rc < 0 ? rc
+                : jobq__signal_deliver(queue->store, id, name, value, token, /* no_wait */ false);
     return jobq__count_if_failed(queue, rc);
 }

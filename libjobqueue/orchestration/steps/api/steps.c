@@ -264,45 +264,129 @@ int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_st
     return 0;
 }
 
-/* Stores the outcome of a wait: the signal under `key`, or a timeout if there is none. The same
- * write marks the signal as used. */
-static int end_wait(jobq_job *job, jobq__begun_step *begun, jobq_slice key)
+typedef struct {
+    const char *const *names;
+    size_t count;
+    const char *found; /* the name of the oldest unused signal, or NULL */
+    jobq__step_record signal;
+    jobq__step_key key; /* of that signal, or else the key to await */
+} signal_wait;
+
+/* A job can await only one key, so a wait for several names awaits the arrival of any signal. */
+static int find_signal(jobq_job *job, signal_wait *wait)
 {
-    const jobq_slice stored = jobq__steps_get(job, key);
-    jobq__step_record record = begun->record, signal_record;
+    jobq__steps_next_arrival(job, &wait->key);
+    for (size_t i = 0; i < wait->count; i++) {
+        jobq__step_key key;
+        jobq__step_record record;
+        jobq_slice stored;
+        const int rc = jobq__steps_next_signal(job, wait->names[i], &key);
+
+        if (rc < 0)
+            return rc;
+        if (wait->count == 1)
+            wait->key = key;
+        if (!(stored = jobq__steps_get(job, jobq__slice(key.bytes, key.n))).p)
+            continue;
+        if (!jobq__step_record_decode(stored, &record))
+            return jobq__steps_unreadable(job, "signal", wait->names[i]);
+        if (!wait->found || record.position < wait->signal.position) {
+            wait->found = wait->names[i];
+            wait->signal = record;
+            wait->key = key;
+        }
+    }
+    return 0;
+}
+
+/* Stores the signal that was found and marks it as used, or else stores a timeout. */
+static int end_wait(jobq_job *job, jobq__begun_step *begun, const signal_wait *wait)
+{
+    jobq__step_record record = begun->record;
     jobq__step_write write = {.record = &record};
 
-    record.state = stored.p ? JOBQ_STEP_DONE : JOBQ_STEP_TIMED_OUT;
+    record.state = wait->found ? JOBQ_STEP_DONE : JOBQ_STEP_TIMED_OUT;
     record.ended_at_ms = jobq__steps_now(job);
     if (record.ended_at_ms < record.started_at_ms) /* see await_key */
         record.ended_at_ms = record.started_at_ms;
-    if (stored.p) {
-        if (!jobq__step_record_decode(stored, &signal_record))
-            return jobq__steps_unreadable(job, "signal", begun->name);
-        record.value = signal_record.value;
-        write.other = (jobq_kv){key, jobq__slice_text(JOBQ__SIGNAL_USED)};
+    if (wait->found) {
+        record.value = wait->signal.value;
+        record.signals = wait->count > 1 ? wait->found : NULL;
+        write.other = (jobq_kv){jobq__slice(wait->key.bytes, wait->key.n),
+                                jobq__slice_text(JOBQ__SIGNAL_USED)};
     }
     return jobq__steps_write(job, begun, &write);
 }
 
-int jobq_job_wait_for(jobq_job *job, const char *name, int64_t timeout_ms, jobq_step *step_out)
+/* Returns NULL if out of memory. */
+static const char *join_names(jobq_job *job, const signal_wait *wait)
 {
-    jobq__begun_step *begun;
-    jobq__step_key buffer;
-    jobq_slice key;
+    char *text = jobq__arena_alloc(&job->arena, wait->count * (JOBQ__STEP_NAME_MAX + 2));
+    char *end = text;
+
+    for (size_t i = 0; text && i < wait->count; i++)
+        end = stpcpy(stpcpy(end, i ? ", " : ""), wait->names[i]);
+    return text;
+}
+
+/* Ends the wait, or leaves its record SUSPENDED. */
+static int continue_wait(jobq_job *job, jobq__begun_step *begun, signal_wait *wait,
+                         int64_t timeout_ms)
+{
     int rc;
 
-    if ((rc = check_duration("timeout", timeout_ms, -1)) < 0 ||
-        (rc = jobq__steps_begin(job, name, JOBQ_STEP_KIND_WAIT, &begun, step_out)) < 0 || !begun)
+    if (wait->count > 1 && !(begun->record.signals = join_names(job, wait)))
+        return jobq__error_nomem();
+    while ((rc = find_signal(job, wait)) == 0 && !wait->found) {
+        const jobq_slice key = jobq__slice(wait->key.bytes, wait->key.n);
+
+        if ((rc = await_key(job, begun, key, timeout_ms)) < 0)
+            return rc;
+        if (!jobq__steps_get(job, key).p)
+            return is_due(job, begun) ? end_wait(job, begun, wait) : 0;
+        if (wait->count > 1 && (rc = jobq__steps_read_signals(job)) < 0)
+            return rc;
+    }
+    return rc < 0 ? rc : end_wait(job, begun, wait);
+}
+
+static int find_taken_name(const jobq__begun_step *begun, const signal_wait *wait,
+                           size_t *index_out)
+{
+    const char *taken = begun->record.signals ? begun->record.signals : begun->name;
+
+    for (*index_out = 0; *index_out < wait->count; ++*index_out)
+        if (strcmp(wait->names[*index_out], taken) == 0)
+            return 0;
+    return jobq__error_invalid(
+        begun->name,
+        "step \"%s\" took the signal \"%s\" in an earlier run, so it must still wait for that name",
+        begun->name, taken);
+}
+
+int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count, int64_t timeout_ms,
+                          jobq_step *step_out, size_t *index_out)
+{
+    signal_wait wait = {.names = names, .count = count};
+    jobq__begun_step *begun;
+    size_t index;
+    int rc = check_duration("timeout", timeout_ms, -1);
+
+    if (!names || count == 0)
+        return jobq__error_invalid("names", "a wait needs at least one signal name");
+    for (size_t i = 1; rc == 0 && i < count; i++)
+        rc = jobq__step_check_name("signal", names[i]);
+    if (rc < 0 ||
+        (rc = jobq__steps_begin(job, names[0], JOBQ_STEP_KIND_WAIT, &begun, step_out)) < 0 ||
+        !begun)
         return rc;
-    if (begun->is_stored && begun->record.state != JOBQ_STEP_SUSPENDED)
-        return 0;
-    key = jobq__steps_next_signal(job, name, &buffer);
-    if (!jobq__steps_get(job, key).p && (rc = await_key(job, begun, key, timeout_ms)) < 0)
+    if ((!begun->is_stored || begun->record.state == JOBQ_STEP_SUSPENDED) &&
+        (rc = continue_wait(job, begun, &wait, timeout_ms)) < 0)
         return rc;
-    if (!jobq__steps_get(job, key).p && !is_due(job, begun))
+    show_record(begun, step_out);
+    if (step_out->state == JOBQ_STEP_DONE)
+        return find_taken_name(begun, &wait, index_out ? index_out : &index);
+    if (step_out->state == JOBQ_STEP_SUSPENDED)
         jobq__steps_suspend(job, begun->record.due_at_ms, step_out);
-    else if ((rc = end_wait(job, begun, key)) == 0)
-        show_record(begun, step_out);
-    return rc;
+    return 0;
 }

@@ -155,7 +155,8 @@ PyObject *core_job_wait_for(core_job *self, PyObject *args)
     int64_t ms = -1;
     if (PyArg_ParseTuple(args, "O&O", core_str_arg_read, &name, &timeout) &&
         (timeout == Py_None || core_read_duration(timeout, "timeout", &ms))) {
-        STEP_CALL(self, step, result, jobq_job_wait_for(self->job, name.p, ms, &step));
+        STEP_CALL(self, step, result,
+                  jobq_job_wait_for_any(self->job, (const char *[]){name.p}, 1, ms, &step, NULL));
     }
     return result;
 }
@@ -222,7 +223,7 @@ PyObject *core_queue_signal(core_queue *self, PyObject *args)
         return NULL;
     }
     const jobq_step_value value = value_of(bytes);
-    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value));
+    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, NULL));
     Py_DECREF(bytes);
     return core_none_or_raise(self->state, rc);
 }
