@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: MIT
+# Provides a running job, for samples that show a part of a handler.
+from jobqueue import *
+
+queue = Queue()
+queue.push("sample")
+job = queue.reserve()
+# SAMPLE
+job.release()
