@@ -4,7 +4,7 @@
  *
  * The PHP side of fixture_app.py. Usage: fixture_app.php fill|drain DSN. Prints what its handlers do.
  */
-use JobQueue\{BigInt, Bytes, Job, Queue, Worker};
+use JobQueue\{BigInt, Bytes, Job, Queue, StepFailed, Worker};
 
 function describe(mixed $value): string
 {
@@ -34,8 +34,8 @@ $worker->handle('invoice', function (Job $job): void {
         return ['number' => 42];
     });
     try {
-        $job->step('mail', fn() => throw new RuntimeException("busy in delivery $job->deliveries"));
-    } catch (RuntimeException $e) {
+        $job->step('mail', fn() => throw new RuntimeException("busy in delivery $job->deliveries"), tries: 1);
+    } catch (StepFailed $e) {
         $job->sleep('pause', 3600);
         echo 'invoice ', describe($number), ": {$e->getMessage()}\n";
     }

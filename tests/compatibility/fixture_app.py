@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from dumps import set_clock
-from jobqueue import Job, Queue, Step, Worker, task
+from jobqueue import Job, Queue, Step, StepFailed, Worker, task
 
 HOUR = 3600
 VALUES = {
@@ -97,8 +97,8 @@ def decline() -> None:
 def order(job: Job, payload: None) -> None:
     """Stops at the call, because no worker serves the child's queue."""
     try:
-        job.step("card", decline)
-    except Declined as error:
+        job.using(tries=1).step("card", decline)
+    except StepFailed as error:
         declined = str(error)
     items = [job.step("item", lambda: record("step of order: item", n)) for n in (1, 2)]
     first = job.call("first", "note", "first child")

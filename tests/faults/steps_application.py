@@ -28,10 +28,12 @@ from jobqueue import (
     DuplicateJob,
     Job,
     NotFound,
+    NotRetryable,
     OutcomeUnknown,
     Queue,
     SignalTimedOut,
     Step,
+    StepFailed,
     StoreError,
     Worker,
 )
@@ -41,6 +43,7 @@ QUEUES = ["orders", "parts"]
 ROWS, SIGNALS, CHILDREN = 4, 3, 3
 SLEEP_SECONDS = WAIT_SECONDS = 0.3
 MAX_OPEN_ORDERS = 12
+FAILURE_PROBABILITY = 0.1
 SECONDS_PER_FAULT = 0.15
 FAULTS_PER_RESTART = FAULTS_PER_TRAP = 20
 # The test fails when no order has ended for this long, although jobs are unfinished.
@@ -91,6 +94,9 @@ class StepsApplication(Application):
     def effect(self, job: Job, step: str) -> str:
         time.sleep(random.uniform(0, 0.02))
         self.outlast_lease_if_asked(job)
+        if random.random() < FAILURE_PROBABILITY:
+            self.note(job, "threw", step=step)
+            raise ConnectionError("fails until it is retried")
         token = secrets.token_hex(8)
         self.note(job, "ran", step=step, value=token)
         return token
@@ -100,6 +106,13 @@ class StepsApplication(Application):
         value = job.step(name, lambda: self.effect(job, label))
         self.note(job, "returned", step=label, value=value)
         return value
+
+    def decline(self, job: Job) -> None:
+        raise NotRetryable(self.effect(job, "declined"))
+
+    def require_retry(self, order_id: str) -> None:
+        if not (self.directory / f"retried-{order_id}").exists():
+            raise NotRetryable("fails until the operator retries the order")
 
     def import_rows(self, step: Step[int], job: Job) -> str:
         self.note(job, "resumed", cursor=step.cursor or 0)
@@ -114,6 +127,10 @@ class StepsApplication(Application):
         for occurrence in range(2):
             self.step(job, "charge", occurrence)
         self.note(job, "returned", step="import", value=job.step("import", self.import_rows, job))
+        try:
+            job.step("declined", self.decline, job)
+        except StepFailed as failure:
+            self.note(job, "returned", step="declined", value=str(failure))
 
         self.note(job, "sleeping")
         job.sleep("cool-off", SLEEP_SECONDS)
@@ -134,13 +151,16 @@ class StepsApplication(Application):
 
         parts = [{"order": job.id, "part": i} for i in range(CHILDREN)]
         parts[0]["dies"] = order["part_dies"]
+        parts[1]["needs_retry"] = order["needs_retry"]
         children = [("part", part, {"queue": random.choice(QUEUES)}) for part in parts]
         results: object
         try:
             results = job.call_all("parts", children)
         except ChildFailed:
+            if order["needs_retry"]:
+                raise
             results = "failed"
-        self.step(job, "ship")  # this also stores a failure of the call
+        self.step(job, "ship")
         self.note(job, "returned", step="parts", value=results)
         if job.failures < order["fails"]:
             raise RuntimeError("fails on purpose")
@@ -150,6 +170,8 @@ class StepsApplication(Application):
     def part(self, job: Job, part: dict[str, Any]) -> Any:
         self.start(job, part)
         token = self.step(job, "make")
+        if part.get("needs_retry"):
+            job.step("inspect", self.require_retry, part["order"])
         if part.get("dies"):
             job.fail("dies on purpose")
         return token
@@ -165,9 +187,15 @@ class StepsApplication(Application):
 
         until_answered(attempt)
 
-    def push_order(self, queue: Queue) -> list[tuple[float, Callable[[], None]]]:
+    def push_order(
+        self, queue: Queue, needs_retry: bool = False
+    ) -> list[tuple[float, Callable[[], None]]]:
         """Returns what is to be done to the order later, and when."""
-        order = {"fails": int(random.random() < 0.2), "part_dies": random.random() < 0.2}
+        order = {
+            "fails": int(random.random() < 0.2),
+            "part_dies": not needs_retry and random.random() < 0.2,
+            "needs_retry": needs_retry,
+        }
         job_id = secrets.token_hex(8)
         with suppress(DuplicateJob):
             until_answered(lambda: queue.push("order", order, queue="orders", id=job_id))
@@ -188,12 +216,21 @@ class StepsApplication(Application):
                 times.append(random.uniform(0, 2.5))
         return [(time.monotonic() + delay, action) for delay, action in zip(times, actions)]
 
+    def retry_orders(self, queue: Queue) -> None:
+        for job in queue.jobs("orders", "dead", limit=1000):
+            if job.name == "order" and job.payload["needs_retry"] and job.reason != "cancelled":
+                (self.directory / f"retried-{job.id}").touch()
+                self.log("retry", id=job.id)
+                queue.retry(job.id)
+
     def produce(self) -> None:
         queue = Queue(self.dsn)
         agenda: list[tuple[float, Callable[[], None]]] = []
         while (is_open := not (self.directory / "stop").exists()) or agenda:
             if is_open and until_answered(lambda: queue.stats("orders").backlog) < MAX_OPEN_ORDERS:
-                agenda = sorted(agenda + self.push_order(queue), key=lambda entry: entry[0])
+                agenda += self.push_order(queue, needs_retry=random.random() < 0.2)
+                agenda.sort(key=lambda entry: entry[0])
+                until_answered(lambda: self.retry_orders(queue))
             time.sleep(0.05)
             while agenda and agenda[0][0] <= time.monotonic():
                 agenda.pop(0)[1]()
@@ -206,6 +243,7 @@ class StepsApplication(Application):
         queue = Queue(self.dsn)
 
         def unfinished() -> list[str]:
+            self.retry_orders(queue)
             states = ("ready", "delayed", "blocked", "reserved")
             jobs = [job for name in QUEUES for state in states for job in queue.jobs(name, state)]
             flows = [flow for flow in queue.flows(limit=1000) if flow.finished_at is None]

@@ -122,7 +122,9 @@ def check_steps(job: Events) -> Iterator[str]:
                 yield f"a stored step ran again: {step}"
             if is_stale(job, stored):
                 yield f"a stale worker stored a step: {step}"
-        if executions and not set(values) <= {execution["value"] for execution in executions}:
+        if (executions or of_step(job["threw"], step)) and not set(values) <= {
+            execution["value"] for execution in executions
+        }:
             yield f"a step returned a value that its function did not: {step}"
 
 
@@ -168,9 +170,8 @@ def check_order(job: Events, parts: list[list[Events]]) -> Iterator[str]:
     """`parts` has the jobs that ran as each child of the order."""
     if not job["end"] and not job["cancel"]:
         yield "a wake-up was lost: the job did not end"
-    # A call whose failure was not yet stored starts its failed child again.
     part_dies = job["pushed"][0]["part_dies"]
-    if any(len(jobs) > 1 for jobs in parts[part_dies:]):
+    if any(len(jobs) > 1 for jobs in parts):
         yield "a child was pushed twice"
     for outcome in of_step(job["returned"], "parts"):
         tokens = [[e["value"] for part in jobs for e in part["returned"]] for jobs in parts]
@@ -205,7 +206,8 @@ def run_application(store: Store, directory: Path, faults: int) -> list[str]:
     ledger = Ledger(directory / "ledger")
     stale = sum(is_stale(ledger.jobs[entry["id"]], entry) for entry in ledger.events["ran"])
     print(f"\n{store.kind}, seed {seed}:", dict(sorted(ledger.count_faults().items())))
-    print({event: len(ledger.events[event]) for event in ("end", "start", "ran", "signalled")})
+    events = ("end", "start", "ran", "threw", "retry", "signalled")
+    print({event: len(ledger.events[event]) for event in events})
     print("step functions that ended after their job had started elsewhere:", stale)
     assert ledger.count_faults().total() == faults
     violations = list(find_violations(ledger))

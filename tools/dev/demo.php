@@ -24,7 +24,7 @@ function greet(string $ledger, Job $job, array $payload): void
 
 function ship(string $ledger, Job $job, int $order): string
 {
-    printf("  PHP process %d runs the handler from the top (attempt %d)\n", getmypid(), $job->attempt);
+    printf("  PHP process %d runs the handler from the top (run %d)\n", getmypid(), $job->deliveries);
     $job->step('charge', function () use ($ledger): string {
         echo "    charges the card\n";
         file_put_contents($ledger, "charge\n", FILE_APPEND);
@@ -32,7 +32,7 @@ function ship(string $ledger, Job $job, int $order): string
     });
     $job->step('pack', function (Step $step) use ($job, $ledger): void {
         for ($item = ($step->cursor ?? 0) + 1; $item <= 4; $item++) {
-            if ($item === 3 && $job->attempt === 1) {
+            if ($item === 3 && $job->deliveries === 1) {
                 echo "    is killed with SIGKILL\n";
                 exec('kill -KILL ' . getmypid());
             }
