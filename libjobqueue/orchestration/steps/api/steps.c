@@ -235,7 +235,7 @@ static int await_key(jobq_job *job, jobq__begun_step *begun, jobq_slice key, int
     record.state = JOBQ_STEP_SUSPENDED;
     /* The wait must not end early, so it counts from the latest time that it can be now. */
     if (duration_ms > 0)
-        record.started_at_ms += jobq__steps_clock_lag(job);
+        record.started_at_ms = jobq__steps_now(job) + jobq__steps_clock_lag(job);
     record.due_at_ms = duration_ms < 0 ? 0 : record.started_at_ms + duration_ms;
     return jobq__steps_write(job, begun, &write);
 }
