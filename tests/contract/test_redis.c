@@ -1807,6 +1807,7 @@ static void test_rounds_need_only_the_documented_privileges(void **state)
     store = contract_open(text);
     test_largest_round_of_grouped_jobs(state);
     test_largest_commit(state);
+    assert_non_null(strstr(redis_cli("--user app --pass x flushall"), "NOPERM"));
     redis_cli("acl deluser app");
 }
 

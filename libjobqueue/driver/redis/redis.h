@@ -31,8 +31,9 @@ enum {
 };
 
 /* The ACL rules that an account needs. */
-#define RDS_PRIVILEGES \
-    "+@read +@write +@scripting +@connection +@pubsub +select +info +time ~{PREFIX* &{PREFIX*"
+#define RDS_PRIVILEGES                                                                  \
+    "+@read +@write +@scripting +@connection +@pubsub -@dangerous +select +info +time " \
+    "~{PREFIX* &{PREFIX*"
 
 /* The earlier of two times, where 0 means never. */
 static inline int64_t jobq__redis_earliest(int64_t a, int64_t b)
