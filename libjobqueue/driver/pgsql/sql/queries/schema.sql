@@ -27,8 +27,9 @@ SET LOCAL standard_conforming_strings = on;
 SELECT pg_advisory_xact_lock(:lock_key);
 
 -- name: limit_lock_wait
--- While a migration waits for a table lock, all other clients wait behind it.
-SET LOCAL lock_timeout = '10s';
+-- While a migration waits for a table lock, all other clients wait behind it. It gives up before
+-- they reach the default read_timeout.
+SET LOCAL lock_timeout = '3s';
 
 -- name: create_schema
 CREATE SCHEMA {SCHEMA};
