@@ -68,7 +68,7 @@ def test_inline_worker_reports_between_jobs(queue: Queue, capfd: pytest.CaptureF
 @pytest.mark.slow
 @pytest.mark.parametrize("store", STORES)
 @pytest.mark.parametrize("group", [None, "shop"])
-def test_busy_workers_report_once_per_period(
+def test_busy_workers_report_once_in_five_periods(
     directory: Path, store: str, group: str | None
 ) -> None:
     with contextmanager(fresh_store)(store, directory) as dsn:
@@ -79,9 +79,9 @@ def check_reports(program: Program, group: str | None) -> None:
     with busy_workers(program, count=3):
         pushed = time.time()
         program.queue.push_many([("waits", None, {"group": group})] * 10)
-        wait_for(lambda: len(events(program)) >= 3, "three events")
+        wait_for(lambda: len(events(program)) >= 2, "two events")
         time.sleep(1.5)  # until every worker could have started a spare child
-        assert len(events(program)) <= time.time() - pushed
+        assert len(events(program)) <= 1 + (time.time() - pushed - 1) / 5
         assert all(event[0] == "default" and event[1] >= 1 for event in events(program))
         assert program.records().count("job") == 3  # the spare children take no jobs
 

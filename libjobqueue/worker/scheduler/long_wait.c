@@ -15,6 +15,7 @@
 
 enum {
     CHECKS_PER_PERIOD = 4,
+    PERIODS_PER_REPORT = 5,
     CHECK_INTERVAL_MAX_MS = 15000,
     CLAIM_MS = 1000,
     SPARE_CHILD_AFTER_MS = 1000
@@ -118,7 +119,8 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue)
     jobq__txn_prefetch(&txn, key);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if ((rc = jobq__txn_try_claim(&txn, &read)) > 0) {
-        const bool due = is_report_due(&txn, key, scheduler->settings->long_wait_ms);
+        const bool due =
+            is_report_due(&txn, key, PERIODS_PER_REPORT * scheduler->settings->long_wait_ms);
 
         if (due) {
             jobq__encode_int(jobq__txn_encoder(&txn), txn.last_read_ms);
