@@ -31,7 +31,7 @@ foreach ([
     echo exception_class($register), "\n";
 }
 
-$cases = ['wrapped', 'resolved', 'deferred', 'middleware', 'listener'];
+$cases = ['wrapped', 'resolved', 'middleware', 'listener', 'deferred']; // a failed cleanup stops an inline worker
 foreach ([0, 1] as $processes) {
     $ids = array_map(fn ($name) => $queue->push($name, tries: 1), $cases);
     work((new Worker($queue, processes: $processes))

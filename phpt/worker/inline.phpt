@@ -26,12 +26,14 @@ $make = function () use ($queue, $dsn): Worker {
         ->handle('throws', fn () => throw new DomainException('x'))->handle('slow', fn () => sleep(9))
         ->handle('exits', fn () => exit(4))->handle('fatal', fn () => trigger_error('fatal', E_USER_ERROR))
         ->handle('dirty', fn (Job $job) => $job->defer(fn () => throw new DomainException('dirty')))
-        ->handle('stops', fn () => $worker->stop(), timeout: 20)
+        ->handle('stops', fn () => $worker->stop() ?? show('ready after stop()', $worker->ready()), timeout: 20)
         ->handle('extends', fn (Job $job) => $job->extend() ?? record($dsn, 'extended ' . var_export($job->isStopping(), true)), timeout: 0);
 };
 foreach (['dirty', 'throws', 'extends', 'stops', 'ok', 'slow'] as $i => $name) {
     $queue->push($name, null, id: "$name$i");
 }
+show('after a failed cleanup', $make()->run());
+unlink(ledger_path($dsn));
 show('exit code', $make()->run());
 echo implode(' | ', ledger($dsn)), "\n";
 foreach (['throws1', 'ok4'] as $id) {
@@ -59,6 +61,8 @@ foreach (['exits', 'fatal'] as $name) {
 --SKIPIF--
 <?php if (!extension_loaded('pcntl')) die('skip pcntl is not installed'); ?>
 --EXPECT--
+after a failed cleanup: 13
+ready after stop(): false
 exit code: 0
 worker.starting  | child.started  | extended false | child.stopping  | worker.stopping 0
 throws delayed - failed failures=1 crashes=0 releases=0

@@ -68,8 +68,9 @@ def test_wrapped_generator_in_a_failure_hook_is_logged(queue: Queue, capfd: Any)
 
 @pytest.mark.parametrize("processes, concurrency", [(0, 1), (1, 1), (1, 4)])
 def test_wrapped_callbacks_run_or_fail(program: Program, processes: int, concurrency: int) -> None:
+    # The cleanup comes last, because its failure stops an inline worker.
     generators = ["handler", "middleware", "listener", "deferred"]
-    for case in [*generators, "dropped", "nested", "returned"]:
+    for case in ["dropped", "nested", "returned", *generators]:
         program.queue.push("a", case, id=case)
     run = program.run(
         f"""

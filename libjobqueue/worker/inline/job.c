@@ -50,6 +50,7 @@ static void begin_drain(struct jobq__inline *state)
 {
     int64_t drain_ms = state->scheduler->settings->drain_ms;
 
+    jobq__ready_set(state->scheduler->worker, false);
     if (drain_ms > 0 && state->drain_at_ms == 0) {
         state->drain_at_ms = jobq__clock_mono_ms() + drain_ms;
         set_timer(state, next_interrupt(state));
@@ -151,6 +152,8 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         stop_interrupted(state, JOBQ__STOP_INTERRUPTED);
     else if (outcome == JOBQ_OUTCOME_EXITED)
         stop_interrupted(state, JOBQ__STOP_EXITED);
+    else if (outcome == JOBQ_OUTCOME_CLEANUP_FAILED)
+        stop_interrupted(state, JOBQ__STOP_CLEANUP);
 }
 
 /* Schedules the job again, with the options that the application's handler resolver reported. */

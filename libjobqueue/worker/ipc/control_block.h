@@ -33,6 +33,7 @@ enum {
     X(BAD_CONFIGURATION, "the store is misconfigured")                         \
     X(INTERRUPTED, "a job was interrupted, so this process must be restarted") \
     X(TRANSACTION, "a database transaction could not be rolled back")          \
+    X(CLEANUP, "a deferred cleanup failed")                                    \
     X(EXITED, "a handler called exit")                                         \
     X(NO_CHILD, "children keep failing at startup")
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
