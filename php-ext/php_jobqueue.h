@@ -620,6 +620,9 @@ typedef struct {
 void php_jobq_signals_save(void *signals);
 void php_jobq_signals_restore(void *signals);
 void php_jobq_signals_free(php_jobq_signals *saved);
+/* PHP catches SIGHUP even under nohup, and discards it itself. This makes the kernel ignore it, so
+ * that the library and the processes that it starts see that it is ignored. */
+void php_jobq_signals_keep_nohup(void);
 
 /* ---- worker/output.c ------------------------------------------------------------------------- */
 

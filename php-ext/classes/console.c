@@ -145,6 +145,7 @@ ZEND_METHOD(JobQueue_Console, run)
     };
     if (strcmp(sapi_module.name, "cli") == 0) { /* a web server may still need its argv */
         jobq_mask_process_title();
+        php_jobq_signals_keep_nohup();
     }
     RETVAL_LONG(jobq_console_main(&console, (int)argv.count, (char *const *)argv.names));
     zval_ptr_dtor(&loaded_worker);

@@ -126,6 +126,7 @@ static zval *start(HashTable *checked, int *code_out)
     gc_collect_cycles();
     php_jobq_queues_disconnect();
     jobq_mask_process_title();
+    php_jobq_signals_keep_nohup();
     const int rc = jobq_pools_start(names, count, &result);
     efree(names);
     if (php_jobq_check(rc) == SUCCESS && rc == JOBQ_POOLS_ENDED) {

@@ -360,6 +360,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
     gc_collect_cycles(); /* closes connections that are no longer reachable */
     php_jobq_queues_disconnect();
     jobq_mask_process_title();
+    php_jobq_signals_keep_nohup();
     int role = jobq_worker_start(worker->worker, queues, count, overrides, &code);
     code = run_role(worker, role, code);
     JQG(worker_running) = false;

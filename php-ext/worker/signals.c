@@ -6,6 +6,7 @@
 #include "php_jobqueue.h"
 
 #include <jobqueue/sys/array.h>
+#include <signal.h>
 
 enum { ASYNC_MODE = 0 }; /* an index of php_jobq_signals.values; the others are signal numbers */
 
@@ -81,5 +82,14 @@ void php_jobq_signals_free(php_jobq_signals *saved)
 {
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(saved->values); i++) {
         zval_ptr_dtor(&saved->values[i]);
+    }
+}
+
+void php_jobq_signals_keep_nohup(void)
+{
+    struct sigaction action = {0};
+    zend_sigaction(SIGHUP, NULL, &action);
+    if (action.sa_handler == SIG_IGN) {
+        signal(SIGHUP, SIG_IGN);
     }
 }
