@@ -12,8 +12,11 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
+from pathlib import Path
 
+import jobqueue
 import pytest
 from test_rolling_restart import PHP, Site
 
@@ -367,3 +370,44 @@ def test_long_lines_of_two_pools_do_not_mix(site):
     assert sorted(output.split()) == [b"a" * 20000] * 4 + [b"b" * 20000] * 4
     site.finish()
     site.process.stdout.close()
+
+
+@pytest.mark.parametrize("language", PROGRAMS)
+def test_every_process_survives_a_hangup_under_nohup(site, language):
+    site.start(program=["nohup", *PROGRAMS[language]])
+    for pid in site.pids():
+        ignored = re.search(r"SigIgn:\s*(\w+)", Path(f"/proc/{pid}/status").read_text())[1]
+        assert int(ignored, 16) & 1 << (signal.SIGHUP - 1)
+        os.kill(pid, signal.SIGHUP)
+    site.run("a")
+    site.finish()
+
+
+@pytest.fixture
+def private_redis():
+    server = Path(__file__).resolve().parents[2] / "tools/server"
+    with tempfile.TemporaryDirectory() as parent:
+        os.chmod(parent, 0o755)
+        start = [server, "start", "redis", f"{parent}/redis", "--owner", str(os.getpid())]
+        yield subprocess.check_output(start, text=True).strip()
+        subprocess.check_call([server, "remove", f"{parent}/redis"])
+
+
+# rules K1, W6
+@slow
+@pytest.mark.parametrize("pools", [named("default", lease=3), {"single": {}}])
+def test_the_command_exits_once_its_password_is_rejected_for_a_lease(private_redis, site, pools):
+    def redis(command):
+        subprocess.check_call(["redis-cli", "-u", private_redis, *command.split()])
+
+    redis("acl setuser app on >old +@all ~* &*")
+    site.dsn = private_redis.replace("//", "//app:old@")
+    site.queue = jobqueue.Queue(private_redis)
+    site.deploy(pools)
+    site.launch("work", "--lease=3")
+    site.run("default")
+    changed = time.monotonic()
+    redis("acl setuser app <old >new")
+    redis("client kill user app")
+    assert site.process.wait(40) == 1, site.log()
+    assert time.monotonic() - changed >= 3 and "WRONGPASS" in site.log()

@@ -39,6 +39,8 @@ void jobq__master_report(jobq__master *master)
     }
     if (atomic_load(&control_block->registered) && master->had_child)
         flags |= JOBQ__REPORT_WORKING;
+    if (atomic_load(&control_block->stop_reason) == JOBQ__STOP_STORE_FAILURES)
+        flags |= JOBQ__REPORT_NO_STORE;
     if (flags == master->reported_flags &&
         master->now_ms - master->reported_ms < JOBQ__IDLE_TICK_MS)
         return;

@@ -32,7 +32,8 @@ enum {
     JOBQ__REPORT_REPLACED = 4, /* it takes no more jobs, because of a restart request */
     JOBQ__REPORT_ROLLING = 8,  /* it has the option rolling_restart */
     JOBQ__REPORT_FINITE = 16,  /* it has an option to stop when it runs out of jobs */
-    JOBQ__REPORT_INLINE = 32   /* it reports only once, and needs real signals */
+    JOBQ__REPORT_INLINE = 32,  /* it reports only once, and needs real signals */
+    JOBQ__REPORT_NO_STORE = 64 /* it stops because its store calls keep failing */
 };
 
 /* Opens the channel, and returns the pool that the supervisor has started this process for. Returns

@@ -222,6 +222,15 @@ static bool ends_command(const supervisor *s, const pool *p)
     return is_unnamed(p) && !s->processes && p->code >= 0;
 }
 
+static void fail_command(supervisor *s, const pool *p, const char *problem, const char *cause,
+                         int code)
+{
+    jobq__logger_error(s->logger, "%s %s: %s; stopping all pools", p->label, problem, cause);
+    s->code = code;
+    s->stopping = true;
+    signal_all(s, SIGTERM);
+}
+
 static void handle_failure(supervisor *s, pool *p, const char *cause, int code)
 {
     const int64_t doubled_ms = p->retry_ms ? 2 * p->retry_ms : RETRY_FIRST_MS;
@@ -234,10 +243,7 @@ static void handle_failure(supervisor *s, pool *p, const char *cause, int code)
     } else if (ends_command(s, p)) {
         jobq__logger_error(s->logger, "%s: %s", p->label, cause);
     } else if (p->starting) {
-        jobq__logger_error(s->logger, "%s cannot start: %s; stopping all pools", p->label, cause);
-        s->code = code;
-        s->stopping = true;
-        signal_all(s, SIGTERM);
+        fail_command(s, p, "cannot start", cause, code);
     } else {
         p->retry_ms = doubled_ms < RETRY_MAX_MS ? doubled_ms : RETRY_MAX_MS;
         p->start_at_ms = s->now_ms + p->retry_ms;
@@ -259,6 +265,9 @@ static void plan_restart(supervisor *s, pool *p, const process *proc, int code)
         p->retry_ms = 0;
     if (proc->restarting) {
         p->start_at_ms = s->now_ms;
+    } else if (flags & JOBQ__REPORT_NO_STORE) {
+        /* A new process would inherit this one's environment, which may hold an old password. */
+        fail_command(s, p, "cannot use the store", cause, code);
     } else if (!flags || (code != 0 && p->starting)) {
         handle_failure(s, p, cause, code ? code : 1);
     } else if (flags & JOBQ__REPORT_FINITE) {

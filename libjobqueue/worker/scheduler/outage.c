@@ -11,14 +11,20 @@
 
 enum { MIN_RETRY_MS = 50, MIN_CONTACT_GAP_MS = 1000, MAX_CONTACT_GAP_MS = 15000 };
 
-/* A fatal error, such as failed authentication or a missing database, counts as a configuration
- * error only before the first successful call. The worker then stops with exit code 2. After a
- * successful call such errors are retried, because they also occur during a failover. */
+/* A fatal error, such as failed authentication or a missing database, stops a worker that has never
+ * connected, with exit code 2. Such errors also occur during a failover, so later they stop it only
+ * after a lease. The exit code is then 1, because a new process may have a new password. */
 static void detect_configuration_error(jobq__scheduler *scheduler)
 {
-    if (scheduler->outage->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
+    jobq__outage *outage = scheduler->outage;
+    const bool is_fatal = jobq_error_is_fatal(jobq_error_last());
+
+    if (!is_fatal || scheduler->input.outage.failures == 1)
+        outage->fatal_since_ms = scheduler->now_ms;
+    if (is_fatal && !outage->ever_connected)
+        outage->exit_code = 2;
+    else if (scheduler->now_ms - outage->fatal_since_ms < scheduler->input.lease_ms)
         return;
-    scheduler->outage->exit_code = 2;
     scheduler->input.limits.max_reserve_failures = scheduler->input.outage.failures;
 }
 

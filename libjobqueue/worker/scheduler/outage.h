@@ -10,7 +10,8 @@
 
 typedef struct jobq__outage {
     int64_t since_ms, last_failure_ms;
-    bool renewals_only; /* only lease renewals failed, so a successful one ends the outage */
+    int64_t fatal_since_ms; /* every call after this time has failed with a fatal error */
+    bool renewals_only;     /* only lease renewals failed, so a successful one ends the outage */
     bool ever_connected;
     bool logged;   /* the current outage has been logged */
     int exit_code; /* if the worker gives up: 1, or 2 for a configuration error */
