@@ -24,6 +24,7 @@ LIBRARY = Path("libjobqueue")
 MODULE = Path("python-ext/src/_core")
 # driver -> (pkg-config modules of its client libraries, Debian packages that provide them)
 DRIVERS = {
+    "sqlite": ("sqlite3 >= 3.35", "libsqlite3-dev"),
     "redis": ("hiredis >= 0.14 openssl >= 1.1.1", "libhiredis-dev libssl-dev"),
     "pgsql": ("libpq >= 14", "libpq-dev"),
     "mysql": ("libmariadb >= 3.1", "libmariadb-dev"),
@@ -144,7 +145,9 @@ class BuildExtension(build_ext):
 
     def bundle(self, ext: Extension) -> None:
         msgpack = "msgpack-c" if exists("msgpack-c") else "msgpack >= 3"
-        absent = {"libmsgpack-dev": missing(msgpack), "libsqlite3-dev": missing("sqlite3 >= 3.35")}
+        absent = {"libmsgpack-dev": missing(msgpack)}
+        if not any(exists(requirements) for requirements, _ in DRIVERS.values()):
+            absent["libsqlite3-dev"] = missing(DRIVERS["sqlite"][0])  # a build needs a store
         absent = {package: modules for package, modules in absent.items() if modules}
         if absent:
             fail(
@@ -161,8 +164,7 @@ class BuildExtension(build_ext):
                 f"(allowed: {', '.join(DRIVERS)})"
             )
         omitted = []
-        modules += " sqlite3"
-        ext.define_macros += [("_GNU_SOURCE", None), ("JOBQ_WITH_SQLITE", "1")]
+        ext.define_macros.append(("_GNU_SOURCE", None))
         for driver, (requirements, packages) in DRIVERS.items():
             enabled = driver not in excluded and exists(requirements)
             if driver in required and not enabled:

@@ -133,7 +133,6 @@ if test "$PHP_JOBQUEUE" != "no"; then
       ln -s ../libjobqueue "$jobqueue_core"
     fi
     test -f "$jobqueue_core/include/jobqueue/jobqueue.h" || AC_MSG_ERROR([the core's sources are not in "$jobqueue_core"; use --with-libjobqueue])
-    AC_MSG_CHECKING([for msgpack-c and SQLite])
     jobqueue_missing=
     jobqueue_packages=
     jobqueue_modules=msgpack-c
@@ -141,16 +140,18 @@ if test "$PHP_JOBQUEUE" != "no"; then
       JOBQUEUE_NEEDS([msgpack >= 3], [libmsgpack-dev])
       jobqueue_modules=msgpack
     fi
-    JOBQUEUE_NEEDS([sqlite3 >= 3.35], [libsqlite3-dev])
-    if test -n "$jobqueue_missing"; then
-      AC_MSG_ERROR([jobqueue needs $jobqueue_missing (Debian: apt-get install$jobqueue_packages)])
-    fi
-    AC_MSG_RESULT([yes])
-    jobqueue_modules="$jobqueue_modules sqlite3"
     jobqueue_omitted=
+    JOBQUEUE_DRIVER([sqlite], [auto], [sqlite3 >= 3.35], [libsqlite3-dev])
     JOBQUEUE_DRIVER([redis], [$PHP_JOBQUEUE_REDIS], [hiredis >= 0.14 openssl >= 1.1.1], [libhiredis-dev libssl-dev])
     JOBQUEUE_DRIVER([pgsql], [$PHP_JOBQUEUE_PGSQL], [libpq >= 14], [libpq-dev])
     JOBQUEUE_DRIVER([mysql], [$PHP_JOBQUEUE_MYSQL], [libmariadb >= 3.1], [libmariadb-dev])
+    dnl A build needs at least one store.
+    if test "$jobqueue_omitted" = " sqlite redis pgsql mysql"; then
+      JOBQUEUE_NEEDS([sqlite3 >= 3.35], [libsqlite3-dev])
+    fi
+    if test -n "$jobqueue_missing"; then
+      AC_MSG_ERROR([jobqueue needs $jobqueue_missing (Debian: apt-get install$jobqueue_packages)])
+    fi
     PHP_EVAL_INCLINE([`$PKG_CONFIG --cflags-only-I $jobqueue_modules`])
     PHP_EVAL_LIBLINE([`$PKG_CONFIG --libs $jobqueue_modules`], [JOBQUEUE_SHARED_LIBADD])
     PHP_ADD_LIBRARY([m], [], [JOBQUEUE_SHARED_LIBADD])
@@ -169,7 +170,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     PHP_ADD_INCLUDE([$jobqueue_embedded])
     PHP_ADD_INCLUDE([$jobqueue_core])
     PHP_ADD_INCLUDE([$jobqueue_core/include])
-    jobqueue_cflags="$jobqueue_cflags -D_GNU_SOURCE -DJOBQ_WITH_SQLITE=1"
+    jobqueue_cflags="$jobqueue_cflags -D_GNU_SOURCE"
   fi
 
   jobqueue_hardening=PHP_EXT_SRCDIR()/libjobqueue/hardening-flags.sh

@@ -43,14 +43,21 @@ configure_fails() {
     configure_fails 'msgpack >= 3 .*install libmsgpack-dev\)'
 }
 
-@test "no SQLite" {
+@test "no store's library" {
     only_libraries msgpack=3.3
     configure_fails 'sqlite3 >= 3\.35 .*install libsqlite3-dev\)'
 }
 
-@test "SQLite is too old" {
+@test "SQLite is too old and is the only store" {
     only_libraries msgpack=3.3 sqlite3=3.27
     configure_fails 'sqlite3 >= 3\.35 \(.* 3\.27\) .*install libsqlite3-dev\)'
+}
+
+@test "an old SQLite is left out if there is another store" {
+    only_libraries msgpack=3.3 sqlite3=3.34 libpq=15
+    run -0 ./configure "--with-php-config=$PHP_CONFIG"
+    grep -q JOBQ_WITH_SQLITE=0 Makefile
+    run ! grep -q driver/sqlite/ Makefile
 }
 
 @test "several missing libraries are reported together" {

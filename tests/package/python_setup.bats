@@ -54,7 +54,7 @@ sysconfig.get_path = lambda name, *a, **k: "/nowhere" if name == "include" else 
     backend_fails 'wheel package is missing .*python3-wheel' 'sys.modules["wheel"] = sys.modules["setuptools.command.bdist_wheel"] = None'
 }
 
-@test "an unknown driver" { install_fails 'driver .?rediss.? .*\(allowed: redis, pgsql, mysql\)' JOBQUEUE_WITH=rediss; }
+@test "an unknown driver" { install_fails 'driver .?rediss.? .*\(allowed: sqlite, redis, pgsql, mysql\)' JOBQUEUE_WITH=rediss; }
 @test "JOBQUEUE_SYSTEM finds no library" { install_fails 'pkg-config .*libjobqueue .*libjobqueue-dev' JOBQUEUE_SYSTEM=1; }
 
 @test "no msgpack" {
@@ -62,12 +62,12 @@ sysconfig.get_path = lambda name, *a, **k: "/nowhere" if name == "include" else 
     install_fails 'msgpack >= 3 .*install libmsgpack-dev\)'
 }
 
-@test "no SQLite" {
+@test "no store's library" {
     only_libraries msgpack=3.3
     install_fails 'install libsqlite3-dev\)'
 }
 
-@test "SQLite is too old" {
+@test "SQLite is too old and is the only store" {
     only_libraries msgpack=3.3 sqlite3=3.27
     install_fails 'sqlite3 >= 3\.35 \(.* 3\.27\) .*install libsqlite3-dev\)'
 }

@@ -25,7 +25,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 
 from .._callbacks import is_async, is_loop_running
-from .._core import Job
+from .._core import Job, drivers
 from .._transactions import end_django_transactions, uncommitted
 from ..pools import _read as read_pools
 from ..queue import Queue
@@ -70,8 +70,9 @@ class DjangoWorker(Worker):
         served = self._set_pools(backend.options.get("POOLS", {})) or set(self._queues)
         self.unserved_queues = sorted({*backend.queue_order, *named} - served)
         self._limits = backend.options.get("LIMITS", ())
-        with Queue("memory:") as scratch:
-            store_limits(scratch, self._limits)  # validates them
+        if "memory" in drivers():
+            with Queue("memory:") as scratch:
+                store_limits(scratch, self._limits)  # validates them
         self._register_tasks(backend, native)
         self.on("queue.long_wait", partial(_report_long_wait, type(backend), backend.alias))
 

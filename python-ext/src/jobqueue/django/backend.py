@@ -17,6 +17,7 @@ from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
 
+from .._core import drivers
 from ..queue import Queue
 from ..worker import Worker
 from ._discovery import declare, declared, discover
@@ -203,6 +204,8 @@ class Backend(BaseTaskBackend):
         try:
             with setting("DSN"):
                 driver = self.queue.driver
+            if "memory" not in drivers():
+                return found  # the worker checks the other settings when it starts
             # A new worker reads from its store, and these checks precede almost every command.
             worker = DjangoWorker(self, Queue("memory:"))
         except (ImproperlyConfigured, TypeError, ValueError) as error:
