@@ -56,7 +56,7 @@ readme_block() { sed -n "\\,^$2\$,,/^\`\`\`\$/p" "$1" | sed '/^```$/,$d'; }
     echo '{"repositories": [{"packagist.org": false}], "config": {"platform": {"ext-jobqueue": "99.0.0"}}}' >composer.json
     composer config repositories.jobqueue artifact "$RELEASE"
     run ! composer --no-interaction require "jobqueue/jobqueue:$VERSION"
-    output_matches 'requires ext-jobqueue \^'
+    output_matches 'conflicts with ext-jobqueue'
 }
 
 @test "jobqueue/jobqueue finishes a job" {

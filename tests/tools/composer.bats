@@ -53,14 +53,14 @@ return (new JobQueue\Worker(\$queue, output: 'quiet'))->register(App\Greet::clas
 END
 }
 
-@test "Composer reports a missing extension" {
+@test "Composer installs the package without the extension" {
     cd "$BATS_TEST_TMPDIR"
     cp "$APP/composer.json" .
     # Load this machine's extensions, except for an installed jobqueue.
     mkdir ini
     find "$("$PHP" -r 'echo PHP_CONFIG_FILE_SCAN_DIR;')" -name '*.ini' ! -name '*jobqueue*' -exec cp {} ini/ \;
-    run ! env PHP_INI_SCAN_DIR="$PWD/ini" "$PHP" "$(command -v composer)" --no-interaction install
-    output_matches 'requires? ext-jobqueue'
+    run -0 env PHP_INI_SCAN_DIR="$PWD/ini" "$PHP" "$(command -v composer)" --no-interaction install
+    [ -x vendor/bin/jobqueue ]
 }
 
 @test "the launcher reports a missing extension" {
