@@ -7,6 +7,7 @@ namespace JobQueue\Symfony;
 
 use JobQueue\JobInfo;
 use JobQueue\State;
+use Symfony\Component\ErrorHandler\Exception\FlattenException;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
@@ -129,10 +130,28 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
     /** Adds the stamps from which Messenger's commands take the transport, the time and the error. */
     private static function envelopeOf(string $name, Transport $source, JobInfo $info): Envelope
     {
-        return $source->inspect($info)->with(
-            new SentToFailureTransportStamp($name),
-            new RedeliveryStamp(0, $info->diedAt),
-            new ErrorDetailsStamp($info->lastError['class'] ?? (string) $info->reason, 0, $info->lastError['message'] ?? (string) $info->reason),
-        );
+        $envelope = $source->inspect($info)->with(new SentToFailureTransportStamp($name));
+        foreach (array_slice($info->history, 0, -1) as $i => $attempt) {
+            $envelope = $envelope->with(new RedeliveryStamp($i + 1, $attempt['ended']));
+        }
+        $error = self::errorOf($info);
+
+        return $envelope->with(new RedeliveryStamp(0, $info->diedAt), new ErrorDetailsStamp($error->getClass(), $error->getCode(), $error->getMessage(), $error));
+    }
+
+    /** The store has the stack trace in the format of Throwable::getTraceAsString(). */
+    private static function errorOf(JobInfo $info): FlattenException
+    {
+        preg_match('/^(.*):(\d+)$/', $info->lastError['location'] ?? '', $origin);
+        [$file, $line] = [$origin[1] ?? '', (int) ($origin[2] ?? 0)];
+        preg_match_all('/^#\d+ (.+?)\((\d+)\): ([^(\n]+)/m', $info->lastError['trace'] ?? '', $frames, PREG_SET_ORDER);
+        $code = preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match) ? json_decode($match[1]) : 0;
+
+        return FlattenException::createFromThrowable(new \Exception($info->lastError['message'] ?? (string) $info->reason))
+            ->setClass($info->lastError['class'] ?? (string) $info->reason)
+            ->setCode(is_int($code) || is_string($code) ? $code : 0)
+            ->setFile($file)
+            ->setLine($line)
+            ->setTrace(array_map(static fn(array $frame) => ['file' => $frame[1], 'line' => (int) $frame[2], 'function' => $frame[3]], $frames), $file, $line);
     }
 }

@@ -54,6 +54,9 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** @internal begins a progress note that lists the handlers that have succeeded, one on each line */
     public const HANDLED_BY = "Handled by:\n";
 
+    /** @internal begins an earlier line of that note, with the code of the last exception as JSON. The store's errors have none. */
+    public const ERROR_CODE = 'Error code: ';
+
     private const PAGE_SIZE = 100;
 
     /** The size of a progress note. */
@@ -185,7 +188,9 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** @internal Returns the progress note that lists the handlers that have succeeded. */
     public static function noteOf(Envelope $envelope): string
     {
-        return ($handlers = self::handlersOf($envelope)) ? self::HANDLED_BY . implode("\n", $handlers) : '';
+        $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
+
+        return ($code ? self::ERROR_CODE . json_encode($code) . "\n" : '') . (($handlers = self::handlersOf($envelope)) ? self::HANDLED_BY . implode("\n", $handlers) : '');
     }
 
     /** @return array<string> */
@@ -250,8 +255,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         if ($retries && $error = $info?->lastError) {
             $envelope = $envelope->with(new ErrorDetailsStamp($error['class'] ?? AttemptAbortedException::class, 0, (string) $error['message']));
         }
-        $note = $info->progress['note'] ?? '';
-        $handlers = str_starts_with($note, self::HANDLED_BY) ? array_slice(explode("\n", $note), 1) : [];
+        $handlers = array_slice(explode("\n", (string) strstr($info->progress['note'] ?? '', self::HANDLED_BY)), 1);
 
         return $envelope->with(...array_map(static fn(string $name) => new HandledStamp(null, $name), array_diff($handlers, self::handlersOf($envelope))));
     }
@@ -484,7 +488,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         try {
             return $operation();
         } catch (QueueException $e) {
-            throw new TransportException($e->getMessage(), 0, $e);
+            throw new TransportException(str_replace('jobqueue migrate', 'messenger:setup-transports', $e->getMessage()), 0, $e);
         }
     }
 }
