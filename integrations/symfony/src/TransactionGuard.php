@@ -46,7 +46,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     {
         return [
             WorkerStartedEvent::class => [['onStarted', PHP_INT_MAX], ['afterListeners', PHP_INT_MIN]],
-            WorkerRunningEvent::class => ['afterListeners', PHP_INT_MIN],
+            WorkerRunningEvent::class => [['afterListeners', PHP_INT_MIN], ['keepAlive', PHP_INT_MIN]],
             WorkerMessageHandledEvent::class => ['afterListeners', PHP_INT_MIN],
             // Messenger sends the message to the failure transport at -100, which may use the same connection.
             WorkerMessageFailedEvent::class => [['afterListeners', -99], ['afterFailureTransport', -101], ['afterListeners', PHP_INT_MIN]],
@@ -59,6 +59,13 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         $names = $event->getWorker()->getMetadata()->getTransportNames();
         if ($this->active = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) !== []) {
             $this->connections->ignoreOpenTransactions();
+        }
+    }
+
+    public function keepAlive(): void
+    {
+        if ($this->active) {
+            $this->connections->keepAlive();
         }
     }
 

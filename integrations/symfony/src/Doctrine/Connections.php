@@ -22,6 +22,8 @@ final class Connections
     /** @var array<string, bool> each connection's auto-commit mode before the first message */
     private array $autoCommit = [];
 
+    private int $keptAliveAt = 0;
+
     /**
      * @param ManagerRegistry|null $registry null if the application does not use Doctrine
      * @param array<string, TransactionObserver> $observers by connection name
@@ -82,6 +84,24 @@ final class Connections
         }
 
         return $ended;
+    }
+
+    /**
+     * Uses each open connection, at most once a second, as the polling of Messenger's Doctrine transport does. Otherwise the server
+     * would close an idle one, and the next message would fail.
+     */
+    public function keepAlive(): void
+    {
+        foreach (time() === $this->keptAliveAt ? [] : $this->all() as $name => $db) {
+            try {
+                if ($db->isConnected() && ! $db->isTransactionActive()) {
+                    $db->fetchOne($db->getDatabasePlatform()->getDummySelectSQL());
+                }
+            } catch (Exception) {
+                $this->close($name, $db);
+            }
+        }
+        $this->keptAliveAt = time();
     }
 
     /** @return array<string, int> the number of nested transactions on each of Doctrine's connections, by name */
