@@ -25,7 +25,7 @@ final class Limits
     public function __invoke(ConsoleCommandEvent $event): void
     {
         $command = $event->getCommand()?->getName();
-        while (in_array($command, self::COMMANDS, true)) {
+        while (extension_loaded('jobqueue') && in_array($command, self::COMMANDS, true)) {
             try {
                 $this->save();
 

@@ -58,6 +58,7 @@ final class TransportFactory implements TransportFactoryInterface
      */
     public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): Transport|FailureView
     {
+        self::requireExtension();
         $name = is_string($options['transport_name'] ?? null) ? $options['transport_name'] : null;
         unset($options['transport_name']);
         try {
@@ -68,6 +69,15 @@ final class TransportFactory implements TransportFactoryInterface
         }
 
         return $this->transports && $name !== null ? $this->transports->add($name, $transport) : $transport;
+    }
+
+    /** @internal */
+    public static function requireExtension(): void
+    {
+        if (! extension_loaded('jobqueue')) {
+            throw new InvalidArgumentException('The PHP extension jobqueue is not loaded. Run "pecl install jobqueue" and add '
+                . '"extension=jobqueue" to php.ini, or use messenger:consume with another DSN, such as doctrine://default.');
+        }
     }
 
     private function create(TransportDsn $dsn, string $name, SerializerInterface $serializer): Transport
