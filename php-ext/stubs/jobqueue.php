@@ -1372,6 +1372,14 @@ final class Queue
     public function restartWorkers(?string $queue = null, ?string $name = null): void {}
 
     /**
+     * For a loop that takes no jobs from this store: returns a number that grows with each restart request for all
+     * workers or for those with this name, or -1 if the store is unavailable.
+     *
+     * @internal
+     */
+    public function restartVersion(?string $name = null): int {}
+
+    /**
      * Returns the store's live workers. lease is in seconds.
      *
      * @return array

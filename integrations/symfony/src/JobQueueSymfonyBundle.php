@@ -129,6 +129,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('jobqueue.worker_mode'),
                     service('messenger.rate_limiter_locator')->nullOnInvalid(),
                     $config['pools'],
+                    '%kernel.project_dir%',
                 ])
                 ->tag('console.command')
                 ->tag('monolog.logger', ['channel' => 'messenger']);

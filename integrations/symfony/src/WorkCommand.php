@@ -8,6 +8,7 @@ namespace JobQueue\Symfony;
 use Doctrine\DBAL\Connection;
 use JobQueue\Event;
 use JobQueue\Pools;
+use JobQueue\Queue;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\Pool\PollStore;
 use JobQueue\Symfony\Pool\Pool;
@@ -48,6 +49,7 @@ final class WorkCommand
         private readonly WorkerMode $mode,
         private readonly ?ServiceProviderInterface $rateLimiters,
         private readonly array $configuredPools,
+        private readonly string $projectDirectory,
     ) {}
 
     /**
@@ -99,6 +101,7 @@ final class WorkCommand
         #[Option('After messenger:stop-workers, start the new code at once while running messages finish')]
         bool $rollingRestart = false,
     ): int {
+        TransportFactory::requireExtension();
         $given = array_filter(compact(
             'processes',
             'maxProcesses',
@@ -140,6 +143,8 @@ final class WorkCommand
         if (! $pools) {
             throw new InvalidArgumentException('There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.');
         }
+        $polls = array_filter($pools, fn(PoolSettings $pool) => ! $this->receivers->find($pool->transports[0]));
+        $stores = $polls ? array_column($this->receivers->onePerStore(), 'store') : [];
         // Messenger's Doctrine and Redis transports may connect when they are created, which would prevent preloading.
         $this->receivers->close();
         foreach ($unopened as $db) {
@@ -147,16 +152,22 @@ final class WorkCommand
         }
 
         try {
-            return $configured || count($pools) > 1
-                ? Pools::run($workers, fn(string $name, array $queues, array $options) => $this->work($io, $pools[$name], $options))
-                : $this->work($io, reset($pools), reset($pools)->workerOptions());
+            $status = $configured || count($pools) > 1
+                ? Pools::run($workers, fn(string $name, array $queues, array $options) => $this->work($io, $pools[$name], $options, $stores))
+                : $this->work($io, reset($pools), reset($pools)->workerOptions(), $stores);
         } catch (\ValueError $e) {
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
         }
+
+        // If a deployment has deleted this release, Symfony could not load the files that it needs to terminate.
+        return file_exists($this->projectDirectory) ? $status : exit($status);
     }
 
-    /** @param array<string, mixed> $options those of JobQueue\Worker */
-    private function work(SymfonyStyle $io, PoolSettings $settings, array $options): int
+    /**
+     * @param array<string, mixed> $options those of JobQueue\Worker
+     * @param list<Queue> $stores all of the application's
+     */
+    private function work(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
     {
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
         $receivers = array_combine($settings->transports, array_map($this->receivers->receiver(...), $settings->transports));
@@ -174,7 +185,7 @@ final class WorkCommand
             $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($settings->failureLimit, $this->logger));
         }
         $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
-        $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->logger, $settings, $options);
+        $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->logger, $settings, $options, $transports ? [] : $stores);
         $io->getErrorStyle()->writeln(sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)));
 
         return $pool->run(static function (Event $event) use ($io): void {

@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "core/admin/fields.h"
+#include "core/admin/restarts.h"
 #include "core/operations/document.h"
+#include "core/queue.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -166,6 +168,17 @@ static int list_workers(call *c)
 static int restart_workers(call *c)
 {
     return jobq_queue_restart_selected(c->handle, TEXT(c->queue), TEXT(c->name));
+}
+
+static int read_restart_version(call *c)
+{
+    const int64_t generation = jobq_queue_restart_mark(c->handle).generation;
+    const int64_t selected = generation < 0 ? -1
+                                            : jobq__restart_latest(c->handle->store, NULL, 0,
+                                                                   jobq__slice(TEXT(c->name)));
+
+    jobq__emit_int(c->out, NULL, selected < 0 ? -1 : generation + selected);
+    return 0;
 }
 
 /* ---- queues ---------------------------------------------------------------------------------- */
@@ -602,6 +615,7 @@ static const jobq_operation operations[] = {
     {"doctor", list_findings, MANY, {NULL}},
     {"workers", list_workers, MANY, {NULL}},
     {"restart_workers", restart_workers, ONE, {ANY_QUEUE, NULLABLE(name, STRING)}},
+    {"restart_version", read_restart_version, ONE, {NULLABLE(name, STRING)}},
 
     {"queues", list_queues, MANY, {NULL}},
     {"stats", read_stats, ONE, {QUEUE, DEFAULT(minutes, INT, 60)}},

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c7e4f8410ad25a6849dbe98d66db0e451c306279 */
+ * Stub hash: 215c3e3f5cd707a9dd2d49115e6095be48fc3f0c */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -234,6 +234,10 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_restartWork
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, name, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_restartVersion, 0, 0, IS_LONG, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, name, IS_STRING, 1, "null")
+ZEND_END_ARG_INFO()
+
 #define arginfo_class_JobQueue_Queue_workers arginfo_class_JobQueue_Queue_counters
 
 #define arginfo_class_JobQueue_Queue_doctor arginfo_class_JobQueue_Queue_counters
@@ -316,6 +320,7 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME_MAPPING(pause, jobqueue_administer, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(resume, jobqueue_administer, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(restartWorkers, jobqueue_administer, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(restartVersion, jobqueue_administer, arginfo_class_JobQueue_Queue_restartVersion, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(workers, jobqueue_administer, arginfo_class_JobQueue_Queue_workers, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(doctor, jobqueue_administer, arginfo_class_JobQueue_Queue_doctor, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, on, arginfo_class_JobQueue_Queue_on, ZEND_ACC_PUBLIC)

@@ -8,6 +8,7 @@ namespace JobQueue\Symfony\Pool;
 use JobQueue\Event;
 use JobQueue\Job;
 use JobQueue\OpenTelemetry\WorkerTracing;
+use JobQueue\Queue;
 use JobQueue\Symfony\LongWaitEvent;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
@@ -41,12 +42,16 @@ final class Pool
     /** When the application was booted. A child that replaces another runs the same code. */
     private readonly float $startedAt;
 
+    /** @var array<int> the restart version of each of the other stores when this pool first reached it */
+    private array $restartVersions = [];
+
     /** Whether this child has had no message since the pool last called beforeNextJob(). */
     private bool $waiting = false;
 
     /**
      * @param array<string, Transport> $transports by name, highest priority first; different queues of one store. Empty to poll (see PollStore).
      * @param array<string, mixed> $options options of JobQueue\Worker
+     * @param array<Queue> $otherStores those whose restart requests a polling pool obeys, because none reaches its own
      * @throws \ValueError if an option is invalid
      */
     public function __construct(
@@ -56,9 +61,11 @@ final class Pool
         private readonly LoggerInterface $logger,
         private readonly PoolSettings $settings,
         array $options,
+        private readonly array $otherStores,
     ) {
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
         $this->startedAt = microtime(true);
+        $this->restartRequestedInOtherStores();
         $store = $transports ? reset($transports)->store : ($this->pollStore = new PollStore())->queue;
         // @phpstan-ignore argument.type (the extension validates the options)
         $this->native = new NativeWorker($store, ...$options + ['tries' => 0, 'backoff' => $transports ? self::REDELIVERY_BACKOFF : 1, 'output' => 'quiet']);
@@ -120,7 +127,7 @@ final class Pool
         $job->onInterrupt(static fn() => posix_kill(posix_getpid(), self::SIGKILL));
         $this->waiting = false;
         if (! $this->transports) {
-            $this->poll($job);
+            $this->restartRequestedInOtherStores() ? $this->native->restart() : $this->poll($job);
 
             return null;
         }
@@ -177,6 +184,18 @@ final class Pool
     private function restartRequested(): bool
     {
         return $this->restartSignal->getItem(StopWorkerOnRestartSignalListener::RESTART_REQUESTED_TIMESTAMP_KEY)->get() > $this->startedAt;
+    }
+
+    private function restartRequestedInOtherStores(): bool
+    {
+        foreach ($this->otherStores as $key => $store) {
+            $version = $store->restartVersion(StopWorkersListener::WORKER_NAME);
+            if ($version >= 0 && $version > ($this->restartVersions[$key] ??= $version)) {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
