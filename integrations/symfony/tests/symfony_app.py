@@ -70,6 +70,7 @@ class Application:
         directory.mkdir()
         self.project, self.directory, self.worker = project, directory, worker
         self.commands = []
+        self.php_options = [f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
         self.store = f"sqlite:{directory}/queue.db"
         self.env = {**os.environ, "TEST_DIRECTORY": str(directory), "COLUMNS": "300"}
         self.env["TEST_DATABASE_URL"] = f"sqlite:///{directory}/app.db"
@@ -124,9 +125,8 @@ class Application:
 
     def console(self, *arguments, on_boot="", stdin=None):
         interaction = [] if stdin else ["--no-interaction"]
-        extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
         command = Command(
-            [PHP, extension, self.project / "bin/console", *interaction, *arguments],
+            [PHP, *self.php_options, self.project / "bin/console", *interaction, *arguments],
             self.directory / f"{len(self.commands)}.log",
             stdin,
             env={**self.env, "TEST_ON_BOOT": on_boot},
