@@ -35,8 +35,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 if ($method !== 'dispatchNow') {
                     return $call();
                 }
-                $result = $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($call));
-                $this->job->result = $this->job->native()->flowId === null ? null : $result;
+                $result = $this->transactions->aroundHandle(fn() => $this->job->native()->untilSuspended($call));
+                $this->job->result = $this->job->native()->flowId === null ? null : StepValue::pack($result);
 
                 return $result;
             }

@@ -6,12 +6,16 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Support\Str;
+use JobQueue\ChildFailed;
+use JobQueue\SignalTimedOut;
+use JobQueue\Step;
 
 /**
  * Durable steps for a queued job that uses InteractsWithQueue, as the trait Queueable does.
  *
  * Every run calls handle() from the top, and a step that has finished returns its stored outcome. sleep(), waitFor() and call()
  * suspend the job, which frees the process and uses no attempt. JobQueue\Job describes the methods in detail.
+ * Without a worker nothing waits: functions and children run in place, sleeps return and waits time out.
  */
 trait HasSteps
 {
@@ -39,29 +43,48 @@ trait HasSteps
     }
 
     /**
-     * Runs $function once, and returns its stored result in this and every later run.
+     * Runs $function until it has succeeded once, and returns a copy of its result in this and every later run.
      *
      * @param callable $function receives a JobQueue\Step, which holds a cursor, if it has a required parameter
+     * @param int|null $tries 0 is unlimited, and null takes the job's
+     * @param int|float|list<int|float>|null $backoff seconds before each retry; null takes the job's
+     * @throws \JobQueue\StepFailed after the last try; it fails the job without a retry, unless it is caught
      */
-    public function step(string $name, callable $function): mixed
+    public function step(string $name, callable $function, ?int $tries = null, int|float|array|null $backoff = null): mixed
     {
-        return Job::of($this)->forSteps()->step($name, $function);
+        $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
+        $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
+        $job = Job::of($this);
+
+        return StepValue::unpack($job ? $job->step($name, $run, $tries, $backoff) : InPlaceSteps::step($name, $run));
     }
 
     /** Suspends the job for a number of seconds or an interval, counted from the first run that got here, or until a time. */
     public function sleep(string $name, \DateTimeInterface|\DateInterval|int|float $duration): void
     {
-        Job::of($this)->forSteps()->sleep($name, Job::toSeconds($duration));
+        Job::of($this)?->forSteps()->sleep($name, Job::toSeconds($duration));
     }
 
     /**
      * Returns the value of the next signal of this name, and suspends the job until there is one.
      *
-     * @throws \JobQueue\SignalTimedOut which fails the job without a retry, unless it is caught
+     * @throws SignalTimedOut which fails the job without a retry, unless it is caught
      */
     public function waitFor(string $name, \DateTimeInterface|\DateInterval|int|float|null $timeout = null): mixed
     {
-        return Job::of($this)->forSteps()->waitFor($name, $timeout === null ? null : Job::toSeconds($timeout));
+        return $this->waitForAny([$name], $timeout)[1];
+    }
+
+    /**
+     * Like waitFor(), for the first of several signals.
+     *
+     * @param list<string> $names
+     * @return array{string, mixed} the signal's name and value
+     */
+    public function waitForAny(array $names, \DateTimeInterface|\DateInterval|int|float|null $timeout = null): array
+    {
+        return Job::of($this)?->forSteps()->waitForAny($names, Job::toSeconds($timeout))
+            ?? throw new SignalTimedOut('The wait for [' . implode(', ', $names) . '] timed out at once, because the job runs without a worker.');
     }
 
     /**
@@ -69,35 +92,42 @@ trait HasSteps
      *
      * @param object|string $job a queued job, whose handle() returns the result, or the name of a job outside Laravel
      * @param mixed $payload only for a named job
+     * @param \DateTimeInterface|\DateInterval|int|float|null $within when to cancel the child and fail the call, as in sleep()
      * @param mixed $options push options of a named job, which must include `queue`
-     * @throws \JobQueue\ChildFailed
+     * @throws ChildFailed which fails the job without a retry, unless it is caught
      */
-    public function call(string $name, object|string $job, mixed $payload = null, mixed ...$options): mixed
+    public function call(string $name, object|string $job, mixed $payload = null, \DateTimeInterface|\DateInterval|int|float|null $within = null, mixed ...$options): mixed
     {
         if (is_object($job) && ($payload !== null || $options)) {
             throw new \InvalidArgumentException("Step [$name]: only a named job takes a payload and options. Set them on the " . $job::class . ' object.');
         }
-        $parent = Job::of($this);
-        $child = $parent->child($name, is_object($job) ? $job : [$job, $payload, ...$options]);
 
-        return $parent->forSteps()->call($name, ...$child);
+        return $this->callAll($name, [is_object($job) ? $job : [$job, $payload, ...$options]], $within)[0];
     }
 
     /**
      * Like call(), for children that run at the same time. Returns their results under the keys of $jobs.
      *
      * @param iterable<object|array<mixed>> $jobs queued jobs, or named jobs as [name, payload, 'queue' => …]
-     * @throws \JobQueue\ChildFailed
+     * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs): array
+    public function callAll(string $name, iterable $jobs, \DateTimeInterface|\DateInterval|int|float|null $within = null): array
     {
         $parent = Job::of($this);
-        $children = static function () use ($parent, $name, $jobs) {
-            foreach ($jobs as $key => $job) {
-                yield $key => $parent->child($name, $job);
+        $children = $isLaravel = [];
+        foreach ($jobs as $key => $job) {
+            if (isset($children[$key])) {
+                throw new \InvalidArgumentException("Step [$name]: the key [$key] occurs twice. Each child needs its own key.");
             }
-        };
+            [$children[$key], $isLaravel[$key]] = [$parent?->child($name, $job) ?? $job, is_object($job)];
+        }
+        $unpack = static fn(array $results) => collect($results)->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($value) : $value)->all();
+        try {
+            return $unpack($parent?->forSteps()->callAll($name, $children, within: Job::toSeconds($within)) ?? InPlaceSteps::callAll($name, $children));
+        } catch (ChildFailed $e) {
+            $e->results = $unpack($e->results);
 
-        return $parent->forSteps()->callAll($name, $children());
+            throw $e;
+        }
     }
 }

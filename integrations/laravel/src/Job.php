@@ -8,17 +8,21 @@ namespace JobQueue\Laravel;
 use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\CallQueuedHandler;
+use Illuminate\Queue\Jobs\FakeJob;
 use Illuminate\Queue\Jobs\Job as Base;
+use Illuminate\Queue\Jobs\SyncJob;
 use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Support\Carbon;
+use JobQueue\ChildFailed;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\PayloadException;
 use JobQueue\SignalTimedOut;
-use JobQueue\Suspended;
+use JobQueue\Step;
+use JobQueue\StepFailed;
 use JobQueue\UncommittedTransaction;
 
 /**
@@ -53,6 +57,7 @@ final class Job extends Base implements JobContract
 
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
+    private ?int $timeoutSeconds = null;
 
     public function __construct(Container $container, private readonly Queue $driver, private readonly Native $native, private readonly bool $inPool = false)
     {
@@ -70,19 +75,22 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the job that is running a command with the trait HasSteps.
+     * Returns the job that is running a command with the trait HasSteps, or null if the command runs without a worker.
      *
      * @internal
      */
-    public static function of(object $command): self
+    public static function of(object $command): ?self
     {
-        $job = $command->job ?? null;
+        $class = $command::class;
+        $job = property_exists($command, 'job') ? $command->job : throw new \LogicException("$class uses steps, so it needs the trait InteractsWithQueue.");
 
-        return $job instanceof self ? $job : throw new \LogicException(sprintf(
-            '%s uses steps, which need a worker of a jobqueue connection, but %s. In tests, set QUEUE_CONNECTION=jobqueue and run queue:work.',
-            $command::class,
-            $job instanceof JobContract ? "it is running on the [{$job->getConnectionName()}] connection" : 'it was called directly or lacks the trait InteractsWithQueue',
-        ));
+        return match (true) {
+            $job?->isDeletedOrReleased() && ! ($job instanceof self && $job->isSuspended()), $job?->hasFailed()
+                => throw new \LogicException("$class cannot begin a step after release(), delete() or fail()."),
+            $job instanceof self => $job,
+            $job === null, $job instanceof SyncJob, $job instanceof FakeJob => null,
+            default => throw new \LogicException("$class uses steps, which need a jobqueue or sync connection, but it is running on [{$job->getConnectionName()}]."),
+        };
     }
 
     /** @internal */
@@ -92,7 +100,7 @@ final class Job extends Base implements JobContract
     }
 
     /** @internal */
-    public static function toSeconds(\DateTimeInterface|\DateInterval|int|float $duration): int|float
+    public static function toSeconds(\DateTimeInterface|\DateInterval|int|float|null $duration): int|float|null
     {
         $now = Carbon::now();
         $end = $duration instanceof \DateInterval ? $now->copy()->add($duration) : $duration;
@@ -107,13 +115,34 @@ final class Job extends Base implements JobContract
      */
     public function forSteps(): Native
     {
-        if ($this->hasOutcome()) {
-            throw new \LogicException("{$this->resolveName()} cannot begin a step after release(), delete() or fail().");
-        }
         $job = \WeakReference::create($this);
-        $this->native->guardSteps(static fn(string $name) => $job->get()?->checkCanStore($name));
+        $this->native->guardSteps(static fn(string $name) => $job->get()?->beforeStoring($name));
 
         return $this->native;
+    }
+
+    /**
+     * Runs a step with the retry settings that Laravel would apply to the job.
+     *
+     * @internal
+     */
+    public function step(string $name, \Closure $function, ?int $tries, int|float|array|null $backoff): mixed
+    {
+        $tries ??= (int) collect([$this->retryUntil() ? null : $this->maxTries(), $this->maxExceptions()])->filter()->min();
+        $backoff ??= array_map(static fn($seconds) => max(0, (int) $seconds), explode(',', (string) ($this->backoff() ?? $this->driver->workerBackoff)));
+
+        return $this->forSteps()->step($name, function (Step $step) use ($function): mixed {
+            try {
+                return tap($function($step), fn() => $this->beforeStoring($step->name));
+            } catch (\Throwable $e) {
+                $this->transactions->rollBack();
+                report($e); // The worker will not see this exception.
+
+                throw $e;
+            } finally {
+                $this->postponed && $this->endRun(); // The extension must know of a release() or fail(), or it would store the step.
+            }
+        }, tries: $tries, backoff: $backoff);
     }
 
     /**
@@ -142,20 +171,6 @@ final class Job extends Base implements JobContract
     public function isSuspended(): bool
     {
         return $this->suspended = $this->suspended || (! $this->settled && $this->native->isSuspended());
-    }
-
-    /**
-     * Calls the job's code, and returns normally if a step has ended the run, whatever the code has thrown since a suspension.
-     *
-     * @internal
-     */
-    public function untilSuspended(\Closure $code): mixed
-    {
-        try {
-            return $code();
-        } catch (\Throwable $e) {
-            return $this->isSuspended() || ($e instanceof Suspended && $this->hasOutcome()) ? null : throw $e;
-        }
     }
 
     public function isReleased()
@@ -303,12 +318,12 @@ final class Job extends Base implements JobContract
         $this->running = true;
         try {
             $this->forgetEarlierFailure();
-            $this->untilSuspended(fn() => parent::fire());
+            $this->native->untilSuspended(fn() => parent::fire());
             $this->checkTransactions();
             if ($this->deleted) {
                 $this->delete();
             }
-        } catch (SignalTimedOut|InvalidStepValue $e) {
+        } catch (StepFailed|ChildFailed|SignalTimedOut|InvalidStepValue $e) {
             $this->fail($e); // Another attempt would end in the same way.
 
             throw $e;
@@ -318,20 +333,16 @@ final class Job extends Base implements JobContract
         }
     }
 
-    private function hasOutcome(): bool
+    private function beforeStoring(string $step): void
     {
-        return $this->released || $this->deleted || $this->failed;
-    }
-
-    private function checkCanStore(string $step): void
-    {
-        if ($this->hasOutcome()) {
-            throw new Suspended("Step [$step] has called release(), delete() or fail(), which ends this run. Let this exception pass.");
-        }
         if ($this->transactions->isOpen()) {
             throw new \LogicException(
                 "Step [$step] cannot be used inside a database transaction, because a rollback would not undo it. Put the transaction inside the step.",
             );
+        }
+        // queue:work enforces the timeout with an alarm, which each step and checkpoint restarts.
+        if (! $this->inPool && function_exists('pcntl_alarm') && $remaining = pcntl_alarm(0)) {
+            pcntl_alarm($this->timeoutSeconds ??= $remaining + (int) round((hrtime(true) - $this->reservedAtNs) / 1e9));
         }
     }
 

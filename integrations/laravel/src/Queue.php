@@ -10,6 +10,7 @@ use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Contracts\Queue\ShouldQueue;
 use Illuminate\Database\DetectsLostConnections;
+use Illuminate\Events\CallQueuedListener;
 use Illuminate\Queue\Attributes\Connection as ConnectionAttribute;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Attributes\Queue as QueueAttribute;
@@ -36,11 +37,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The highest value of the option record_starts_from. */
     private const MAX_RUNS = 1_000_000;
 
+    /** The tries of a job with steps that sets none. With Laravel's default of one, a crash would fail it. */
+    private const STEP_TRIES = 3;
+
     /** Seconds from the start of a job until it is delivered again, unless it was deleted or released. */
     public readonly float $retryAfter;
 
     /** Whether dispatches and attempts create OpenTelemetry spans. */
     public readonly bool $tracing;
+
+    /** @internal The worker's --backoff, for the steps of jobs that have none of their own. */
+    public mixed $workerBackoff = 0;
 
     private ?TracedQueue $traced = null;
     private bool $limitsStored = false;
@@ -325,6 +332,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function workerOptions(): array
     {
         return Arr::whereNotNull(Arr::only($this->settings, ['keep_done', 'long_wait']));
+    }
+
+    public function getJobTries($job)
+    {
+        return parent::getJobTries($job) ?? (Job::hasSteps($job instanceof CallQueuedListener ? $job->class : $job) ? self::STEP_TRIES : null);
     }
 
     protected function createObjectPayload($job, $queue)

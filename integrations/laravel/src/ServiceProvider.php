@@ -7,17 +7,16 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
-use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
+use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\ServiceProvider as Base;
-use JobQueue\Suspended;
 
 /** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
@@ -46,8 +45,11 @@ final class ServiceProvider extends Base
                 $event->job->thrown = $event->exception;
             }
         });
-        // A job may catch the exception that suspends it and pass it to report(), as rescue() does.
-        $this->callAfterResolving(ExceptionHandler::class, static fn($handler) => method_exists($handler, 'ignore') && $handler->ignore(Suspended::class));
+        $this->app['events']->listen(WorkerStarting::class, function (WorkerStarting $event): void {
+            if ($driver = Queue::of($this->app, $event->connectionName)) {
+                $driver->workerBackoff = $event->workerOptions->backoff;
+            }
+        });
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
             $this->app->make(DuplicateFailures::class)->listen();

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from application import DRIVER, POOL
+from application import DRIVER, POOL, VERSION
 
 STORE = "Queue::connection()->native()"
 SAVE_ID = "file_put_contents(storage_path('id'), $job->jobId());"
@@ -37,12 +37,14 @@ def test_suspension_is_neither_a_failure_nor_a_success(app):
                 $job->sleep('pause', 0.05);
                 record($job->waitFor('approved', timeout: now()->addHour()));
             }} catch (Throwable $e) {{
-                report($e);
-                $job->fail($e);
-                $job->delete();
-                $job->release(3600);
-                count({STORE}->steps($job->jobId())) === 3 && record('waiting');
-                throw new DomainException('wrapped', previous: $e);
+                record('caught');
+            }} finally {{
+                if ($job->job->isReleased()) {{
+                    $job->fail();
+                    $job->delete();
+                    $job->release(3600);
+                    count({STORE}->steps($job->jobId())) === 3 && record('waiting');
+                }}
             }}
         }};
         $middleware = [new ThrottlesExceptions(1), new WithoutOverlapping('key')];
@@ -61,7 +63,7 @@ def test_suspension_is_neither_a_failure_nor_a_success(app):
 
     notes = app.notes()
     assert notes[-5:] == ["a 1", {"id": 7}, "yes", "next 1", "batch done"]
-    assert notes.count("charged") == 1
+    assert notes.count("charged") == 1 and "caught" not in notes
     assert reported(app) == [] and app.failed_jobs() == []
     assert not {"JobExceptionOccurred", "JobFailed", "JobReleasedAfterException"} & {*app.events()}
 
@@ -71,7 +73,7 @@ def test_step_that_releases_or_fails_its_job_runs_again(app):
         """
         dispatch(durable('a', tries: 2, body: fn ($job) => record($job->step('charge', fn () => match (true) {
             Cache::add('released', true, 600) => $job->release(),
-            Cache::add('failed', true, 600) => $job->fail('declined'),
+            Cache::add('failed', true, 600) => DB::transaction(fn () => $job->fail('declined')),
             default => 'charged',
         }))));
         """
@@ -113,7 +115,7 @@ def test_children_return_results_and_failures(app):
         """
         $one = durable('one', fn ($job) => $job->step('s', fn () => ['n' => 1]));
         $two = durable('two', fn () => 2, queue: Queue::getQueue());
-        $bad = durable('bad', fn () => throw new DomainException('boom'));
+        $bad = durable('bad', fn () => throw new DomainException('boom'), tries: 1);
         dispatch(durable('parent', function ($job) use ($one, $two, $bad) {
             $results = [$job->call('first', $one), $job->callAll('both', ['x' => $one, 'y' => $two])];
             try {
@@ -166,7 +168,7 @@ def test_retries_keep_the_steps(app, failer):
     app.open_gate()
     app.work()
 
-    assert app.notes() == ["a 1", "charged", "a 2", "a failed: DomainException", "a 1", "shipped"]
+    assert app.notes() == ["a 1", "charged", "a 1", "a failed: StepFailed", "a 1", "shipped"]
     assert app.failed_jobs() == [] and app.php(DEAD) == "0"
 
 
@@ -177,7 +179,7 @@ def test_row_and_dead_job_are_deleted_together(pool):
     pool.php(f"{STORE}->retry(queue: Queue::getQueue());")
     pool.work()
     assert pool.failed_jobs() == ["DomainException"]
-    assert reported(pool) == ["DomainException"] * 4
+    assert reported(pool) == ["DomainException", "DomainException", "JobQueue\\StepFailed"] * 2
 
     pool.artisan("queue:flush")
 
@@ -187,8 +189,8 @@ def test_row_and_dead_job_are_deleted_together(pool):
 def test_misuse_and_timeouts_fail_clearly(app):
     app.php(
         """
-        dispatch(durable('transaction', fn ($job) => DB::transaction(fn () => $job->step('s', fn () => record('ran')))));
-        dispatch(durable('queue', fn ($job) => $job->call('c', 'label.print')));
+        dispatch(durable('transaction', fn ($job) => DB::transaction(fn () => $job->step('s', fn () => record('ran'))), tries: 1));
+        dispatch(durable('queue', fn ($job) => $job->call('c', 'label.print'), tries: 1));
         dispatch(durable('value', fn ($job) => $job->step('s', fn () => STDIN), tries: 3));
         dispatch(durable('timeout', fn ($job) => $job->waitFor('never', timeout: 0), tries: 3));
         """
@@ -232,13 +234,140 @@ def test_application_tests_advance_time_and_send_signals(make_app):
             record('an hour later');
             {STORE}->advanceTime(3600);
             $work();
-            try {{
-                dispatch_sync($job);
-            }} catch (LogicException $e) {{
-                record($e->getMessage());
-            }}
             """
         )
         notes = [note for note in app.notes() if note != "a 1"]
-        assert notes[:4] == ["refused", "an hour later", "child 1", [True, "label"]]
-        assert "jobqueue connection, but it is running on the [sync] connection" in notes[-1]
+        assert notes == ["refused", "an hour later", "child 1", [True, "label"]]
+
+
+def test_saga_retries_each_step_before_it_compensates(app):
+    app.redeliver_soon()
+    app.php(
+        """
+        foreach (['once', 'reserve', 'charge', 'ship', 'killed'] as $order) {
+            Fixtures\\SagaJob::dispatch($order);
+        }
+        """
+    )
+    app.supervise()
+
+    def actions(order):
+        return " ".join(action for name, action in app.notes() if name == order)
+
+    error = "DomainException:refused:7"
+    assert actions("once") == actions("killed") == "reserve reserve charge charge ship ship"
+    assert actions("reserve") == f"reserve reserve reserve reserve:{error}"
+    assert actions("charge") == f"reserve charge charge charge unreserve charge:{error}"
+    assert actions("ship") == f"reserve charge ship ship ship refund unreserve ship:{error}"
+    assert len(app.failed_jobs()) == 3
+
+
+def test_steps_take_the_retry_settings_of_the_job_and_worker(app):
+    app.use_database("sqlite")
+    app.php(
+        """
+        $fail = fn () => DB::beginTransaction() ?? insert('uncommitted') ?? throw new DomainException();
+        $body = fn ($job) => $job->step('s', $fail);
+        dispatch(durable('own', fn ($job) => $job->step('s', $fail, tries: 4, backoff: 0), tries: 1));
+        dispatch(durable('list', $body, backoff: [0, 600]));
+        dispatch(durable('exceptions', $body, backoff: 0, maxExceptions: 5, retryUntil: now()->addHour()));
+        dispatch(durable('worker', $body));
+        """
+    )
+    app.work("--backoff=600")
+
+    runs = [app.notes().count(f"{name} 1") for name in ("own", "list", "exceptions", "worker")]
+    assert runs == [4, 2, 5, 1 if VERSION > 11 else 3]
+    assert app.entries() == []
+
+
+def test_progress_renews_tries_and_timeout(app):
+    app.php(
+        """
+        dispatch(durable('a', tries: 2, timeout: 600, body: function ($job) {
+            foreach ([1, 2, 3] as $i) {
+                $job->step('s', fn () => $i);
+                throw_if(Cache::add("thrown $i", true, 600));
+            }
+            $usesAlarm = pcntl_alarm(0) && ! pcntl_alarm(100);
+            $job->step('last', fn () => null);
+            record($usesAlarm ? pcntl_alarm(0) > 100 : 'pool');
+        }));
+        """
+    )
+    app.work()
+
+    assert app.notes() == ["a 1", "a 2", "a 2", "a 2", app.worker == DRIVER or "pool"]
+
+
+def test_results_keep_their_types_and_messages_are_sent_once(app):
+    app.on_boot("Event::listen(fn (Illuminate\\Mail\\Events\\MessageSent $e) => record('mailed'));")
+    app.php(
+        r"""
+        $child = durable('child', fn () => now());
+        dispatch(durable('a', function ($job) use ($child) {
+            $user = $job->step('user', fn () => App\Models\User::create(['name' => 'Ann', 'email' => 'a', 'password' => 'x']));
+            $values = $job->step('values', fn () => [App\Models\User::all(), collect([1]), JobQueue\State::Dead]);
+            $forged = $job->step('forged', fn () => ['laravel:serialized' => 'x']);
+            $job->step('delete', fn () => $user->delete());
+            $job->step('mail', fn () => Mail::raw('text', fn ($mail) => $mail->to('a@example.com')));
+            $job->step('one', fn () => dispatch(job('one')));
+            $job->step('many', fn () => collect(['many'])->map(fn ($name) => dispatch(job($name))));
+            record([$user->name, $values[0][0]->name, $values[1]->sum(), $values[2]->name, $forged, class_basename($job->call('c', $child))]);
+            record('finished');
+        }));
+        """
+    )
+    work_until(app, "finished")
+
+    assert ["Ann", "Ann", 1, "Dead", {"laravel:serialized": "x"}, "Carbon"] in app.notes()
+    assert [app.notes().count(note) for note in ("mailed", "one 1", "many 1")] == [1, 1, 1]
+
+
+def test_signals_join_transactions_and_calls_time_out(app):
+    app.use_database("sqlite")
+    app.php(
+        """
+        $job = durable('a', function ($job) {
+            $seen = [$job->waitForAny(['approved', 'rejected'])];
+            $seen[] = rescue(fn () => $job->waitForAny(['approved', 'rejected'], 0), 'no more');
+            $seen[] = rescue(fn () => $job->call('c', job('late', delay: 600), within: 0.05), fn ($e) => $e->reason);
+            record($seen);
+            record('finished');
+        });
+        DB::beginTransaction();
+        dispatch($job);
+        DB::beginTransaction();
+        Queue::signal($job->jobId(), 'approved');
+        DB::rollBack();
+        Queue::signal($job->jobId(), 'rejected', 1, key: 'event');
+        DB::commit();
+        Queue::signal($job->jobId(), 'rejected', 2, key: 'event');
+        """
+    )
+    work_until(app, "finished")
+
+    assert [["rejected", 1], "no more", "call_timed_out"] in app.notes()
+
+
+def test_nothing_waits_without_a_worker(pool):
+    pool.php(
+        """
+        $good = job('good', fn () => collect([2]));
+        $bad = job('bad', fn ($job) => $job->fail('no'));
+        $job = durable('a', fn ($job) => record([
+            $job->step('s', fn ($step) => $step->checkpoint(1) ?? $step->cursor),
+            $job->sleep('pause', 3600),
+            rescue(fn () => $job->waitFor('go'), class_basename(...)),
+            rescue(fn () => $job->step('f', fn () => DB::select('?')), fn ($e) => [$e->step, class_basename($e->errorClass), $e->getCode()]),
+            rescue(fn () => $job->callAll('c', [$good, $bad]), fn ($e) => [$e->results[0]->sum(), $e->errors[1]]),
+        ]));
+        dispatch_sync(clone $job);
+        Queue::fake();
+        dispatch($job);
+        Queue::pushed($job::class)->first()->handle();
+        """
+    )
+    seen = [1, None, "SignalTimedOut", ["f", "QueryException", "HY000"], [2, "no"]]
+    failed = "bad failed: ManuallyFailedException"
+    assert pool.notes() == ["a 1", "good 1", "bad 1", failed, seen] * 2
