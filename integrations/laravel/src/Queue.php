@@ -204,15 +204,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Sends a signal, which the job receives from waitFor(). Inside a database transaction it is sent after the commit.
+     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a dispatch does.
      *
      * @param string $id the result of the job's jobId()
+     * @param string|null $key makes the job ignore later signals with the same key
      * @throws NotFound the job does not exist or is done
      */
-    public function signal(string $id, string $name, mixed $value = null): void
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void
     {
-        $send = fn() => $this->native()->signal($id, $name, $value);
-        $this->container->bound('db.transactions') ? $this->container['db.transactions']->addCallback($send) : $send();
+        $send = fn() => $this->send(fn(Native $producer) => $producer->signal($id, $name, $value, key: $key), traced: false);
+        $this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions') ? $this->container['db.transactions']->addCallback($send) : $send();
     }
 
     /**
@@ -375,10 +376,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      *
      * @param \Closure(Native|TracedQueue, bool $isRepeated): mixed $push
      */
-    private function send(\Closure $push): mixed
+    private function send(\Closure $push, bool $traced = true): mixed
     {
         $native = $this->native();
-        $producer = $this->tracing ? $this->traced ??= new TracedQueue($native) : $native;
+        $producer = $traced && $this->tracing ? $this->traced ??= new TracedQueue($native) : $native;
         if ($this->emulatesDatabase || ! $connection = $this->container->make(SharedDatabase::class)->connection($native, $this->database)) {
             return $push($producer, false);
         }
