@@ -16,6 +16,7 @@ use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Attributes\Queue as QueueAttribute;
 use Illuminate\Queue\Queue as Base;
 use Illuminate\Support\Arr;
+use Illuminate\Support\Carbon;
 use Illuminate\Support\Str;
 use JobQueue\DuplicateJob;
 use JobQueue\NotFound;
@@ -34,6 +35,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
+    /** The longest delay that the store accepts: ten years. */
+    private const MAX_DELAY_SECONDS = 315_619_200;
+
     /** The highest value of the option record_starts_from. */
     private const MAX_RUNS = 1_000_000;
 
@@ -51,6 +55,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     private ?TracedQueue $traced = null;
     private bool $limitsStored = false;
+    private ?float $lastSeenTime = null;
+    private bool $hadTestTime = false;
 
     /**
      * @param array<string, mixed> $settings the connection's configuration, which Settings has checked
@@ -86,11 +92,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * @internal
-     * @return array<string, self> the drivers of all jobqueue connections
+     * @return array<string, self> the drivers of all jobqueue connections, or none without the extension
      */
     public static function all(Application $app): array
     {
-        return collect($app['config']['queue.connections'])->map(fn($config, $name) => self::of($app, (string) $name))->filter()->all();
+        return collect(extension_loaded('jobqueue') ? $app['config']['queue.connections'] : [])->map(fn($config, $name) => self::of($app, (string) $name))->filter()->all();
     }
 
     /**
@@ -107,10 +113,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The extension's connection to the store. */
     public function native(): Native
     {
-        // Jobs that joined a test's transaction would be invisible to the test's worker, which has a connection of its own.
-        if (! $this->emulatesDatabase && $this->container->make(SharedDatabase::class)->isInTestTransaction($this->native, $this->database)) {
+        if (! $this->emulatesDatabase && $this->container->make(SharedDatabase::class)->isResetByTests($this->native, $this->database)) {
             $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
             [$this->emulatesDatabase, $this->traced, $this->limitsStored] = [true, null, false];
+        }
+        if ($this->emulatesDatabase || str_starts_with($this->settings['dsn'] ?? '', 'memory:')) {
+            $this->followTestTime();
         }
 
         return $this->native;
@@ -323,7 +331,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** @internal */
     public function checkLimits(): void
     {
-        $this->storeLimits(new Native('memory:'));
+        $this->storeLimits(rescue(static fn() => new Native('memory:'), report: false)); // A build without SQLite uses the real store.
     }
 
     /**
@@ -395,6 +403,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
             return $push($producer->using($connection->getPdo()), true);
         }
+    }
+
+    /** Advances the clock of a store in memory by as much as travel() has advanced Laravel's. */
+    private function followTestTime(): void
+    {
+        $now = (float) Carbon::now()->format('U.u');
+        if ((Carbon::hasTestNow() || $this->hadTestTime) && $now > ($this->lastSeenTime ?? $now)) {
+            $this->native->advanceTime(min($now - $this->lastSeenTime, self::MAX_DELAY_SECONDS));
+        }
+        [$this->lastSeenTime, $this->hadTestTime] = [$now, Carbon::hasTestNow()];
     }
 
     /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */

@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
+use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
@@ -16,7 +17,10 @@ use Illuminate\Queue\Events\QueueResumed;
 use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
+use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
+use Illuminate\Support\Testing\Fakes\QueueFake as StockFake;
+use JobQueue\StepFailed;
 
 /** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
 final class ServiceProvider extends Base
@@ -33,6 +37,7 @@ final class ServiceProvider extends Base
         });
         $this->callAfterResolving('queue', static function (QueueManager $manager, $app): void {
             $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
+            $app->rebinding('queue', static fn($app, $queue) => $queue::class === StockFake::class && QueueFacade::swap(new QueueFake($queue)));
         });
         $this->app->singleton(WorkCommand::class, static fn($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
         $this->app->extend('queue.failer', static fn($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock);
@@ -50,6 +55,8 @@ final class ServiceProvider extends Base
                 $driver->workerBackoff = $event->workerOptions->backoff;
             }
         });
+        // The step has reported its original exception.
+        $this->callAfterResolving(ExceptionHandler::class, static fn($handler) => method_exists($handler, 'ignore') && $handler->ignore(StepFailed::class));
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
             $this->app->make(DuplicateFailures::class)->listen();

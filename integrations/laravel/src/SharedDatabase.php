@@ -13,6 +13,7 @@ use Illuminate\Database\Events\TransactionBeginning;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
 use JobQueue\Queue as Native;
+use PHPUnit\Framework\TestCase;
 
 /**
  * Handles a database of the application that also holds a store.
@@ -54,11 +55,17 @@ final class SharedDatabase
         return $connection->transactionLevel() > 0 || TransactionGuard::isClientInTransaction($connection->getRawPdo());
     }
 
-    /** Whether the store's database is in the transaction of RefreshDatabase or DatabaseTransactions, which never commits. */
-    public function isInTestTransaction(Native $native, ?string $database): bool
+    /**
+     * Whether the store is in a database that tests roll back or empty. A test's worker would not see the jobs in the test's
+     * transaction, and truncating would damage the store or miss its schema.
+     */
+    public function isResetByTests(Native $native, ?string $database): bool
     {
-        return $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions
-            && ($database !== null || $this->connection($native, null));
+        $inTestTransaction = $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
+
+        return $database === null
+            ? $inTestTransaction && $this->connection($native, null)
+            : $inTestTransaction || (class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests());
     }
 
     /** @return array<Connection> those in a transaction, and then the open SQLite connections, whose cursors another writer would invalidate */
