@@ -24,6 +24,8 @@ final class InPlaceSteps
         try {
             return $function(new Step($name));
         } catch (\Throwable $e) {
+            report($e);
+
             throw new StepFailed($name, $e);
         }
     }
