@@ -52,7 +52,8 @@ final class InstallCommand extends Command
         if ($isNew) {
             $this->writeFile($path, $inherited);
             if (isset($old['queue']) && $old['driver'] !== 'jobqueue') {
-                $this->components->warn("Jobs on the [$oldName] connection are not moved. Run them with \"php artisan queue:work $oldName\".");
+                $this->components->warn("Jobs on the [$oldName] connection are not moved. Run them with \"php artisan queue:work $oldName\", "
+                    . "or \"queue:work $oldName-old\" once you have listed it in \"replaces\".");
             }
         }
         array_map($this->selectDrivers(...), array_filter([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')], is_file(...)));

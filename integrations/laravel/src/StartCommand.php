@@ -14,7 +14,9 @@ use Symfony\Component\Console\Attribute\AsCommand;
 #[AsCommand(name: 'jobqueue:start')]
 final class StartCommand extends Command
 {
-    protected $signature = 'jobqueue:start {--json : Output the queue worker information as JSON}';
+    protected $signature = 'jobqueue:start
+        {--drain= : The number of seconds that running jobs may continue after a stop request, in every pool}
+        {--json : Output the queue worker information as JSON}';
 
     protected $description = 'Run the pools that config/jobqueue.php defines for this environment';
 
@@ -24,7 +26,9 @@ final class StartCommand extends Command
             $settings->check();
             $pools = collect($settings->pools())->map($this->withDefaults(...));
 
-            return Pools::run($pools->map($this->workerOptions(...))->all(), fn(string $name) => $this->work($name, $pools[$name]));
+            return WorkCommand::supervise(
+                fn() => Pools::run($pools->map($this->workerOptions(...))->all(), fn(string $name) => $this->work($name, $pools[$name])),
+            );
         } catch (\InvalidArgumentException|\ValueError|\TypeError $e) {
             $this->components->error($e->getMessage());
 
@@ -39,7 +43,7 @@ final class StartCommand extends Command
             ?? throw Settings::invalid("the connection of the pool [$name]", $connection, 'a connection with the jobqueue driver');
         $driver->checkLimits();
 
-        return $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
+        return Arr::whereNotNull(['drain' => $this->option('drain')]) + $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
     }
 
     /** The pool under the extension's option names, so that it checks all ranges before any pool starts. */
@@ -55,7 +59,9 @@ final class StartCommand extends Command
         if (! FailedJobs::isConfigured($this->laravel) && ! $this->option('json')) {
             $this->components->warn('The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".');
         }
-        $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => implode(',', $pool['queues'])];
+        $queues = implode(',', $pool['queues']);
+        $this->option('json') || $this->components->info("Starting the pool [$name] for the queues [$queues].");
+        $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => $queues];
         foreach (Arr::except($pool, ['connection', 'queues']) as $key => $value) {
             $arguments['--' . strtr($key, '_', '-')] = is_array($value) ? implode(',', $value) : $value;
         }

@@ -39,6 +39,19 @@ final class WorkCommand extends Base
         parent::__construct($worker, $cache);
     }
 
+    /**
+     * Returns the status of a call that may outlast its release. If a deployment has deleted the release, the process exits here,
+     * because Laravel would load more files while it terminates.
+     *
+     * @internal
+     */
+    public static function supervise(\Closure $run): int
+    {
+        $status = $run();
+
+        return file_exists(base_path()) ? $status : exit($status);
+    }
+
     protected function runWorker($connection, $queue)
     {
         $this->statusLines = null; // Artisan::call() runs this object again, with another output.
@@ -71,7 +84,7 @@ final class WorkCommand extends Base
         try {
             $worker = new PoolWorker($this->laravel, $this->worker, $driver, $queue, $this->gatherWorkerOptions());
 
-            return $worker->setName($this->option('name'))->setCache($this->cache)->runPool([
+            return self::supervise(fn() => $worker->setName($this->option('name'))->setCache($this->cache)->runPool([
                 'processes' => $this->option('processes'),
                 'maxProcesses' => $this->option('max-processes'),
                 'scaleDownAfter' => $this->option('scale-down-after'),
@@ -83,7 +96,7 @@ final class WorkCommand extends Base
                 'drain' => $this->option('drain'),
                 'rollingRestart' => $this->option('rolling-restart'),
                 'readyFile' => $this->option('ready-file'),
-            ], $this->writeScaling(...));
+            ], $this->writeScaling(...)));
         } catch (\ValueError $e) {
             $this->components->error($e->getMessage());
 
