@@ -22,7 +22,8 @@ final class Connector implements ConnectorInterface
     public function connect(#[\SensitiveParameter] array $config): Queue
     {
         if (! extension_loaded('jobqueue')) {
-            throw new \RuntimeException('the extension jobqueue is not loaded in this PHP (php --ri jobqueue)');
+            throw new \InvalidArgumentException('This queue connection needs the PHP extension jobqueue, which is not loaded. '
+                . 'Run "pecl install jobqueue" and add "extension=jobqueue" to php.ini, or set QUEUE_CONNECTION=sync.');
         }
         Settings::checkConnection($config);
         if (! empty($config['tracing']) && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {

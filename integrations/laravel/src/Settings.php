@@ -66,6 +66,9 @@ final class Settings
     /** @return list<string> the existing connections that `replaces` names */
     public function replaced(): array
     {
+        if (! extension_loaded('jobqueue') && $this->app['config']['queue.default'] !== self::CONNECTION && ! $this->app->isProduction()) {
+            return []; // A developer without the extension keeps the stock drivers.
+        }
         $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
 
         return array_values(array_filter((array) $this->app['config']['jobqueue.replaces'], fn($name) => in_array($name, $others, true)));
