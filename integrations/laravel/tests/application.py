@@ -74,6 +74,7 @@ class Application:
         self.skeleton, self.storage, self.worker = skeleton, storage, worker
         self.queue = f"q{uuid.uuid4().hex}"
         self.commands = []
+        self.extension = os.environ["JOBQUEUE_EXTENSION"]
         for directory in "logs", "framework/cache", "framework/views":
             (storage / directory).mkdir(parents=True)
         (skeleton / "opcache").mkdir(exist_ok=True)
@@ -145,8 +146,8 @@ class Application:
 
     def start_php(self, *arguments, name):
         settings = [
-            f"extension={os.environ['JOBQUEUE_EXTENSION']}",
-            "opcache.enable_cli=1",
+            *([f"extension={self.extension}"] if self.extension else []),
+            f"opcache.enable_cli={int(bool(self.extension))}",  # the cache depends on the extensions
             "opcache.file_cache_only=1",
             f"opcache.file_cache={self.skeleton}/opcache",
         ]
