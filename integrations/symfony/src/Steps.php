@@ -112,6 +112,17 @@ final class Steps
     }
 
     /**
+     * Like waitFor(), for the first of several signals.
+     *
+     * @param non-empty-list<string> $names
+     * @return array{string, mixed} the signal's name and value
+     */
+    public function waitForAny(array $names, int|float|null $timeout = null): array
+    {
+        return $this->runsInPlace() ? throw self::timedOut(...$names) : $this->job()->waitForAny($names, $timeout);
+    }
+
+    /**
      * Sends a child message once, suspends this message until the child has ended, and returns the result of the child's handler.
      *
      * @param object $message a message or an envelope that is routed to one jobqueue transport of the same store
@@ -155,9 +166,10 @@ final class Steps
      * Sends a signal to a message, before or while its handler waits for it. In a transaction, it is sent when a message would be.
      *
      * @param string|Envelope $message the message's id, or the envelope that dispatch() returned
+     * @param string|null $key makes the signal idempotent: a repetition with the same key is ignored
      * @throws NotFound no jobqueue transport has the message, for example because it has been handled
      */
-    public function signal(string|Envelope $message, string $name, mixed $value = null): void
+    public function signal(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): void
     {
         $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
         if (! is_string($id)) {
@@ -167,7 +179,7 @@ final class Steps
         foreach (array_filter(array_map($this->transports->find(...), $this->transports->names())) as $transport) {
             $transport->waitsForCommit() ? $later[$transport->storeKey] = $transport : $now[$transport->storeKey] = $transport;
         }
-        $send = static fn(Transport $transport) => $transport->signal($id, $name, $value);
+        $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
         if ($error = self::sendToFirst(array_diff_key($now, $later), $send)) {
             $later ? $this->connections->afterCommit(static fn() => ($error = self::sendToFirst($later, $send)) && throw $error) : throw $error;
         }

@@ -124,9 +124,9 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     }
 
     /** @internal Sends a signal, in the open transaction on the store's database if there is one. */
-    public function signal(string $id, string $name, mixed $value): void
+    public function signal(string $id, string $name, mixed $value, ?string $key): void
     {
-        ($this->sender->view() ?? $this->store)->signal($id, $name, $value);
+        ($this->sender->view() ?? $this->store)->signal($id, $name, $value, key: $key);
     }
 
     /** @internal Returns whether messages and signals wait for the commit of Doctrine's open transactions. */

@@ -295,3 +295,12 @@ def test_a_signal_follows_the_transaction(make_app, transport):
         )
         app.work(transport, stop_after=1).output()
         assert app.notes() == [["with the message", "commit"]]
+
+
+def test_a_wait_takes_any_of_its_signals_and_a_key_drops_repetitions(app):
+    [id] = app.send("$this->note($this->steps->waitForAny(['yes', 'no']));" * 2)
+    app.run(
+        f"foreach (['a', 'a', 'b'] as $n => $key) $this->steps->signal('{id}', 'no', $n, key: $key)"
+    )
+    app.work_until_empty("async")
+    assert app.notes() == [["no", 0], ["no", 2]]
