@@ -19,8 +19,8 @@ from jobqueue import (
     ChildFailed,
     Job,
     NotFound,
-    PayloadError,
     Queue,
+    RetryAfter,
     SignalTimedOut,
     State,
     Step,
@@ -47,11 +47,6 @@ class Declined(Exception):
 
     def __str__(self) -> str:
         return f"{self.bank} answered {self.code}"
-
-
-def with_attributes(error: Exception, **attributes: object) -> Exception:
-    vars(error).update(attributes)
-    return error
 
 
 @task("price", tries=1)
@@ -189,35 +184,60 @@ def test_an_exception_that_a_suspension_overrides_is_a_warning(tester, caplog):
 
 
 @pytest.mark.parametrize(
-    "error, replayed",
+    "error, code",
     [
-        (KeyError("card"), KeyError),
-        (FileNotFoundError(2, "missing"), FileNotFoundError),
-        (Declined(51, "bank"), Declined),
-        (Declined("expired_card", "bank"), Declined),
-        (with_attributes(OSError("busy"), status_code=429, too_large=1 << 70), OSError),
-        (type("Local", (Exception,), {})("no class"), StepFailed),
+        (KeyError("card"), None),
+        (FileNotFoundError(2, "missing"), 2),
+        (Declined("expired_card", "bank"), "expired_card"),
+        (Declined(1 << 70, "bank"), None),
     ],
 )
-def test_a_handled_failure_is_raised_again_in_later_runs(tester, error, replayed):
+def test_every_run_sees_the_same_failure(tester, error, code):
     caught = []
 
     def compensate(job):
         try:
             job.step("charge", lambda: throw(AssertionError("ran again") if caught else error))
-        except Exception as exception:
-            caught.append(exception)
+        except StepFailed as e:
+            caught.append((e.step, e.error_class.split(".")[-1], str(e), e.code, e.__context__))
         job.sleep("nap", 1)
 
-    start(tester, compensate)
+    start(tester, compensate, tries=1)
     tester.run_pending()
     tester.advance(2)
     tester.run_pending()
-    assert caught[0] is error and isinstance(caught[1], replayed)
-    assert str(caught[1]).endswith(str(error))
-    for name in "code", "errno", "status_code":  # rule S3
-        assert getattr(caught[1], name, None) == getattr(error, name, None)
-    assert not hasattr(caught[1], "bank")
+    assert caught == [("charge", type(error).__name__, str(error), code, None)] * 2  # rule S3
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize(
+    "error, options, tries",
+    [
+        (OSError("reset"), {}, 3),
+        (OSError("reset"), {"tries": 5}, 5),
+        (RetryAfter(0), {"backoff": 3600}, 3),
+        (KeyError("card"), {}, 1),
+    ],
+)
+def test_a_step_is_retried_and_the_dead_job_shows_its_error(
+    tester, is_async, error, options, tries, caplog
+):
+    retried = []
+
+    def pay(job):
+        job.using(**options).step("charge", throw, error)
+
+    async def apay(job):
+        await task_group(job.using(**options).astep("charge", throw, error))
+
+    tester.worker.on("job.suspended", lambda event: retried.append(event.data["exception"]))
+    handle = start(tester, apay if is_async else pay, tries=3, backoff=0, dont_retry=[KeyError])
+    tester.run_pending(raise_errors=False)
+    assert [record.name for record in caplog.records].count("jobqueue.attempts") == tries
+    assert retried == [error] * (tries - 1)
+    stored = handle.info().last_error
+    assert stored["class"].endswith(type(error).__name__) and stored["message"] == str(error)
+    assert 'step "charge"' in stored["location"] and "in throw" in stored["trace"]
 
 
 def test_retry_keeps_steps_unless_it_is_fresh(tester):
@@ -241,12 +261,14 @@ def mistyped() -> int:
     "handler, error, message",
     [
         (lambda job: job.step("a", lambda: job.sleep("b", 1)), RuntimeError, 'inside the step "a"'),
+        (lambda job: job.using(within=1).step("a", list), TypeError, '"within" does not apply'),
+        (lambda job: job.using(tries=-1), ValueError, "tries"),
         (lambda job: job.step("a", 5), TypeError, "requires a function, got int"),
         (lambda job: job.step("", list), ValueError, "name"),
         (lambda job: job.step("a", unsupported), TypeError, 'step "a", result: the type Thread'),
-        (lambda job: job.step("a", mistyped), PayloadError, 'result: the step "a"'),
-        (lambda job: job.step("a", lambda: object()), PayloadError, "result"),
-        (lambda job: job.step("a", lambda: "x" * 2**21), PayloadError, '"a"'),
+        (lambda job: job.step("a", mistyped), StepFailed, 'result: the step "a"'),
+        (lambda job: job.step("a", lambda: object()), StepFailed, "result"),
+        (lambda job: job.step("a", lambda: "x" * 2**21), StepFailed, '"a"'),
         (lambda job: job.step("a", asyncio.sleep, 0), TypeError, "await astep"),
         (lambda job: job.sleep("a", float("nan")), ValueError, "seconds"),
         (lambda job: job.call("a", print), TypeError, "expected a jobqueue task or a job name"),
@@ -257,13 +279,13 @@ def test_misuse_is_a_clear_error_and_keeps_earlier_steps(tester, handler, error,
     handle = start(tester, lambda job: job.step("first", lambda: None) or handler(job))
     with pytest.raises(error, match=message):
         tester.run_pending()
-    assert [step.name for step in tester.queue.steps(handle)] == ["first"]
+    assert [step.name for step in tester.queue.steps(handle) if step.state == "done"] == ["first"]
 
 
 @pytest.mark.parametrize("value", [object(), "x" * 2**21], ids=["type", "size"])
 def test_step_whose_result_cannot_be_stored_is_not_retried(tester, value):
     handle = start(tester, lambda job: job.step("mail", lambda: value))
-    with pytest.raises(PayloadError, match='the step "mail" ran'):
+    with pytest.raises(StepFailed, match='the step "mail" ran'):
         tester.run_pending()
     assert tester.queue.find(handle).reason == "not_retryable"
 
@@ -316,6 +338,19 @@ def test_progress_is_not_stored_inside_a_transaction(tester, where):
             tester.run_pending()
         assert not db.in_transaction
     assert [step.name for step in tester.queue.steps(handle)] == ["committed"]
+
+
+def test_the_transaction_of_a_failed_step_is_rolled_back(tester):
+    def write(job):
+        with suppress(StepFailed):
+            job.step("a", lambda: db.execute("BEGIN") and 1 / 0)
+        return job.step("undo", lambda: db.in_transaction)
+
+    with closing(sqlite3.connect(":memory:")) as db:
+        tester.worker.add_connection(db)
+        handle = start(tester, write, tries=1)
+        tester.run_pending()
+    assert handle.wait(0) is False
 
 
 def test_a_reserved_job_can_run_steps():
@@ -373,6 +408,20 @@ def test_a_failed_child_is_reported_with_the_results_of_the_others(tester):
         assert tester.queue.find(failure.id).state is State.DEAD
 
 
+def test_a_call_times_out(tester):
+    handle = start(tester, lambda job: job.using(within=60).call("a", "waits"))
+    tester.worker.handle("waits", lambda job, payload: job.wait_for("never"))
+    tester.run_pending()
+    tester.advance(61)
+    assert pytest.raises(ChildFailed, tester.run_pending).value.reason == "call_timed_out"
+    assert handle.info().reason == "not_retryable"
+
+
+def test_children_cannot_change_their_keys(tester):
+    start(tester, lambda job: job.call_all("a", {job.deliveries: price.message(1)}))
+    pytest.raises(ValueError, tester.run_pending).match("keys")
+
+
 # ---- asyncio ---------------------------------------------------------------------------------
 
 
@@ -400,7 +449,7 @@ def test_running_steps_store_their_results_before_a_suspension(
         return CHARGE
 
     async def crawl(job):
-        await together(job.astep("a", fetch, "a"), job.asleep("nap", 60), job.asleep("more", 0))
+        await together(job.astep("a", fetch, "a"), job.asleep("nap", 60))
         return await job.astep("b", fetch, "b") == CHARGE
 
     def run():
@@ -414,10 +463,24 @@ def test_running_steps_store_their_results_before_a_suspension(
     assert (handle.wait(0), calls, caplog.records) == (True, ["a", "b"], [])
 
 
+@pytest.mark.parametrize("together", [gather, task_group])
+@pytest.mark.parametrize("count, state", [(1, State.DELAYED), (2, State.DEAD)])
+def test_concurrent_waits_are_an_error_but_one_in_finally_is_not(tester, together, count, state):
+    async def review(job):
+        try:
+            await together(*(job.await_for(f"answer {n}") for n in range(count)))
+        finally:
+            await job.asleep("cleanup", 1)
+
+    handle = start(tester, review)
+    tester.run_pending(raise_errors=False)
+    assert handle.info().state is state
+
+
 def test_the_steps_of_another_task_do_not_make_a_failure_permanent(tester):
     async def flaky(job):
         await asyncio.sleep(0.01)
-        return 1 / (job.attempt - 1)
+        return 1 / (job.deliveries - 1)
 
     async def both(job):
         failing = asyncio.create_task(job.astep("flaky", flaky, job))
@@ -449,7 +512,7 @@ def test_a_failed_step_does_not_abandon_the_others_in_gather(program, concurrenc
         """
     )
     assert run.dead("a").last_error["class"] == "ZeroDivisionError"
-    assert [(step.name, step.value) for step in run.queue.steps(id)] == [("slow", "stored")]
+    assert {s.name: s.value for s in run.queue.steps(id)} == {"slow": "stored", "broken": None}
 
 
 def test_a_step_that_waits_for_the_store_does_not_block_the_event_loop(program):
@@ -524,4 +587,4 @@ def test_a_stopping_worker_suspends_at_a_checkpoint_and_a_crash_keeps_it(program
         """
     assert program.run(source, stop_when_empty=False).records() == [1]
     run = program.run(source, stop_when_empty=False)
-    assert (run.records(), run.queue.wait(id, 0)) == ([1, 2, 3, 4], 2)
+    assert (run.records(), run.queue.wait(id, 0)) == ([1, 2, 3, 4], 1)

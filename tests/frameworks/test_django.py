@@ -863,6 +863,45 @@ def test_tasks_run_steps_call_tasks_and_wait_for_a_committed_signal(project):
     )
 
 
+def test_a_saga_compensates_only_for_a_permanent_failure(project):
+    project.run(
+        """
+        actions = ["reserve", "charge", "ship"]
+        undone = {
+            "reserve always": [],
+            "charge always": ["reserve", "release"],
+            "ship always": ["reserve", "charge", "refund", "release"],
+        }
+        faults = "once", "always", "killed"
+        results = [saga.enqueue(f"{action} {fault}") for action in actions for fault in faults]
+        while not all(refreshed(result).is_finished for result in results):
+            work("--tries=3")
+        for result in results:
+            (order,) = result.args
+            done = [text.split()[-1] for text in notes() if text.startswith(order)]
+            assert done == undone.get(order, actions), (order, done)
+            assert result.status == ("FAILED" if order in undone else "SUCCESSFUL"), result
+            if order in undone:
+                assert [e.exception_class for e in result.errors] == [ConnectionError], result
+        """
+    )
+
+
+@on_sqlite
+def test_steps_run_in_place_on_the_immediate_backend(project):
+    project.run(
+        """
+        with transaction.atomic():
+            (error,) = fan_out.using(backend="reference").enqueue().return_value
+        assert "SignalTimedOut" in error, error
+        assert notes() == ["shipping 3", "label", "native"], notes()
+        (error,) = saga.using(backend="reference").enqueue("charge once").errors
+        assert error.exception_class is jobqueue.StepFailed and "in act" in error.traceback, error
+        assert notes()[-1] == "charge once: release", notes()
+        """
+    )
+
+
 @on_sqlite
 def test_the_job_tester_runs_tasks_with_steps(project):
     project.options = {"DSN": "memory:"}

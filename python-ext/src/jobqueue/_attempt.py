@@ -27,6 +27,7 @@ from ._reporting import (
     log_exception,
     log_failed_attempt,
     log_open_transaction,
+    may_retry,
     record_error,
 )
 from ._runner import Callback
@@ -34,14 +35,13 @@ from ._transactions import Rollback, uncommitted
 from .errors import (
     JobStop,
     JobTimeout,
-    NotRetryable,
     PayloadError,
     RecordedError,
     RetryAfter,
     Suspended,
 )
 from .records import Event, JobInfo
-from .steps import has_running_steps, let_running_steps_finish
+from .steps import has_running_steps, let_running_steps_finish, take_retried_error, ungrouped
 from .tasks import Task, as_handler, split_options
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ class Attempt:
         self, worker: Worker, job: Job, handler_index: int, decode_error: BaseException | None
     ) -> None:
         self.worker = worker
-        self.core = worker._core
+        self.core = job._worker = worker._core
         self.runner = worker._runner
         self.transactions = worker._transactions
         self.job = job
@@ -145,6 +145,7 @@ class Attempt:
         """Makes the outcome final. A handler that swallowed an interrupt has not succeeded."""
         if self.job.is_suspended():
             self._set_outcome(_core.OUTCOME_SUSPENDED)
+            self.error = take_retried_error(self.job)
         elif self._interrupt()[0] and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
         self.job._outcome = self.outcome, self.delay_ms
@@ -167,7 +168,7 @@ class Attempt:
         elif self.job.is_suspended():
             self._log_ignored(value)
         else:
-            self._handle_exception(value)
+            self._handle_exception(ungrouped(value))
         return False
 
     def _log_ignored(self, error: BaseException) -> None:
@@ -211,7 +212,7 @@ class Attempt:
             self._set_outcome(_core.OUTCOME_TIMED_OUT)
         elif kind == _core.INTERRUPT_STOP and self._caused_by_interrupt(error, JobStop):
             self._set_outcome(_core.OUTCOME_STOPPED)
-        elif self._is_not_retryable(error):
+        elif not may_retry(self.job, error):
             self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
         elif isinstance(error, RetryAfter):
             self._set_outcome(_core.OUTCOME_FAILED, int(error.seconds * 1000 + 0.5))
@@ -224,14 +225,6 @@ class Attempt:
         if cls is JobStop:
             return isinstance(error, JobStop)
         return any(isinstance(e, (cls, asyncio.CancelledError)) for e in exception_chain(error))
-
-    def _is_not_retryable(self, error: BaseException) -> bool:
-        """Returns whether the error is a NotRetryable, or dont_retry or retry_on excludes it."""
-        if isinstance(error, NotRetryable):
-            return True
-        classes = type(error).__mro__
-        names = {name for c in classes for name in (c.__name__, c.__qualname__, class_name(c))}
-        return not self.core.may_retry(self.job, names, isinstance(error, RetryAfter))
 
     def _store_result(self, result: Any) -> None:
         """Records the result. If that fails, the error is logged and the job is still done."""
@@ -408,7 +401,7 @@ class Attempt:
         name = _OUTCOME_EVENTS.get(self.outcome)
         data: dict[str, Any] = {}
         if self.error is not None and not self.explicit_outcome:
-            name = "job.exception"
+            name = name if self.outcome == _core.OUTCOME_SUSPENDED else "job.exception"
             data = {"exception": self.error, "outcome": _core.outcome_name(self.outcome)}
         listeners = self.worker._listeners.get(name or "", ())
         if not name or not listeners:

@@ -9,7 +9,7 @@ import traceback
 from types import TracebackType
 from typing import TYPE_CHECKING
 
-from .errors import RetryAfter
+from .errors import NotRetryable, RetryAfter, StepFailed
 
 if TYPE_CHECKING:
     from ._core import Job
@@ -114,6 +114,8 @@ def _format_traceback(error: BaseException) -> str:
 
 def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     """Returns the class, message, file:line and traceback. Variable values are left out."""
+    if isinstance(error, StepFailed) and error.error_class:
+        return error.error_class, str(error), error._location, error._trace
     return class_name(type(error)), message_of(error), _location(error), _format_traceback(error)
 
 
@@ -122,6 +124,15 @@ def record_error(job: Job, error: str | BaseException) -> None:
     parts = ("", error, "", "") if isinstance(error, str) else describe_error(error)
     cls, message, location, trace = (part.encode(errors="backslashreplace") for part in parts)
     job._set_error(cls or None, message, location or None, trace or None)
+
+
+def may_retry(job: Job, error: BaseException) -> bool:
+    """Returns False if the error is a NotRetryable, or dont_retry or retry_on excludes it."""
+    if isinstance(error, NotRetryable):
+        return False
+    classes = type(error).__mro__
+    names = {name for c in classes for name in (c.__name__, c.__qualname__, class_name(c))}
+    return job._worker is None or job._worker.may_retry(job, names, isinstance(error, RetryAfter))
 
 
 def exception_chain(error: BaseException) -> list[BaseException]:

@@ -10,6 +10,7 @@ import enum
 import sys
 import weakref
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import cache, partial
 from typing import Any, NamedTuple
 
@@ -356,6 +357,13 @@ class Transactions:
             if state >= State.IMPLICIT and id(client.db) not in self._of_setup:
                 return client.name
         return None
+
+    def roll_back_failed_step(self) -> None:
+        """The step's transaction could lock the store, and keeps other steps from beginning."""
+        for client, state in self._open():
+            if state >= State.IMPLICIT and id(client.db) not in self._of_setup:
+                with suppress(Exception):  # rollbacks() repeats it after the handler
+                    client.roll_back()
 
     def rollbacks(self, *, last: bool, failed: bool, awaited: bool) -> Iterator[Rollback]:
         """Yields what must be rolled back after application code has returned.

@@ -157,14 +157,21 @@ class InvalidStepValue(PayloadError, NotRetryable):
     error_code = "invalid_step_value"
 
 
-class StepFailed(QueueError):
-    """Stands for the stored exception of a step if its class cannot be instantiated."""
+class StepFailed(QueueError, NotRetryable):
+    """The function of the step named `step` has failed permanently. It is the same in every run.
+
+    The message is the original exception's, and `error_class` names its class, such as "KeyError"
+    or "shop.Declined". `code` is its `code` or `errno`, if that is an integer or a string.
+    """
 
     error_code = "step_failed"
-    class_name: str = ""
+    step: str = ""
+    error_class: str = ""
+    code: int | str | None = None
+    _location = _trace = ""
 
 
-class ChildFailed(QueueError):
+class ChildFailed(QueueError, NotRetryable):
     """A child of Job.call() or call_all() did not succeed. `id` and `reason` are of the first one.
 
     `results` has the results of the children that succeeded, and `errors` the error messages of the

@@ -212,5 +212,5 @@ class _AttemptSpans:
 
     def record_outcome(self, event: Event) -> None:
         span = self._without_outcome.pop(event.job, None)
-        if span is not None and event.name == "job.exception":
+        if span is not None and "exception" in event.data:
             _record_error(span, event.data["exception"])

@@ -8,9 +8,7 @@ import functools
 import inspect
 import itertools
 import os
-import sys
 import typing
-import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import timedelta
@@ -29,21 +27,25 @@ from typing import (
 from ._annotations import Scope, function_scope, signature
 from ._arguments import Conversion
 from ._call_thread import CallThread
-from ._callbacks import await_result, check_result, is_awaitable
-from ._core import Job, decode, encode
+from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
+from ._core import Job, validate_task
 from ._job import add_methods
-from ._reporting import class_name, message_of
+from ._reporting import describe_error, log_failed_attempt, may_retry
 from ._transactions import Transactions
 from .errors import (
     ChildFailed,
     InvalidStepValue,
+    JobStop,
+    JobTimeout,
     PayloadError,
+    QueueError,
+    RetryAfter,
     SignalTimedOut,
     StepFailed,
     Suspended,
     UncommittedTransaction,
 )
-from .queue import Member, Seconds
+from .queue import Backoff, Member, Seconds
 from .tasks import Task, TaskMessage
 
 P = ParamSpec("P")
@@ -64,34 +66,25 @@ class _Outcome(NamedTuple):
     """The library's jobq_step."""
 
     state: str
-    handle: int
-    has_value: bool
-    value: Any
-    error_class: str
-    error_message: str
-    child_id: str
-
-
-class _Failure(NamedTuple):
-    """A step whose function has raised."""
-
-    handle: int
-    error_class: bytes
-    message: bytes
-    codes: dict[str, Any] | None
-    actor: object
-    began: int
+    handle: int = 0
+    has_value: bool = False
+    value: Any = None
+    error_class: str = ""
+    error_message: str = ""
+    error_location: str = ""
+    error_trace: str = ""
+    child_id: str = ""
 
 
 class _Run:
-    """What the steps of one run of a job share. An actor is an asyncio task, or else the run."""
+    """What the steps of one run of a job share."""
 
     def __init__(self) -> None:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
-        self.failures: list[_Failure] = []  # which the library does not know yet
+        self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
+        self.retried_error: Exception | None = None  # of a step that awaits its next try
         self.prepare_child: Callable[[Any], Any] = lambda job: job  # the tracing replaces it
-        self.clock = itertools.count(1)
-        self.last_step_end: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()
+        self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]] = _in_thread
 
     @staticmethod
     def of(job: Job) -> _Run:
@@ -99,23 +92,19 @@ class _Run:
             job._run = _Run()
         return cast(_Run, job._run)
 
-    def actor(self) -> object:
-        loop = asyncio._get_running_loop()
-        return loop and asyncio.current_task(loop) or self
 
-    def take_handled_failures(self) -> list[_Failure]:
-        """Returns the failures that the caller continues from, which the library then stores.
+def take_retried_error(job: Job) -> Exception | None:
+    run = _Run.of(job)
+    error, run.retried_error = run.retried_error, None
+    return error
 
-        A task that ran steps at the same time as the failed one has not seen its exception. If its
-        next step stored the failure, no retry could run the failed function again.
-        """
-        if not self.failures:
-            return []
-        actor = self.actor()
-        last_end = self.last_step_end.get(actor, 0)
-        handled = [f for f in self.failures if f.actor is actor or last_end < f.began]
-        self.failures = [failure for failure in self.failures if failure not in handled]
-        return handled
+
+def ungrouped(error: BaseException) -> BaseException:
+    """Returns the stored failure that ended a TaskGroup, or else the error itself."""
+    for member in map(ungrouped, error.exceptions) if isinstance(error, ExceptionGroup) else ():
+        if isinstance(member, StepFailed | ChildFailed | SignalTimedOut):
+            return member
+    return error
 
 
 def _check_no_transaction(name: str, consequence: str) -> None:
@@ -126,19 +115,18 @@ def _check_no_transaction(name: str, consequence: str) -> None:
         )
 
 
-def _prepare(job: Job, name: str, begin: Callable[..., R], *args: Any) -> Callable[[], R]:
-    """Checks that the caller may begin a step. Returns the blocking call that begins it."""
-    if (outer := _enclosing.get()) is not None and outer._job is job:
+def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[str, Any]]:
+    """Returns the job and the options of `owner`, which is a Job or the result of using()."""
+    job, options = (owner.job, owner.options) if isinstance(owner, _Using) else (owner, {})
+    for option in options.keys() - allowed:
+        raise TypeError(
+            f'"{option}" does not apply to the step "{name}"; step() accepts tries and backoff, '
+            "and call() and call_all() accept within"
+        )
+    if (outer := _enclosing.get()) is not None and outer._job.id == job.id:
         raise RuntimeError(f'the step "{name}" cannot begin inside the step "{outer.name}"')
     _check_no_transaction(name, "cannot begin")
-    failures = _Run.of(job).take_handled_failures()
-
-    def call() -> R:
-        for failure in failures:
-            job._step_failed(failure.handle, failure.error_class, failure.message, failure.codes)
-        return begin(name, *args)
-
-    return call
+    return job, options
 
 
 @functools.cache
@@ -172,14 +160,6 @@ async def let_running_steps_finish(job: Job) -> None:
         await asyncio.wait(running)
 
 
-async def _await_step(job: Job, begin: Callable[[], Any], finish: Callable[[Any], R]) -> R:
-    try:
-        return finish(await _in_thread(begin))
-    except Suspended:
-        await let_running_steps_finish(job)
-        raise
-
-
 def _unless_suspended(name: str, fields: tuple[Any, ...]) -> _Outcome:
     outcome = _Outcome(*fields)
     if outcome.state == "suspended":
@@ -191,54 +171,15 @@ def _c_string(text: str) -> bytes:
     return text.replace("\0", "\\0").encode(errors="backslashreplace")
 
 
-def _loaded_class(name: str) -> Any:
-    """The reverse of class_name(). It imports nothing, because the name comes from the store."""
-    parts = name.split(".")
-    for end in reversed(range(len(parts))):
-        with suppress(KeyError, TypeError):
-            found: Any = sys.modules[".".join(parts[:end]) or "builtins"]
-            for part in parts[end:]:
-                found = vars(found)[part]
-            return found
+def _code_of(error: Exception) -> int | str | None:
+    for name in "code", "errno":
+        with suppress(Exception):  # the attribute is missing, or a property that raises
+            code = getattr(error, name)
+            if isinstance(code, str):
+                return _c_string(code).decode()
+            if isinstance(code, int) and code.bit_length() < 64:
+                return int(code)
     return None
-
-
-def _codes_of(error: Exception) -> dict[str, Any]:
-    """Returns `code` and the integer attributes. Other attributes may be large or confidential."""
-    codes: dict[str, Any] = {}
-    for name in "code", "errno", *vars(error):
-        with suppress(Exception):  # a missing attribute, or a value that cannot be stored
-            value = getattr(error, name)
-            if not name.startswith("_") and isinstance(value, int | str if name == "code" else int):
-                codes |= decode(encode({name: value}))
-    return codes
-
-
-def _stored_error(name: str, outcome: _Outcome) -> Exception:
-    error = _new_error(name, outcome)
-    for attribute, value in outcome.value.items() if isinstance(outcome.value, dict) else ():
-        with suppress(Exception):  # for example, a read-only property
-            if not attribute.startswith("_"):
-                setattr(error, attribute, value)
-    return error
-
-
-def _new_error(name: str, outcome: _Outcome) -> Exception:
-    """Rebuilds an exception from its class and message, without running its __init__()."""
-    cls, message = _loaded_class(outcome.error_class), outcome.error_message
-    if isinstance(cls, type) and issubclass(cls, Exception):
-        with suppress(Exception):
-            error = cls.__new__(cls)
-            error.args = (message,)
-            if message_of(error) != message:  # it formats its arguments or attributes
-                subclass: Any = type(cls.__name__, (cls,), {"__str__": lambda self: message})
-                subclass.__module__, subclass.__qualname__ = cls.__module__, cls.__qualname__
-                error = subclass.__new__(subclass)
-                error.args = (message,)
-            return error
-    failed = StepFailed(f'the step "{name}" failed with {outcome.error_class}: {message}')
-    failed.class_name = outcome.error_class
-    return failed
 
 
 def _declared_types(function: Any) -> tuple[Any, Any, Scope]:
@@ -268,11 +209,11 @@ class Step(Generic[C]):
     name: str
     cursor: C | None
 
-    def __init__(self, job: Job, name: str, function: Callable[..., Any]) -> None:
+    def __init__(self, owner: Any, name: str, function: Callable[..., Any]) -> None:
         if not callable(function):
             raise TypeError(f'the step "{name}" requires a function, got {type(function).__name__}')
         self.name, self.cursor = name, None
-        self._job = job
+        self._job, self._options = _check_may_begin(owner, name, "tries", "backoff")
         self._function: Any = function
         self._handle = -1
         result, cursor, scope = _declared_types(function)
@@ -288,7 +229,7 @@ class Step(Generic[C]):
 
     async def acheckpoint(self, cursor: C) -> None:
         """checkpoint() for asyncio."""
-        await _in_thread(self._prepare_checkpoint(cursor))
+        await _Run.of(self._job).in_thread(self._prepare_checkpoint(cursor))
 
     def _prepare_checkpoint(self, cursor: C) -> Callable[[], None]:
         _check_no_transaction(self.name, "cannot store a checkpoint")
@@ -300,34 +241,66 @@ class Step(Generic[C]):
 
         return call
 
-    def _must_run(self, outcome: _Outcome) -> bool:
-        if outcome.state == "failed":
-            raise _stored_error(self.name, outcome)
+    def _begin(self) -> _Outcome:
+        outcome = _unless_suspended(self.name, self._job._step_begin(self.name))
         self._handle = outcome.handle
-        if outcome.state == "running" and outcome.has_value and self._cursor:
-            self.cursor = self._cursor.decode(outcome.value)
-        return outcome.state == "running"
+        return outcome
 
     @contextmanager
-    def _running(self) -> Iterator[Callable[..., Any]]:
-        """Provides the function to call, and notes an exception of the block as its failure."""
-        run = _Run.of(self._job)
-        actor, began, token = run.actor(), next(run.clock), _enclosing.set(self)
+    def _running(self, begun: _Outcome) -> Iterator[Callable[..., Any]]:
+        """Provides the function to call."""
+        if begun.has_value and self._cursor:
+            self.cursor = self._cursor.decode(begun.value)
+        token = _enclosing.set(self)
         try:
             yield functools.partial(self._function, self) if self._cursor else self._function
-        except Exception as error:
-            texts = _c_string(class_name(type(error))), _c_string(message_of(error))
-            run.failures.append(
-                _Failure(self._handle, *texts, _codes_of(error) or None, actor, began)
-            )
-            raise
         finally:
-            run.last_step_end[actor] = next(run.clock)
             _enclosing.reset(token)
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
         _check_no_transaction(self.name, "cannot store its result")
-        return self._prepare_store(self._job._step_done, self._result, result)
+        store = self._prepare_store(self._job._step_done, self._result, result)
+
+        def call() -> _Outcome:
+            try:
+                return store()
+            except InvalidStepValue as error:
+                return self._prepare_failed(error)()
+
+        return call
+
+    def _prepare_failed(self, error: Exception) -> Callable[[], _Outcome]:
+        """Raises the error itself if it concerns the whole attempt, or cannot be stored."""
+        if isinstance(error, JobStop | JobTimeout | UncommittedTransaction):
+            raise error
+        if Transactions.active and not is_loop_running():
+            Transactions.active.roll_back_failed_step()
+        job, options = self._job, self._options
+        if isinstance(error, RetryAfter):
+            options = {**options, "backoff": error.seconds}
+        texts, is_final = tuple(map(_c_string, describe_error(error))), not may_retry(job, error)
+
+        def store() -> _Outcome:
+            try:
+                fields = job._step_failed(self._handle, texts, _code_of(error), is_final, options)
+            except (QueueError, RuntimeError):  # the attempt was interrupted or has its outcome
+                raise error from error.__cause__
+            if _Outcome(*fields).state == "suspended":
+                _Run.of(job).retried_error = error
+                log_failed_attempt(job, "suspended", error)
+            return _unless_suspended(self.name, fields)
+
+        context = contextvars.copy_context()  # log handlers such as Sentry's read it
+        return lambda: context.run(store)
+
+    def _result_of(self, outcome: _Outcome) -> Any:
+        if outcome.state == "done":
+            return self._result.decode(outcome.value)
+        error = StepFailed(outcome.error_message or "")
+        error.step, error.error_class, error.code = self.name, outcome.error_class, outcome.value
+        error._location, error._trace = outcome.error_location or "", outcome.error_trace or ""
+        error.add_note(f'The step "{self.name}" raised {error.error_class}.\n{error._trace}')
+        raise error
 
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
         with self._rejecting_value():
@@ -348,35 +321,67 @@ class Step(Generic[C]):
             raise InvalidStepValue(message) from error
 
 
-def _step(job: Job, name: str, function: Any, args: Any, kwargs: Any) -> Any:
-    step: Step[Any] = Step(job, name, function)
-    outcome = _unless_suspended(name, _prepare(job, name, job._step_begin)())
-    if step._must_run(outcome):
-        with step._running() as call:
-            result = check_result(call(*args, **kwargs))
+def _step(step: Step[Any], args: Any, kwargs: Any) -> Any:
+    outcome = step._begin()
+    if outcome.state == "running":
+        try:
+            with step._running(outcome) as call:
+                result = check_result(call(*args, **kwargs))
             if inspect.iscoroutine(result):
                 result.close()
-                raise TypeError(f'the function of the step "{name}" is async; await astep()')
+                raise TypeError(f'the function of the step "{step.name}" is async; await astep()')
             store = step._prepare_done(result)
+        except Exception as error:
+            store = step._prepare_failed(error)
         outcome = store()
-    return step._result.decode(outcome.value)
+    return step._result_of(outcome)
 
 
-async def _astep(job: Job, name: str, function: Any, args: Any, kwargs: Any) -> Any:
-    step: Step[Any] = Step(job, name, function)
-    outcome = _unless_suspended(name, await _in_thread(_prepare(job, name, job._step_begin)))
-    if step._must_run(outcome):
-        with step._running() as call:
-            result = call(*args, **kwargs)
-            result = await await_result(result) if is_awaitable(result) else check_result(result)
-            store = step._prepare_done(result)
-        # The function has had its effects, so a cancellation must not drop the result.
-        outcome = await asyncio.shield(_in_thread(store))
-    return step._result.decode(outcome.value)
+async def _astep(step: Step[Any], args: Any, kwargs: Any) -> Any:
+    in_thread = _Run.of(step._job).in_thread
+    outcome = await in_thread(step._begin)
+    if outcome.state == "running":
+        try:
+            with step._running(outcome) as call:
+                value = call(*args, **kwargs)
+                value = await await_result(value) if is_awaitable(value) else check_result(value)
+            store = step._prepare_done(value)
+        except Exception as error:
+            store = step._prepare_failed(error)
+        # The function has had its effects, so a cancellation must not drop the outcome.
+        outcome = await asyncio.shield(in_thread(store))
+    return step._result_of(outcome)
 
 
-# Each of the next functions returns the blocking call of a step, and what interprets its result.
-_Parts = tuple[Callable[[], Any], Callable[[Any], Any]]
+class _Wait(NamedTuple):
+    """A sleep, wait or call. `begin` blocks, and `finish` interprets its result."""
+
+    job: Job
+    name: str
+    begin: Callable[[], Any]
+    finish: Callable[[Any], Any]
+
+    def run(self) -> Any:
+        return self.finish(self.begin())
+
+    async def arun(self) -> Any:
+        run = _Run.of(self.job)
+        is_concurrent = run.waits > 0
+
+        def begin() -> Any:
+            if is_concurrent and self.job.is_suspended():
+                self.job._reject_wait(self.name)
+            return self.begin()
+
+        run.waits += 1
+        try:
+            return self.finish(await run.in_thread(begin))
+        except Suspended:
+            await let_running_steps_finish(self.job)
+            await run.in_thread(lambda: None)  # a rejection must precede the end of the run
+            raise
+        finally:
+            run.waits -= 1
 
 
 def _not_negative(duration: Any) -> Any:
@@ -385,12 +390,14 @@ def _not_negative(duration: Any) -> Any:
     return 0 if isinstance(seconds, (int, float)) and seconds < 0 else duration
 
 
-def _sleep(job: Job, name: str, seconds: Seconds) -> _Parts:
-    begin = _prepare(job, name, job._sleep, _not_negative(seconds))
-    return begin, functools.partial(_unless_suspended, name)
+def _sleep(owner: Any, name: str, seconds: Seconds) -> _Wait:
+    job, _ = _check_may_begin(owner, name)
+    begin = functools.partial(job._sleep, name, _not_negative(seconds))
+    return _Wait(job, name, begin, functools.partial(_unless_suspended, name))
 
 
-def _wait_for(job: Job, name: str, timeout: Seconds | None, annotation: Any) -> _Parts:
+def _wait_for(owner: Any, name: str, timeout: Seconds | None, annotation: Any) -> _Wait:
+    job, _ = _check_may_begin(owner, name)
     conversion = Conversion(f'signal "{name}"', "value", annotation, Scope(Step))
 
     def finish(fields: Any) -> Any:
@@ -399,7 +406,7 @@ def _wait_for(job: Job, name: str, timeout: Seconds | None, annotation: Any) -> 
             raise SignalTimedOut(f'the signal "{name}" did not arrive in time')
         return conversion.decode(outcome.value)
 
-    return _prepare(job, name, job._wait_for, _not_negative(timeout)), finish
+    return _Wait(job, name, lambda: job._wait_for(name, _not_negative(timeout)), finish)
 
 
 def _child(target: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -410,12 +417,15 @@ def _child(target: Any, /, *args: Any, **kwargs: Any) -> Any:
         return target, args[0] if args else kwargs.pop("payload", None), kwargs
     if isinstance(target, Task):
         return target.message(*args, **kwargs)
-    if hasattr(target, "get_backend") and hasattr(backend := target.get_backend(), "message"):
-        return backend.message(target, *args, **kwargs)
+    if hasattr(target, "get_backend"):
+        from .django import message  # Django is optional
+
+        return message(target, *args, **kwargs)
     raise TypeError(f"expected a jobqueue task or a job name to call, got {target!r}")
 
 
-def _call(job: Job, name: str, children: Any) -> _Parts:
+def _call(owner: Any, name: str, children: Any) -> _Wait:
+    job, options = _check_may_begin(owner, name, "within")
     if isinstance(children, str):
         raise TypeError("children: expected a list or dict of jobs, got str")
     is_mapping = isinstance(children, Mapping)
@@ -451,17 +461,33 @@ def _call(job: Job, name: str, children: Any) -> _Parts:
         return {key: results[key] for key in keys} if is_mapping else list(results.values())
 
     prepared = tuple(map(_Run.of(job).prepare_child, messages.values()))
-    return _prepare(job, name, job._call, prepared), finish
-
-
-def _run_step(begin: Callable[[], Any], finish: Callable[[Any], Any]) -> Any:
-    return finish(begin())
+    identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
+    within = _not_negative(options.get("within"))
+    return _Wait(job, name, lambda: job._call(name, prepared, identity, within), finish)
 
 
 class StepMethods:
     """A part of Job."""
 
     __slots__ = ()
+
+    def using(
+        self,
+        *,
+        tries: int | None = None,
+        backoff: Backoff | None = None,
+        within: Seconds | None = None,
+    ) -> StepMethods:
+        """Returns the step methods with options: job.using(tries=5).step("charge", charge).
+
+        For step(), `tries` and `backoff` replace the job's. For call() and call_all(), `within` is
+        the timeout in seconds, after which the children are cancelled and ChildFailed is raised.
+        """
+        options: dict[str, Any] = {"tries": tries, "backoff": backoff}
+        validate_task("step", {}, options)
+        options["within"] = within
+        job, earlier = (self.job, self.options) if isinstance(self, _Using) else (self, {})
+        return _Using(job, earlier | {k: v for k, v in options.items() if v is not None})
 
     @overload
     def step(
@@ -485,14 +511,14 @@ class StepMethods:
         before it is stored repeats the function. Steps with the same name are numbered in the order
         in which they begin. See Step for long loops.
 
-        If the function raises and the handler goes on to another step, later runs raise the same
-        class with the same message. Otherwise the next attempt calls the function again.
+        If the function raises, the job is suspended for its backoff and the step is tried again;
+        see using(). After the last try, or if the result cannot be stored, every run gets
+        StepFailed.
 
         Raises Suspended if the worker is stopping, UncommittedTransaction if a database transaction
-        is open before or after the call, PayloadError if the result cannot be stored, LeaseLost,
-        and RuntimeError inside another step.
+        is open before or after the call, LeaseLost, and RuntimeError inside another step.
         """
-        return _step(self, name, function, args, kwargs)
+        return _step(Step(self, name, function), args, kwargs)
 
     @overload
     async def astep(
@@ -521,13 +547,16 @@ class StepMethods:
         """step() for asyncio. The function is called on the event loop, and may be async.
 
         Several steps can run at once, for example in gather(). The awaitable methods raise
-        Suspended only after the steps that are running have stored their results.
+        Suspended only after the steps that are running have stored their results. A later run
+        may see them end in another order, so a race belongs inside one step's function. Concurrent
+        sleeps, waits or calls make the job dead.
         """
+        step: Step[Any] = Step(self, name, function)
         try:
-            with _counted_as_running(self):
-                return await _astep(self, name, function, args, kwargs)
+            with _counted_as_running(step._job):
+                return await _astep(step, args, kwargs)
         except Suspended:
-            await let_running_steps_finish(self)
+            await let_running_steps_finish(step._job)
             raise
 
     def sleep(self: Any, name: str, seconds: Seconds) -> None:
@@ -535,11 +564,11 @@ class StepMethods:
 
         It raises Suspended, which ends the run without using a try and frees the process.
         """
-        _run_step(*_sleep(self, name, seconds))
+        _sleep(self, name, seconds).run()
 
     async def asleep(self: Any, name: str, seconds: Seconds) -> None:
         """sleep() for asyncio."""
-        await _await_step(self, *_sleep(self, name, seconds))
+        await _sleep(self, name, seconds).arun()
 
     @overload
     def wait_for(self, name: str, timeout: Seconds | None = None, *, type: type[R]) -> R:
@@ -555,7 +584,7 @@ class StepMethods:
         If there is none, the job is suspended until one arrives. Raises SignalTimedOut after the
         timeout, also in later runs. The value is converted to `type`, as a task's argument is.
         """
-        return _run_step(*_wait_for(self, name, timeout, type))
+        return _wait_for(self, name, timeout, type).run()
 
     @overload
     async def await_for(self, name: str, timeout: Seconds | None = None, *, type: type[R]) -> R:
@@ -569,7 +598,7 @@ class StepMethods:
         self: Any, name: str, timeout: Seconds | None = None, *, type: Any = Any
     ) -> Any:
         """wait_for() for asyncio."""
-        return await _await_step(self, *_wait_for(self, name, timeout, type))
+        return await _wait_for(self, name, timeout, type).arun()
 
     @overload
     def call(self, name: str, task: Task[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -588,7 +617,7 @@ class StepMethods:
 
         Raises ChildFailed if the child is dead, cancelled or deleted.
         """
-        return _run_step(*_call(self, name, [_child(task, *args, **kwargs)]))[0]
+        return _call(self, name, [_child(task, *args, **kwargs)]).run()[0]
 
     @overload
     async def acall(self, name: str, task: Task[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -600,7 +629,7 @@ class StepMethods:
 
     async def acall(self: Any, name: str, task: Any, /, *args: Any, **kwargs: Any) -> Any:
         """call() for asyncio."""
-        return (await _await_step(self, *_call(self, name, [_child(task, *args, **kwargs)])))[0]
+        return (await _call(self, name, [_child(task, *args, **kwargs)]).arun())[0]
 
     @overload
     def call_all(self, name: str, children: dict[K, Any]) -> dict[K, Any]:
@@ -614,10 +643,10 @@ class StepMethods:
         """Like call(), for children that run at the same time. Waits until all have ended.
 
         The children are as in Queue.batch(), such as task.message(...). Returns a list of their
-        results, or a dict with the same keys. After ChildFailed, the next attempt repeats only the
-        children that failed.
+        results, or a dict with the same keys. Raises ValueError if an earlier run had another
+        number of children or other keys, which are compared by str().
         """
-        return _run_step(*_call(self, name, children))
+        return _call(self, name, children).run()
 
     @overload
     async def acall_all(self, name: str, children: dict[K, Any]) -> dict[K, Any]:
@@ -629,7 +658,12 @@ class StepMethods:
 
     async def acall_all(self: Any, name: str, children: Any) -> Any:
         """call_all() for asyncio."""
-        return await _await_step(self, *_call(self, name, children))
+        return await _call(self, name, children).arun()
+
+
+class _Using(StepMethods):
+    def __init__(self, job: Any, options: dict[str, Any]) -> None:
+        self.job, self.options = job, options
 
 
 add_methods(StepMethods)

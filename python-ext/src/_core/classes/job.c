@@ -38,6 +38,13 @@ static PyObject *decode_payload(core_state *state, const jobq_job *job, PyObject
     return payload ? payload : Py_NewRef(Py_None);
 }
 
+void core_job_copy_numbers(core_job *self)
+{
+    for (int i = 0; i <= JOBQ_JOB_ENQUEUED_AT_MS; i++) {
+        self->numbers[i] = jobq_job_get(self->job, (jobq_job_number)i);
+    }
+}
+
 PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out)
 {
     core_state *state = queue->state;
@@ -52,9 +59,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->job = job;
     self->kind = kind;
     self->needs_lock = kind == CORE_JOB_RESERVED;
-    for (int i = 0; i <= JOBQ_JOB_ENQUEUED_AT_MS; i++) {
-        self->numbers[i] = jobq_job_get(job, (jobq_job_number)i);
-    }
+    core_job_copy_numbers(self);
     if (!(self->id = PyUnicode_FromString(jobq_job_id(job))) ||
         !(self->name = core_str_or_none(jobq_job_name(job, NULL))) ||
         !(self->queue_name = core_str_or_none(jobq_job_queue(job, NULL))) ||
@@ -73,6 +78,7 @@ void core_job_detach(core_job *job)
         jobq_job_free(job->job);
     }
     job->job = NULL;
+    Py_CLEAR(job->worker);
 }
 
 bool core_job_check_not_ended(core_job *self)
@@ -91,6 +97,7 @@ static int job_traverse(core_job *self, visitproc visit, void *arg)
     Py_VISIT(self->context);
     Py_VISIT(self->cleanups);
     Py_VISIT(self->run);
+    Py_VISIT(self->worker);
     Py_VISIT((PyObject *)self->queue);
     return 0;
 }
@@ -101,6 +108,7 @@ static int job_clear(core_job *self)
     Py_CLEAR(self->context);
     Py_CLEAR(self->cleanups);
     Py_CLEAR(self->run);
+    Py_CLEAR(self->worker);
     return 0;
 }
 
@@ -168,6 +176,7 @@ static PyMemberDef members[] = {
     {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},
     {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
     {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},
+    {"_worker", T_OBJECT, offsetof(core_job, worker), 0, NULL},
     {"_run", T_OBJECT, offsetof(core_job, run), 0, NULL},
     {NULL, 0, 0, 0, NULL},
 };

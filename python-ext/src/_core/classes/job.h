@@ -29,6 +29,7 @@ typedef struct {
     PyObject *outcome;  /* (outcome, delay in ms or -1) once it is final, or NULL */
     PyObject *cleanups; /* list of callables from defer(), or NULL */
     PyObject *run;      /* the state of jobqueue/steps.py, or NULL */
+    PyObject *worker;   /* the native Worker while it runs the job, or NULL */
     core_queue *queue;  /* the Queue that the job belongs to */
 } core_job;
 
@@ -37,6 +38,8 @@ PyTypeObject *core_job_type(PyObject *module);
  * decoded, it is None and *error_out is the exception. Otherwise *error_out is None. If error_out
  * is NULL, the payload is not decoded. */
 PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out);
+/* Updates `numbers`. A stored step resets some of them. */
+void core_job_copy_numbers(core_job *self);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void core_job_detach(core_job *job);
 /* Raises RuntimeError and returns false if the job has ended. */

@@ -386,6 +386,7 @@ PyMethodDef core_job_methods[] = {
     {"_step_begin", METHOD(core_job_step_begin), METH_VARARGS, NULL},
     {"_step_checkpoint", METHOD(core_job_step_checkpoint), METH_VARARGS, NULL},
     {"_step_done", METHOD(core_job_step_done), METH_VARARGS, NULL},
+    {"_reject_wait", METHOD(core_job_reject_wait), METH_VARARGS, NULL},
     {"_step_failed", METHOD(core_job_step_failed), METH_VARARGS, NULL},
     {"_sleep", METHOD(core_job_sleep), METH_VARARGS, NULL},
     {"_wait_for", METHOD(core_job_wait_for), METH_VARARGS, NULL},

@@ -3,11 +3,13 @@
  * Private methods of Job for jobqueue/steps.py, and the native part of Queue.signal().
  *
  * The methods of Job return a jobq_step as the tuple (state name, handle, has a value, value, error
- * class, error message, child id).
+ * class, error message, error location, error trace, child id).
  */
 #include "classes/steps.h"
 
 #include "codec/codec.h"
+
+#include <string.h>
 
 static PyObject *make_value(core_state *state, jobq_step_value value)
 {
@@ -27,9 +29,10 @@ static PyObject *make_step(core_state *state, const jobq_step *step)
     if (!value) {
         return NULL;
     }
-    return Py_BuildValue("(snONNNN)", jobq_step_state_name(step->state), (Py_ssize_t)step->handle,
+    return Py_BuildValue("(snONNNNNN)", jobq_step_state_name(step->state), (Py_ssize_t)step->handle,
                          step->value.body ? Py_True : Py_False, value,
                          core_str_or_none(step->error_class), core_str_or_none(step->error_message),
+                         core_str_or_none(step->error_where), core_str_or_none(step->error_trace),
                          core_str_or_none(step->child_id));
 }
 
@@ -68,6 +71,7 @@ static bool lock_job(core_job *self)
             {                                                       \
                 result = make_step((job)->state, &(step));          \
             }                                                       \
+            core_job_copy_numbers(job);                             \
             core_queue_unlock((job)->queue);                        \
         }                                                           \
     } while (0)
@@ -112,23 +116,41 @@ PyObject *core_job_step_done(core_job *self, PyObject *args)
     return store_value(self, args, "result", jobq_job_step_done);
 }
 
-/* _step_failed(handle, class, message, properties or None), with both strings as bytes */
+/* _step_failed(handle, (class, message, location, trace) as bytes, code, is final, options) */
 PyObject *core_job_step_failed(core_job *self, PyObject *args)
 {
     Py_ssize_t handle;
-    const char *class, *message;
-    PyObject *object, *bytes = NULL, *result = NULL;
-    if (!PyArg_ParseTuple(args, "nyyO", &handle, &class, &message, &object) ||
-        (object != Py_None && !(bytes = core_encode_bytes(self->state, object, "properties")))) {
+    jobq_step_failure failure = {0};
+    int is_final;
+    PyObject *code, *options, *bytes, *result = NULL;
+    if (!PyArg_ParseTuple(args, "n(yyyy)OpO!", &handle, &failure.error_class, &failure.message,
+                          &failure.where, &failure.trace, &code, &is_final, &PyDict_Type,
+                          &options) ||
+        !(bytes = core_encode_bytes(self->state, code, "code"))) {
         return NULL;
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
-    const jobq_step_value value = bytes ? value_of(bytes) : (jobq_step_value){0};
-    STEP_CALL(self, step, result,
-              jobq_job_step_failed(
-                  self->job, &step,
-                  &(jobq_step_failure){.error_class = class, .message = message, .code = value}));
-    Py_XDECREF(bytes);
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
+    failure.code = value_of(bytes);
+    failure.is_final = is_final;
+    failure.options = conf;
+    if (conf) {
+        STEP_CALL(self, step, result, jobq_job_step_failed(self->job, &step, &failure));
+    }
+    jobq_conf_free(conf);
+    Py_DECREF(bytes);
+    return result;
+}
+
+/* _reject_wait(name) always raises. */
+PyObject *core_job_reject_wait(core_job *self, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    jobq_step step = {0};
+    PyObject *result = NULL;
+    if (PyArg_ParseTuple(args, "O&", core_str_arg_read, &name)) {
+        STEP_CALL(self, step, result, jobq_job_reject_concurrent_wait(self->job, name.p));
+    }
     return result;
 }
 
@@ -161,7 +183,7 @@ PyObject *core_job_wait_for(core_job *self, PyObject *args)
     return result;
 }
 
-static PyObject *call_children(core_job *self, const char *name, jobq_message **messages, size_t n,
+static PyObject *call_children(core_job *self, const char *name, const jobq_call *call,
                                jobq_step *children)
 {
     jobq_step step = {0};
@@ -169,12 +191,10 @@ static PyObject *call_children(core_job *self, const char *name, jobq_message **
     if (!lock_job(self)) {
         return NULL;
     }
-    CORE_CALL(self->queue, rc,
-              jobq_job_call(self->job, name,
-                            &(jobq_call){.messages = messages, .count = n, .timeout_ms = -1}, &step,
-                            children));
+    CORE_CALL(self->queue, rc, jobq_job_call(self->job, name, call, &step, children));
+    core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
-    for (size_t i = 0; list && step.state != JOBQ_STEP_SUSPENDED && i < n; i++) {
+    for (size_t i = 0; list && step.state != JOBQ_STEP_SUSPENDED && i < call->count; i++) {
         core_list_add(&list, make_step(self->state, &children[i]));
     }
     step.value = (jobq_step_value){0}; /* it repeats the children's results */
@@ -183,12 +203,16 @@ static PyObject *call_children(core_job *self, const char *name, jobq_message **
     return result;
 }
 
-/* _call(name, tuple of jobs) -> (step, list with a step for each child) */
+/* _call(name, tuple of jobs, keys as bytes, timeout or None) -> (step, the children's steps) */
 PyObject *core_job_call(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
-    PyObject *items;
-    if (!PyArg_ParseTuple(args, "O&O!", core_str_arg_read, &name, &PyTuple_Type, &items)) {
+    PyObject *items, *timeout;
+    const char *keys;
+    int64_t ms = -1;
+    if (!PyArg_ParseTuple(args, "O&O!yO", core_str_arg_read, &name, &PyTuple_Type, &items, &keys,
+                          &timeout) ||
+        (timeout != Py_None && !core_read_duration(timeout, "within", &ms))) {
         return NULL;
     }
     const size_t n = (size_t)PyTuple_Size(items);
@@ -197,7 +221,8 @@ PyObject *core_job_call(core_job *self, PyObject *args)
         return PyErr_NoMemory();
     }
     jobq_message **messages = core_messages_new(self->state, items);
-    PyObject *result = messages ? call_children(self, name.p, messages, n, children) : NULL;
+    const jobq_call call = {messages, n, keys, strlen(keys), ms};
+    PyObject *result = messages ? call_children(self, name.p, &call, children) : NULL;
     core_messages_free(messages);
     PyMem_Free(children);
     return result;

@@ -8,6 +8,6 @@ Requires Django 6.0 or later. See doc/guides/django.md.
 """
 from ._context import TaskContext
 from ._task_options import task
-from .backend import Backend
+from .backend import Backend, message
 
-__all__ = ["Backend", "TaskContext", "task"]
+__all__ = ["Backend", "TaskContext", "message", "task"]

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from django import tasks
 
 from .._core import Job
+from ._immediate import job_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -15,3 +16,7 @@ class TaskContext(tasks.TaskContext):
     """Django's TaskContext with the running Job, for durable steps: context.job.step(...)."""
 
     job: Job
+
+
+# Django's immediate backend creates the context itself, and has no setting for its class.
+tasks.TaskContext.job = property(job_of)

@@ -107,7 +107,8 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
         result = new_result(task, job.id, args, kwargs, alias)
     except (TypeError, ValueError) as error:
         raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
-    if re.fullmatch("[0-9]{1,14}", enqueued_ms := str(job.context.get(ENQUEUED_MS))):
+    enqueued_ms = str(job.context.get(ENQUEUED_MS))
+    if not job.flow_id and re.fullmatch("[0-9]{1,14}", enqueued_ms):  # a child has its parent's
         return update(result, enqueued_at=time_of_ms(int(enqueued_ms)))
     return update(result, enqueued_at=_django_time(job.enqueued_at))
 

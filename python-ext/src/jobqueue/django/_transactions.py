@@ -56,7 +56,7 @@ def _in_django_thread(name: str) -> Any:
 
 
 class TransactionAwareQueue(Queue):
-    """A Queue whose pushes and flows follow the open transaction on the database `database`.
+    """A Queue whose pushes, flows and signals follow the open transaction on `database`.
 
     With `joins`, they are written through Django's connection. Otherwise they are validated and
     get their ids at once, but are stored after the commit.
@@ -143,11 +143,10 @@ class TransactionAwareQueue(Queue):
         return id
 
     def _signal(self, id: str, name: str, value: Any, /) -> None:
-        """Waits for the commit, so that the job sees what the transaction has written."""
-        send = super()._signal
-        is_joined = self._joins and self.driver != "memory"
-        in_transaction = is_joined and _in_transaction(connections[self._database])
-        if (in_transaction and must_wait_for_commit(self._database)) or self._must_wait():
+        # Outside a transaction, the Queue's own connection can report an unknown job.
+        is_joined = self._joins and _in_transaction(connections[self._database])
+        send = (self._target() if is_joined else super())._signal
+        if self._must_wait():
             value = _core.decode(_core.encode(value))
             transaction.on_commit(lambda: send(id, name, value), using=self._database)
         else:

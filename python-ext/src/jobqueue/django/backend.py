@@ -69,8 +69,8 @@ class Backend(BaseTaskBackend):
     def queue(self) -> Queue:
         """The Queue that holds this backend's jobs. It connects on first use.
 
-        Its pushes and flows follow transactions as ENQUEUE specifies, and signals wait for the
-        commit unless that is "immediately". Its other methods take effect at once.
+        Its pushes, flows and signals follow transactions as ENQUEUE specifies. Its other methods
+        take effect at once.
         """
         dsn = self.options.get("DSN") or store_dsn_of(connections[self.database])
         key = (dsn, self.database, mode := self._mode or self._default_mode())
@@ -227,3 +227,13 @@ class Backend(BaseTaskBackend):
                 )
                 report(checks.Warning, "W001", message)
         return found
+
+
+def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
+    """Backend.message() for a task of any backend, as a child for Job.call_all()."""
+    if not isinstance(backend := task.get_backend(), Backend):
+        return message_of(new_result(task, "", args, kwargs, backend.alias))
+    name, payload, options = backend.message(task, *args, **kwargs)
+    if not task.priority:
+        del options["priority"]  # the child inherits its parent's
+    return name, payload, options

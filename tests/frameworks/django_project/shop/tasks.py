@@ -234,3 +234,36 @@ def step_in_atomic(context):
     context.job.step("own transaction", transaction.atomic(note.func), "committed")
     with transaction.atomic():
         context.job.step("inside", note.func, "must not run")
+
+
+def act(order, action):
+    """`order` names an action and its fault, such as "ship once"."""
+    _, is_first = Note.objects.get_or_create(text=f"tried {order}: {action}")
+    if order == f"{action} killed" and is_first:
+        os.kill(os.getpid(), 9)
+    if order == f"{action} always" or (order == f"{action} once" and is_first):
+        raise ConnectionError(order)
+    Note.objects.create(text=f"{order}: {action}")
+
+
+@task(takes_context=True)
+def saga(context, order):
+    compensations = []
+    try:
+        for action, undo in ("reserve", "release"), ("charge", "refund"), ("ship", "recall"):
+            context.job.step(action, act, order, action)
+            compensations.append(undo)
+    except jobqueue.StepFailed:
+        for undo in reversed(compensations):
+            context.job.step(undo, act, order, undo)
+        raise
+
+
+@task(takes_context=True)
+async def fan_out(context):
+    await context.job.asleep("nap", 3600)
+    children = [jobqueue.django.message(ship, 3), native_note.message(text="native")]
+    try:
+        await context.job.acall_all("children", children)
+    except jobqueue.ChildFailed as failure:
+        return list(failure.errors.values())

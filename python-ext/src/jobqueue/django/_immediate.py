@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import, no-any-return", allow-untyped-calls
+"""Runs steps and children in place on Django's immediate backend. Nothing waits or is retried."""
+from __future__ import annotations
+
+import uuid
+from typing import Any
+
+from asgiref.sync import async_to_sync, sync_to_async
+from django.tasks import TaskContext
+from django.tasks.backends.immediate import ImmediateBackend
+from django.utils.json import normalize_json
+from django.utils.module_loading import import_string
+
+from .._callbacks import await_result, is_awaitable
+from .._core import decode, encode
+from .._reporting import describe_error, may_retry
+from ..steps import StepMethods, _Outcome, _Run
+from ..tasks import TaskMessage
+from ._results import new_result, update
+
+
+def job_of(context: Any) -> ImmediateJob:
+    result = context.task_result
+    if not isinstance(result.task.get_backend(), ImmediateBackend):
+        raise AttributeError(f'the task backend "{result.backend}" does not provide context.job')
+    return ImmediateJob(result.id, result.backend)
+
+
+class ImmediateJob(StepMethods):
+    """Has the id and the step methods of a Job, and replaces their native parts."""
+
+    attempt = 1
+    _worker = None
+
+    def __init__(self, id: str, alias: str) -> None:
+        self.id, self._alias, self._run = id, alias, _Run()
+        self._run.in_thread = lambda call: sync_to_async(call)()  # the thread of the transaction
+
+    def _step_begin(self, name: str) -> _Outcome:
+        return _Outcome("running")
+
+    def _step_done(self, handle: int, value: Any) -> _Outcome:
+        return _Outcome("done", value=decode(encode(value)))
+
+    _step_checkpoint = _step_done
+
+    def _step_failed(self, handle: int, texts: Any, code: Any, *retries: Any) -> _Outcome:
+        return _Outcome("failed", handle, True, code, *map(bytes.decode, texts))
+
+    def _sleep(self, name: str, seconds: Any) -> _Outcome:
+        return _Outcome("done")
+
+    def _wait_for(self, name: Any, timeout: Any) -> _Outcome:
+        return _Outcome("timed_out")
+
+    def is_suspended(self) -> bool:
+        return False
+
+    def _call(self, name: str, messages: Any, keys: bytes, within: Any) -> Any:
+        children = [self._run_child(message) for message in messages]
+        return next((c for c in children if c.state == "failed"), _Outcome("done")), children
+
+    def _run_child(self, message: Any) -> _Outcome:
+        child: Any = ImmediateJob(str(uuid.uuid4()), self._alias)
+        try:
+            return self._step_done(0, child._run_task(message))
+        except Exception as error:
+            reason = "attempts_exhausted" if may_retry(child, error) else "not_retryable"
+            text = ": ".join(describe_error(error)[:2])
+            return _Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
+
+    def _run_task(self: Any, message: Any) -> Any:
+        payload = decode(encode(message[1])) or {}
+        if isinstance(message, TaskMessage):
+            value = message.task.run(self, payload)
+            value = async_to_sync(await_result)(value) if is_awaitable(value) else value
+            return message.task._arguments.encode_result(value)
+        task = import_string(message[0]).using(backend=self._alias)
+        args, kwargs = payload.get("args", []), payload.get("kwargs", {})
+        if task.takes_context:
+            result = update(new_result(task, self.id, args, kwargs, self._alias), worker_ids=[""])
+            args = [TaskContext(task_result=result), *args]
+        return normalize_json(task.call(*args, **kwargs))
