@@ -145,6 +145,17 @@ def test_signals_arrive_before_or_during_the_wait_and_a_timeout_is_stored(tester
             tester.queue.signal(id, "answer")
 
 
+def test_a_wait_takes_the_first_of_several_signals_and_a_key_is_used_once(tester):
+    async def review(job):
+        return [job.wait_for_any(["yes", "no"]), await job.await_for_any(["yes", "no"])]
+
+    handle = start(tester, review)
+    for name, key in ("no", "a"), ("no", "a"), ("yes", "b"):
+        handle.signal(name, key, key=key)
+        tester.run_pending()
+    assert handle.wait(0) == [["no", "a"], ["yes", "b"]]
+
+
 @pytest.mark.parametrize("reaction", ["return", "raise", "wrap", "fail", "step"])
 def test_a_caught_suspension_still_suspends_and_is_no_error(tester, reaction, caplog):
     events = []
@@ -478,22 +489,22 @@ def test_concurrent_waits_are_an_error_but_one_in_finally_is_not(tester, togethe
 
 
 def test_the_steps_of_another_task_do_not_make_a_failure_permanent(tester):
+    ended = asyncio.Event()
+
     async def flaky(job):
         await asyncio.sleep(0.01)
+        ended.set()
         return 1 / (job.deliveries - 1)
 
     async def both(job):
         failing = asyncio.create_task(job.astep("flaky", flaky, job))
 
         async def other():
-            await job.astep("first", wait, failing)
+            await job.astep("first", ended.wait)
             await job.astep("second", lambda: None)
 
         results = await asyncio.gather(failing, other(), return_exceptions=True)
         return throw(results[0]) if isinstance(results[0], Exception) else results[0]
-
-    async def wait(task):
-        await asyncio.wait([task])
 
     handle = start(tester, both, backoff=0)
     tester.run_pending(raise_errors=False)

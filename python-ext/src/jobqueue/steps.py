@@ -396,17 +396,22 @@ def _sleep(owner: Any, name: str, seconds: Seconds) -> _Wait:
     return _Wait(job, name, begin, functools.partial(_unless_suspended, name))
 
 
-def _wait_for(owner: Any, name: str, timeout: Seconds | None, annotation: Any) -> _Wait:
-    job, _ = _check_may_begin(owner, name)
-    conversion = Conversion(f'signal "{name}"', "value", annotation, Scope(Step))
+def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type: Any) -> _Wait:
+    if isinstance(signals, str) or not (names := list(signals)):
+        raise ValueError(f"names: expected a list of at least one signal name, got {signals!r}")
+    if isinstance(signals, set | frozenset):  # its order differs between processes
+        names.sort()
+    job, _ = _check_may_begin(owner, names[0])
+    subject = "signal " + " or ".join(f'"{name}"' for name in names)
+    conversion = Conversion(subject, "value", type, Scope(Step))
 
-    def finish(fields: Any) -> Any:
-        outcome = _unless_suspended(name, fields)
+    def finish(reply: Any) -> Any:
+        outcome = _unless_suspended(names[0], reply[0])
         if outcome.state == "timed_out":
-            raise SignalTimedOut(f'the signal "{name}" did not arrive in time')
-        return conversion.decode(outcome.value)
+            raise SignalTimedOut(f"the {subject} did not arrive in time")
+        return names[reply[1]], conversion.decode(outcome.value)
 
-    return _Wait(job, name, lambda: job._wait_for(name, _not_negative(timeout)), finish)
+    return _Wait(job, names[0], lambda: job._wait_for(names, _not_negative(timeout)), finish)
 
 
 def _child(target: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -549,7 +554,7 @@ class StepMethods:
         Several steps can run at once, for example in gather(). The awaitable methods raise
         Suspended only after the steps that are running have stored their results. A later run
         may see them end in another order, so a race belongs inside one step's function. Concurrent
-        sleeps, waits or calls make the job dead.
+        sleeps, waits or calls make the job dead. A step's function must not await another step.
         """
         step: Step[Any] = Step(self, name, function)
         try:
@@ -584,7 +589,7 @@ class StepMethods:
         If there is none, the job is suspended until one arrives. Raises SignalTimedOut after the
         timeout, also in later runs. The value is converted to `type`, as a task's argument is.
         """
-        return _wait_for(self, name, timeout, type).run()
+        return _wait_for(self, [name], timeout, type).run()[1]
 
     @overload
     async def await_for(self, name: str, timeout: Seconds | None = None, *, type: type[R]) -> R:
@@ -598,7 +603,17 @@ class StepMethods:
         self: Any, name: str, timeout: Seconds | None = None, *, type: Any = Any
     ) -> Any:
         """wait_for() for asyncio."""
-        return await _wait_for(self, name, timeout, type).arun()
+        return (await _wait_for(self, [name], timeout, type).arun())[1]
+
+    def wait_for_any(self, names: Iterable[str], timeout: Seconds | None = None) -> tuple[str, Any]:
+        """Like wait_for(), for the first of several signals. Returns its name and its value."""
+        return cast(tuple[str, Any], _wait_for(self, names, timeout, Any).run())
+
+    async def await_for_any(
+        self, names: Iterable[str], timeout: Seconds | None = None
+    ) -> tuple[str, Any]:
+        """wait_for_any() for asyncio."""
+        return cast(tuple[str, Any], await _wait_for(self, names, timeout, Any).arun())
 
     @overload
     def call(self, name: str, task: Task[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:

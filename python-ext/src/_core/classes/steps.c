@@ -168,19 +168,22 @@ PyObject *core_job_sleep(core_job *self, PyObject *args)
     return result;
 }
 
-/* _wait_for(name, timeout or None) */
+/* _wait_for(list of names, timeout or None) -> (step, index of the signal's name) */
 PyObject *core_job_wait_for(core_job *self, PyObject *args)
 {
-    core_str_arg name = {.name = "name"};
+    core_names names = {0};
     jobq_step step = {0};
-    PyObject *timeout, *result = NULL;
+    PyObject *list, *timeout, *result = NULL;
     int64_t ms = -1;
-    if (PyArg_ParseTuple(args, "O&O", core_str_arg_read, &name, &timeout) &&
-        (timeout == Py_None || core_read_duration(timeout, "timeout", &ms))) {
+    size_t index = 0;
+    if (PyArg_ParseTuple(args, "O!O", &PyList_Type, &list, &timeout) &&
+        (timeout == Py_None || core_read_duration(timeout, "timeout", &ms)) &&
+        core_strings_read(&names, Py_NewRef(list), "name")) {
         STEP_CALL(self, step, result,
-                  jobq_job_wait_for_any(self->job, (const char *[]){name.p}, 1, ms, &step, NULL));
+                  jobq_job_wait_for_any(self->job, names.names, names.count, ms, &step, &index));
     }
-    return result;
+    core_names_free(&names);
+    return result ? Py_BuildValue("(Nn)", result, (Py_ssize_t)index) : NULL;
 }
 
 static PyObject *call_children(core_job *self, const char *name, const jobq_call *call,
@@ -236,19 +239,21 @@ PyObject *core_job_is_suspended(core_job *self, PyObject *Py_UNUSED(unused))
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 
-/* _signal(id, name, value) */
+/* _signal(id, name, value, key or None) */
 PyObject *core_queue_signal(core_queue *self, PyObject *args)
 {
     core_str_arg id = {.name = "id"}, name = {.name = "name"};
-    PyObject *object, *bytes;
+    const char *key = NULL;
+    PyObject *object, *key_object, *bytes;
     int rc = 0;
-    if (!PyArg_ParseTuple(args, "O&O&O", core_str_arg_read, &id, core_str_arg_read, &name,
-                          &object) ||
+    if (!PyArg_ParseTuple(args, "O&O&OO", core_str_arg_read, &id, core_str_arg_read, &name, &object,
+                          &key_object) ||
+        (key_object != Py_None && !(key = core_read_cstring(key_object, "key"))) ||
         !(bytes = core_encode_bytes(self->state, object, "value"))) {
         return NULL;
     }
     const jobq_step_value value = value_of(bytes);
-    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, NULL));
+    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, key));
     Py_DECREF(bytes);
     return core_none_or_raise(self->state, rc);
 }

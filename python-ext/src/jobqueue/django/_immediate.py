@@ -51,8 +51,8 @@ class ImmediateJob(StepMethods):
     def _sleep(self, name: str, seconds: Any) -> _Outcome:
         return _Outcome("done")
 
-    def _wait_for(self, name: Any, timeout: Any) -> _Outcome:
-        return _Outcome("timed_out")
+    def _wait_for(self, names: Any, timeout: Any) -> Any:
+        return _Outcome("timed_out"), 0
 
     def is_suspended(self) -> bool:
         return False

@@ -142,15 +142,15 @@ class TransactionAwareQueue(Queue):
         transaction.on_commit(lambda: self._store_flow(*flow, id, False), using=self._database)
         return id
 
-    def _signal(self, id: str, name: str, value: Any, /) -> None:
+    def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> None:
         # Outside a transaction, the Queue's own connection can report an unknown job.
         is_joined = self._joins and _in_transaction(connections[self._database])
         send = (self._target() if is_joined else super())._signal
         if self._must_wait():
             value = _core.decode(_core.encode(value))
-            transaction.on_commit(lambda: send(id, name, value), using=self._database)
+            transaction.on_commit(lambda: send(id, name, value, key), using=self._database)
         else:
-            send(id, name, value)
+            send(id, name, value, key)
 
     # Django's transactions belong to a thread. sync_to_async() runs these methods in the thread
     # that called async_to_sync(), whereas Queue's async methods would use a thread of their own.
