@@ -178,7 +178,7 @@ def test_row_and_dead_job_are_deleted_together(pool):
     pool.work()
     pool.php(f"{STORE}->retry(queue: Queue::getQueue());")
     pool.work()
-    assert pool.failed_jobs() == ["DomainException"]
+    assert pool.failed_jobs() == ["StepFailed"]
     assert reported(pool) == ["DomainException", "DomainException", "JobQueue\\StepFailed"] * 2
 
     pool.artisan("queue:flush")
@@ -198,7 +198,7 @@ def test_misuse_and_timeouts_fail_clearly(app):
     work_until(app, "timeout failed: SignalTimedOut")
 
     assert "ran" not in app.notes() and "timeout 2" not in app.notes()
-    assert "value failed: InvalidStepValue" in app.notes() and "value 2" not in app.notes()
+    assert "value failed: StepFailed" in app.notes() and "value 2" not in app.notes()
     assert app.failed_jobs() == [
         "LogicException",
         "InvalidArgumentException",
