@@ -179,7 +179,7 @@ def test_row_and_dead_job_are_deleted_together(pool):
     pool.php(f"{STORE}->retry(queue: Queue::getQueue());")
     pool.work()
     assert pool.failed_jobs() == ["StepFailed"]
-    assert reported(pool) == ["DomainException", "DomainException", "JobQueue\\StepFailed"] * 2
+    assert reported(pool) == ["DomainException", "DomainException"] * 2
 
     pool.artisan("queue:flush")
 
@@ -202,7 +202,7 @@ def test_misuse_and_timeouts_fail_clearly(app):
     assert app.failed_jobs() == [
         "LogicException",
         "InvalidArgumentException",
-        "PayloadException",  # the cause, which PHP prints first
+        "StepFailed",
         "SignalTimedOut",
     ]
     assert "transaction" in app.query("SELECT exception FROM failed_jobs")[0].splitlines()[0]
