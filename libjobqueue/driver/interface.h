@@ -89,7 +89,7 @@ enum {
     /* If the key's owner is waiting, it takes this push's name, version, priority, header, body and
      * due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
-     * If the owner is reserved, the push creates or replaces the owner's single successor: a job
+     * If the owner is reserved or has attachments, the push creates or replaces the owner's single successor: a job
      * that waits for the key. A successor counts as delayed and cannot be reserved. It takes over
      * the key atomically when the owner releases it, and then waits for its own due time.
      *

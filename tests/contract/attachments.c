@@ -513,7 +513,7 @@ static void test_attachments_are_deleted_after_the_retention(void **state)
     }
 }
 
-static void test_attachments_are_deleted_by_a_replacing_push(void **state)
+static void test_owner_with_attachments_is_not_replaced(void **state)
 {
     (void)state;
     /* A server's statement never replaces a job. */
@@ -529,10 +529,19 @@ static void test_attachments_are_deleted_by_a_replacing_push(void **state)
             commit_statement((jobq_tx_params){.push = &item}, /* commit */ true);
         else
             assert_int_equal(push_item(&item), ITEM_REPLACED);
-        assert_string_equal(stored("a"), "");
-        assert_int_equal(find_job("a")->counters.suspensions, 0);
+        assert_string_equal(stored("a"), "k=v ");
+        assert_int_equal(find_job("b")->state, JOB_DELAYED);
+        assert_int_equal(put(unfenced("b"), "k", "v"), 0);
+        item = replacing("c");
+        assert_int_equal(push_item(&item), ITEM_REPLACED);
+        assert_string_equal(item.key_owner, "b");
         assert_int_equal(put(unfenced("a"), "signal", "1"), 0);
-        assert_int_equal(find_job("a")->state, JOB_DELAYED); /* it awaits nothing any more */
+        assert_int_equal(find_job("b")->state, JOB_DELAYED);
+        finish(reserve_one("w", "q", "a"), JOBQ_OP_DONE, 0);
+        assert_int_equal(find_job("b")->state, JOB_READY);
+        item = replacing("d"); /* the new owner has no attachments any more */
+        assert_int_equal(push_item(&item), ITEM_REPLACED);
+        assert_string_equal(item.key_owner, "b");
         assert_ok(jobq__store_clear(store, &(jobq_clear_params){.queue = TEXT("q"), .limit = 9}));
         expect_nothing_left();
     }
@@ -956,7 +965,7 @@ const struct CMUnitTest attachment_tests[] = {
     cmocka_unit_test(test_attachments_are_deleted_by_clear_and_cancel),
     cmocka_unit_test(test_attachments_are_deleted_with_a_dead_job),
     cmocka_unit_test(test_attachments_are_deleted_after_the_retention),
-    cmocka_unit_test(test_attachments_are_deleted_by_a_replacing_push),
+    cmocka_unit_test(test_owner_with_attachments_is_not_replaced),
     cmocka_unit_test(test_attachments_of_a_running_key_owner_are_kept),
     cmocka_unit_test(test_attachments_are_deleted_by_a_fresh_retry),
     cmocka_unit_test(test_attachments_write_of_the_awaited_key_ends_the_delay),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes that replace the owner of a unique key. If the owner is still waiting, it is overwritten.
- * If it is reserved, the new job becomes its successor and receives the key when the owner releases
+ * If it is reserved or has attachments, the new job becomes its successor and receives the key when the owner releases
  * it. The owner's has_successor column tells the transaction that acknowledges it to pass the key
  * on. The owner's row is always locked before the successor's.
  */
@@ -131,7 +131,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
 {
     mysql_arg args[MYSQL_JOB_ARG_COUNT + 1] = {[MYSQL_JOB_ARG_COUNT] = {.type = ARG_END}};
     const mysql_arg *owner = ARGS(int_arg(owner_seq));
-    int64_t state = 0;
+    int64_t has_started = 0;
     int rc;
 
     item->result = JOBQ_EFULL;
@@ -139,8 +139,8 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
         return 1;
     /* The lock keeps the owner from being acknowledged until its successor is stored. */
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK, owner, &state, 1);
-    if (rc < 0 || state < SQL_FIRST_WORKER)
+    rc = rc ? rc : jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK, owner, &has_started, 1);
+    if (rc < 0 || !has_started)
         return rc < 0 ? rc : 0;
     jobq__mysql_job_args(store, item, args);
     rc = jobq__mysql_run(store, SQL_INSERT_SUCCESSOR, args);
@@ -169,7 +169,7 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
             return rc;
         if (successor.seq)
             rc = overwrite(store, item, &successor, SQL_SUCCESSOR_REPLACE);
-        else if (owner.state >= SQL_FIRST_WORKER)
+        else if (owner.state >= SQL_FIRST_WORKER || owner.has_attachments)
             rc = add_successor(store, item, owner.seq, has_capacity);
         else
             rc = overwrite(store, item, &owner, SQL_KEY_OWNER_REPLACE);

@@ -95,6 +95,7 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
 
     if (rc < 0)
         return rc;
-    return job.is_reserved ? add_successor(store, item, queue, due_ms, now_ms)
-                           : replace_waiting(store, item, &job, due_ms, now_ms);
+    return job.is_reserved || (job.has_attachments && !job.is_successor)
+               ? add_successor(store, item, queue, due_ms, now_ms)
+               : replace_waiting(store, item, &job, due_ms, now_ms);
 }

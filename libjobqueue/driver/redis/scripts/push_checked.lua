@@ -117,7 +117,8 @@ local function replace(item, owner)
             admission = job and admission_of(current_meta(queue, location, encoded_meta))
         end
     end
-    if not old_job then -- the owner is reserved, or was deleted manually
+    -- The owner is reserved, was deleted manually, or has attachments.
+    if not old_job or (id == owner and call('EXISTS', attachments_key(queue, id)) == 1) then
         return add_successor(item, now)
     end
 

@@ -103,7 +103,7 @@ BEGIN
     SELECT new.queue WHERE NOT EXISTS(SELECT 1 FROM jobqueue_queue WHERE name = new.queue);
 
     -- Decide what to do, and store it in jobqueue_push_result for the statements below. The owner
-    -- is the job that has the unique key, and the successor is the job that waits for a reserved
+    -- is the job that has the unique key, and the successor is the job that waits for a started
     -- owner to release it.
     -- - seq: the job to replace, which is the successor if there is one, and otherwise the owner
     -- - job_id: the id to report to the application
@@ -117,14 +117,14 @@ BEGIN
             WHEN EXISTS(SELECT 1 FROM jobqueue_job WHERE id = new.id) THEN new.id
             WHEN new.on_duplicate = 0 THEN ifnull(owner.id, new.id)
             WHEN successor.seq IS NOT NULL THEN successor.id
-            WHEN reserved.seq IS NULL THEN ifnull(owner.id, new.id)
+            WHEN started.seq IS NULL THEN ifnull(owner.id, new.id)
             ELSE new.id
         END,
         CASE
             WHEN EXISTS(SELECT 1 FROM jobqueue_job WHERE id = new.id) THEN 'duplicate'
             WHEN owner.seq IS NOT NULL AND new.on_duplicate = 0 THEN 'conflict'
             WHEN successor.seq IS NOT NULL THEN 'replaced'
-            WHEN owner.seq IS NOT NULL AND reserved.seq IS NULL THEN 'replaced'
+            WHEN owner.seq IS NOT NULL AND started.seq IS NULL THEN 'replaced'
             -- A journaled job belongs to a flow, whose creator has checked the capacity.
             WHEN q.capacity > 0 AND NOT ifnull(new.journaled, 0) AND NOT new.is_deferred
                 AND (SELECT size FROM jobqueue_size WHERE queue = q.id) >= q.capacity THEN 'full'
@@ -135,7 +135,7 @@ BEGIN
             CASE WHEN new.at_ms > 0 THEN new.at_ms ELSE now + new.delay_ms END,
             CASE
                 WHEN new.max_wait_ms > 0 AND owner.seq IS NOT NULL
-                    AND (successor.seq IS NOT NULL OR reserved.seq IS NULL)
+                    AND (successor.seq IS NOT NULL OR started.seq IS NULL)
                 THEN ifnull(successor.enqueued_at, owner.enqueued_at) + new.max_wait_ms
                 ELSE 9223372036854775807
             END))
@@ -147,7 +147,8 @@ BEGIN
     LEFT JOIN jobqueue_job successor ON successor.seq = (
         SELECT seq FROM jobqueue_job WHERE queue = q.id AND unique_key = new.unique_key
             AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED})
-    LEFT JOIN jobqueue_reserved reserved ON reserved.seq = owner.seq
+    LEFT JOIN jobqueue_job started ON started.seq = owner.seq
+        AND (owner.has_attachments OR EXISTS(SELECT 1 FROM jobqueue_reserved WHERE seq = owner.seq))
     WHERE q.name = new.queue;
 
     -- Replace a waiting job.

@@ -99,7 +99,8 @@ ORDER BY key_state;
 
 -- name: key_owner_lock
 -- params: seq
-SELECT state_or_worker FROM jobqueue_job WHERE seq = :seq AND key_state = {KEY_OWNER} FOR UPDATE;
+SELECT state_or_worker >= {FIRST_WORKER} OR has_attachments
+FROM jobqueue_job WHERE seq = :seq AND key_state = {KEY_OWNER} FOR UPDATE;
 
 -- name: key_owner_flag_successor
 -- params: seq

@@ -22,6 +22,7 @@ BEGIN
     RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name, j.has_attachments INTO job;
     IF fresh AND job.has_attachments THEN
         PERFORM @.delete_attachments(job.queue, job_seq);
+        UPDATE @.job j SET has_attachments = false WHERE j.seq = job_seq;
     END IF;
     PERFORM @.add_entry(
         job_seq, job.queue, job.rank, now_ms, job.size, now_ms, job.group_name IS NOT NULL);

@@ -5,7 +5,7 @@
 -- A reserved owner cannot be replaced, so the new job becomes its successor: a job that waits until
 -- the owner (its predecessor) releases the key. The push updates the owner's row. A worker that is
 -- acknowledging the owner therefore waits and then sees the successor, or fails with a
--- serialization error.
+-- serialization error. An owner with attachments is treated like a reserved one.
 --
 -- A {LIVE} job is neither done nor dead.
 
@@ -44,6 +44,7 @@ BEGIN
     INTO job;
     IF job.has_attachments THEN
         PERFORM @.delete_attachments(job.queue, job_seq);
+        UPDATE @.job j SET has_attachments = false WHERE j.seq = job_seq;
     END IF;
     UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
     PERFORM @.add_entry(job_seq, job.queue, job_rank, job.available_at, length(job_body), now_ms,
@@ -62,6 +63,7 @@ DECLARE
     key_owner record;
     target bigint;
     owner_due_at bigint;
+    keeps_owner boolean := false;
 BEGIN
     SELECT j.seq, j.successor, j.available_at INTO key_owner FROM @.job j
     WHERE j.queue = job_queue AND j.unique_key = key AND j.state = {LIVE} AND j.predecessor IS NULL;
@@ -74,7 +76,8 @@ BEGIN
     WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = {LIVE}
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
-        SELECT j.seq, j.available_at INTO target, owner_due_at FROM @.job j
+        SELECT j.seq, j.available_at, j.has_attachments
+        INTO target, owner_due_at, keeps_owner FROM @.job j
         WHERE j.seq = key_owner.seq AND j.state = {LIVE} AND j.predecessor IS NULL
             AND j.successor IS NOT DISTINCT FROM key_owner.successor
         FOR NO KEY UPDATE;
@@ -94,11 +97,11 @@ BEGIN
         RETURN;
     END IF;
 
-    IF @.remove_entry(target) THEN
+    IF (CASE WHEN keeps_owner THEN false ELSE @.remove_entry(target) END) THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, max_wait, now_ms);
-    ELSIF NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
+    ELSIF NOT keeps_owner AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
         result := {PUSH_RETRY};
     ELSIF remaining <= 0 THEN
         result := {EFULL};
