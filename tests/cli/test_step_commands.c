@@ -126,6 +126,7 @@ static void test_show_names_the_flow_of_a_call(void **state)
     settle(jobq_job_done);
     run(0, "show j");
     assert_output("waiting    for the children of \"print\" (flow");
+    assert_null(strstr(output, "available"));
 }
 
 static void test_retry_keeps_steps_unless_it_is_fresh(void **state)

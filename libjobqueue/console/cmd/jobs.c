@@ -82,7 +82,7 @@ static void print_jobs(jobq__cli *cli, const jobq_list *list)
         jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_PRIORITY));
         jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
-        jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, time_columns[state].field)));
+        jobq__table_add(&t, jobq__job_time(cli, info, time_columns[state].field));
         jobq__table_add(&t, reserved ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
                                      : format_last_error(cli, info));
         if (blocked)

@@ -22,6 +22,18 @@ const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_te
     return jobq__cli_sanitize_n(cli, p, n);
 }
 
+const char *jobq__job_time(jobq__cli *cli, const jobq_info *info, jobq_info_number_field field)
+{
+    /* A wait without a timeout is stored as a delay of ten years. */
+    const int64_t no_timeout_ms = INT64_C(3650) * 24 * 60 * 60 * 1000;
+    const int64_t at_ms = jobq_info_number(info, field);
+
+    if (field == JOBQ_INFO_AVAILABLE_AT_MS && jobq_info_number(info, JOBQ_INFO_SUSPENSIONS) > 0 &&
+        at_ms - jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS) >= no_timeout_ms)
+        return "";
+    return jobq__cli_time(cli, at_ms);
+}
+
 const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info)
 {
     const char *class_name, *message;
@@ -353,8 +365,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
         jobq__cli_format(cli, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_PRIORITY)));
     print_counters(info);
     print_field("enqueued", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
-    print_field("available",
-                jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS)));
+    print_field("available", jobq__job_time(cli, info, JOBQ_INFO_AVAILABLE_AT_MS));
     print_field("until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
     print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
     print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));

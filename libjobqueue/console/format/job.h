@@ -18,6 +18,8 @@ typedef struct {
 jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info);
 /* Returns a string field, sanitized for printing on a terminal, or "" if it is not set. */
 const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field);
+/* Returns a time field as text, or "" if it is not set or the job waits without a timeout. */
+const char *jobq__job_time(jobq__cli *cli, const jobq_info *info, jobq_info_number_field field);
 /* Returns the sanitized message of the last error, its class if the message is empty, or "". */
 const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);
 

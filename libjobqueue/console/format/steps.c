@@ -25,7 +25,7 @@ static void note_waiting(printer *p, const jobq_step_info *info)
     if (info->step.state != JOBQ_STEP_SUSPENDED)
         return;
     p->waiting = (jobq_step_info){
-        .name = jobq__cli_format(p->cli, "%s", info->name),
+        .name = jobq__cli_format(p->cli, "%s", info->signals ? info->signals : info->name),
         .kind = info->kind,
         .due_at_ms = info->due_at_ms,
         .flow_id = info->flow_id ? jobq__cli_format(p->cli, "%s", info->flow_id) : NULL};
