@@ -3,6 +3,7 @@
  * The handlers for listing and searching jobs, and for one job.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/steps.h>
 #include <jobqueue/sys/array.h>
 
 #include <string.h>
@@ -106,8 +107,8 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
 /* ---- listing and searching ------------------------------------------------------------------- */
 
 typedef struct {
-    const char *text, *group, *failure_key; /* NULL matches any job */
-    int state;                              /* a jobq_state or JOBQ__SCAN_ALL_STATES */
+    const char *text, *group, *failure_key, *signal; /* NULL matches any job */
+    int state;                                       /* a jobq_state or JOBQ__SCAN_ALL_STATES */
     int limit;
     jobq_reader *reader; /* NULL unless payloads are searched */
 } job_query;
@@ -120,6 +121,7 @@ static int parse_query(jobq__request *request, job_query *query)
     *query = (job_query){.text = jobq__request_string(request, "search"),
                          .group = jobq__request_string(request, "group"),
                          .failure_key = jobq__request_string(request, "key"),
+                         .signal = jobq__request_string(request, "signal"),
                          .limit = jobq__api_limit(request)};
     if (query->limit < 0 || (state_name && jobq_state_parse(state_name, &state) < 0))
         return JOBQ_EINVAL;
@@ -131,6 +133,8 @@ static int parse_query(jobq__request *request, job_query *query)
                                   "parameter \"search\" must have at most %d bytes",
                                   MAX_SEARCH_BYTES);
     query->state = state_name || query->failure_key ? (int)state : JOBQ__SCAN_ALL_STATES;
+    if (query->signal && query->state == JOBQ__SCAN_ALL_STATES)
+        query->state = JOBQ_DELAYED;
     return 0;
 }
 
@@ -143,6 +147,36 @@ static bool query_matches(const job_query *query, const jobq_info *job)
     if (query->failure_key && !jobq__failure_key_matches(job, query->failure_key))
         return false;
     return !query->text || jobq__search_matches(job, query->text, query->reader);
+}
+
+typedef struct {
+    const char *text;
+    bool matches; /* the last suspended step */
+} signal_search;
+
+static void match_wait(const jobq_step_info *info, void *user_data)
+{
+    signal_search *search = user_data;
+
+    if (info->step.state == JOBQ_STEP_SUSPENDED)
+        search->matches = info->signals &&
+                          (strcmp(search->text, "*") == 0 || strstr(info->signals, search->text));
+}
+
+/* Reads the steps of a job that may be suspended. A store error fails the scan. */
+static bool waits_for_signal(jobq__scan *scan, const jobq_info *job, const char *text)
+{
+    signal_search search = {.text = text};
+    int rc;
+
+    if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DELAYED ||
+        jobq_info_number(job, JOBQ_INFO_SUSPENSIONS) == 0)
+        return false;
+    rc = jobq_queue_steps(scan->request->queue, jobq_info_text(job, JOBQ_INFO_ID, NULL), match_wait,
+                          &search);
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        scan->error = jobq__request_fail_library(scan->request, rc);
+    return search.matches;
 }
 
 /* Replies with the job `id` alone. Returns JOBQ_ENOTFOUND without writing if there is none. */
@@ -174,7 +208,7 @@ static int list_matching_jobs(jobq__request *request, const job_query *query)
     if (!query->text && !query->failure_key && !query->group)
         scan.expected = (size_t)query->limit + 1;
     /* A search must not miss a job that has just been pushed. */
-    scan.may_use_sample = !query->text && !query->group;
+    scan.may_use_sample = !query->text && !query->group && !query->signal;
     if ((rc = jobq__scan_start(&scan, request)) < 0)
         return rc;
     jobq__json_open(request->json, "jobs", '[');
@@ -182,6 +216,8 @@ static int list_matching_jobs(jobq__request *request, const job_query *query)
         const jobq_info *summary = jobq__scan_summary(&scan, job);
 
         if (!query_matches(query, job) || (summary && query_matches(query, summary)))
+            continue;
+        if (query->signal && !waits_for_signal(&scan, job, query->signal))
             continue;
         if (count++ == query->limit)
             break;
@@ -231,6 +267,8 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     const char *id = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &n);
     const int rc = id ? jobq_queue_find_flow(request->queue, id, n, &status) : JOBQ_ENOTFOUND;
 
+    jobq__json_string(request->json, "parent_id",
+                      rc == 0 && *status.parent_id ? status.parent_id : NULL);
     if (rc < 0) { /* a dead job can outlive its flow */
         jobq__json_null(request->json, "flow");
         return rc == JOBQ_ENOTFOUND ? 0 : rc;

@@ -17,7 +17,7 @@ typedef struct {
     int64_t first, end; /* the positions of the page */
     int64_t total;
     /* The last suspended step, which may be on another page. Its name is "" if there is none. */
-    char waiting_name[NAME_SIZE];
+    char waiting_name[NAME_SIZE], waiting_signals[4 * NAME_SIZE];
     jobq_step_kind waiting_kind;
     int64_t waiting_due_at_ms;
 } step_list;
@@ -46,6 +46,8 @@ static void visit_step(const jobq_step_info *info, void *user_data)
     if (info->step.state != JOBQ_STEP_SUSPENDED || info->kind == JOBQ_STEP_KIND_SIGNAL)
         return;
     snprintf(list->waiting_name, sizeof(list->waiting_name), "%s", info->name);
+    snprintf(list->waiting_signals, sizeof(list->waiting_signals), "%s",
+             info->signals ? info->signals : "");
     list->waiting_kind = info->kind;
     list->waiting_due_at_ms = info->due_at_ms;
 }
@@ -61,6 +63,7 @@ static void write_waiting(const step_list *list)
     jobq__json_open(json, "waiting_for", '{');
     jobq__json_string(json, "name", list->waiting_name);
     jobq__json_string(json, "kind", jobq_step_kind_name(list->waiting_kind));
+    jobq__json_string(json, "signals", list->waiting_signals);
     jobq__json_time(json, "due_at", list->waiting_due_at_ms);
     jobq__json_close(json, '}');
 }

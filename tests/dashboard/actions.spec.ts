@@ -74,7 +74,10 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await ui.expectAccessible("a job with steps");
     await ui.link("View child jobs").click();
     await expect(ui.heading()).toHaveText("print");
-    await ui.open("jobs?state=delayed");
+    await ui.open("jobs?signal=rejected");
+    await ui.expectLoaded("No jobs match");
+    await ui.page.getByLabel("Waiting for signal").fill("approved");
+    await ui.page.keyboard.press("Enter");
     await expect(ui.row("ship")).toContainText("Waiting for a signal or child jobs");
 
     site.run(["cancel", id]);

@@ -36,11 +36,24 @@ def test_steps_are_listed_in_pages(server: Server, waiting: str) -> None:
     ]
     assert first["steps"][0]["duration"] >= 0
     assert first["total"] == 3
-    assert first["waiting_for"] == {"name": "approved", "kind": "wait", "due_at": None}
+    assert first["waiting_for"] == {
+        "name": "approved",
+        "kind": "wait",
+        "signals": "approved",
+        "due_at": None,
+    }
     last = api.get(STEPS, waiting, after=first["next"])
     assert ([step["state"] for step in last["steps"]], last["next"]) == (["suspended"], None)
     assert api.get("jobs", state="delayed", queue="default")["jobs"][0]["suspensions"] == 1
     assert api.request("GET", STEPS, "unknown").error == (404, "not_found")
+
+
+def test_jobs_are_found_by_the_signal_they_await(
+    server: Server, queue: Queue, waiting: str
+) -> None:
+    queue.push("later", delay=3600)
+    for signal, expected in (("*", [waiting]), ("approved", [waiting]), ("charge", [])):
+        assert [job["id"] for job in Api(server).get("jobs", signal=signal)["jobs"]] == expected
 
 
 def test_a_signal_ends_the_wait(server: Server, queue: Queue, waiting: str) -> None:
@@ -101,3 +114,15 @@ def test_an_embedded_dashboard_sends_signals_unless_it_is_read_only(
     listed = json.loads(dashboard.handle("GET", f"/api/jobs/{waiting}/steps", *site, b"")[2])
     assert listed["total"] == total
     assert listed["steps"][-1]["value"] == (None if read_only else 7)
+
+
+def test_a_child_names_its_parent(server: Server, queue: Queue) -> None:
+    api, parent = Api(server), queue.push("ship")
+    job = queue.reserve()
+    assert job is not None
+    with pytest.raises(Suspended):
+        job.call("print", "label")
+    job.release()
+    (child,) = api.get("jobs", state="ready", queue="default")["jobs"]
+    assert api.get("jobs/{id}", child["id"])["parent_id"] == parent
+    assert api.get("jobs/{id}", parent)["parent_id"] is None

@@ -24,8 +24,8 @@ const KINDS = {
     signal: "Signal",
 };
 
-export function explainWaiting({ name, kind, due_at }: Waiting): ComponentChildren {
-    const subject = <strong>{name}</strong>;
+export function explainWaiting({ name, kind, signals, due_at }: Waiting): ComponentChildren {
+    const subject = <strong>{signals || name}</strong>;
     if (kind === "call") return <>Waiting for the child jobs of {subject}.</>;
     if (kind === "sleep") {
         return (

@@ -15,7 +15,7 @@ import { Timeline } from "../components/timeline";
 import { post } from "../lib/api";
 import { plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { flowLink, link, navigate, queueLink, route } from "../lib/router";
+import { flowLink, jobLink, link, navigate, queueLink, route } from "../lib/router";
 import type { Cancelled, Job, StepList } from "../lib/types";
 import { path } from "../lib/url";
 
@@ -170,6 +170,10 @@ function Details({ job }: { job: Job }) {
             <Properties
                 entries={[
                     ["Queue", <a href={queueLink(queue)}>{queue}</a>],
+                    [
+                        "Parent",
+                        job.parent_id && <a href={jobLink(job.parent_id)}>View parent job</a>,
+                    ],
                     ["Handler", `${job.name}@${job.version}`],
                     ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
                     ["Tags", job.tags.length > 0 && <Tags tags={job.tags} />],

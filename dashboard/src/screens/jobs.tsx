@@ -57,12 +57,12 @@ function Newest() {
 }
 
 function Listing() {
-    const { state = "", queue, search, group, after } = route.value.query;
-    const searching = Boolean(search || group);
+    const { state = "", queue, search, group, signal, after } = route.value.query;
+    const searching = Boolean(search || group || signal);
     // A search is not repeated automatically, because it reads many jobs.
     const list = usePoll<JobList>(
         "jobs",
-        { state, queue, search, group, after },
+        { state, queue, search, group, signal, after },
         searching ? ONCE : INTERVAL_MS,
     );
 
@@ -104,12 +104,13 @@ function Listing() {
 }
 
 export function JobsScreen() {
-    const { state = "", search, group } = route.value.query;
+    const { state = "", search, group, signal } = route.value.query;
     const fields = serverInfo.value?.hide_payloads ? "group or error" : "group, error or payload";
     const filters = [
         { name: "search", label: "Search jobs", placeholder: `Id, name, tag, ${fields}` },
         useQueueFilter(),
         { name: "group", label: "Group", placeholder: "All groups" },
+        { name: "signal", label: "Waiting for signal", placeholder: "Awaited signal, or *" },
     ];
 
     return (
@@ -118,7 +119,7 @@ export function JobsScreen() {
                 <Tabs label="Job state" param="state" current={state} tabs={TABS} />
             </PageHeader>
             <Filters filters={filters} />
-            {state || search || group ? <Listing /> : <Newest />}
+            {state || search || group || signal ? <Listing /> : <Newest />}
         </>
     );
 }

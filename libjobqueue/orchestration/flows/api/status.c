@@ -52,6 +52,7 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
     copy_string(s.id, sizeof(s.id), summary->id);
     copy_string(s.queue, sizeof(s.queue), home);
     copy_string(s.name, sizeof(s.name), summary->name);
+    copy_string(s.parent_id, sizeof(s.parent_id), summary->parent);
     if (summary->has_failure) {
         copy_string(s.failed_job_id, sizeof(s.failed_job_id), summary->failure.job_id);
         copy_string(s.failed_key, sizeof(s.failed_key), summary->failure.key);
