@@ -73,6 +73,7 @@ function startPolling<T>(
     }
 
     function scheduleNext(elapsedMs: number) {
+        if (resource.error?.code === "denied") return; // Signing in again reloads the page.
         const delay = resource.error?.isOutage
             ? RETRY_INTERVAL_MS
             : Math.max(intervalMs, Math.min(elapsedMs * SLOW_REQUEST_FACTOR, MAX_SLOW_INTERVAL_MS));
