@@ -31,8 +31,8 @@ use JobQueue\UncommittedTransaction;
  */
 final class Job extends Base implements JobContract
 {
-    /** The cache key prefix of a deadline that queue:retry has renewed. A retry in the store cannot change the payload. */
-    public const RETRY_UNTIL_KEY = 'jobqueue:retry-until:';
+    /** How long the cache keeps a renewed deadline after it has passed: 30 days. */
+    private const KEEP_DEADLINE_SECONDS = 2_592_000;
 
     /** The field of a failed job's payload that holds the id of its dead job, if another failed-job driver records the failure too. */
     public const DEAD_ID_FIELD = 'jobqueueDeadId';
@@ -255,13 +255,19 @@ final class Job extends Base implements JobContract
         }
     }
 
+    /** A retried dead job gets a new deadline when it first runs. The cache keeps it, because a retry cannot change the payload. */
     public function retryUntil()
     {
         $deadline = parent::retryUntil();
+        if (! $deadline || ! $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries) {
+            return $deadline;
+        }
 
-        return $deadline && $deadline <= $this->currentTime()
-            ? (int) $this->container->make('cache.store')->get(self::RETRY_UNTIL_KEY . $this->native->id, $deadline)
-            : $deadline;
+        return (int) $this->container->make('cache.store')->remember(
+            "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry",
+            fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
+            fn() => $this->renewDeadline((int) $deadline),
+        ) ?: null;
     }
 
     /**
@@ -311,6 +317,18 @@ final class Job extends Base implements JobContract
         $isStockHandler = $class === CallQueuedHandler::class && ! $this->container->bound($class);
 
         return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
+    }
+
+    /** Asks the command again, as Laravel's queue:retry does. One without the method, such as a listener, gets its original period. */
+    private function renewDeadline(int $original): int
+    {
+        $serialized = $this->payload()['data']['command'] ?? '';
+        // If a model is missing, running the job reports that.
+        $command = rescue(fn() => unserialize(str_starts_with($serialized, 'O:') ? $serialized : decrypt($serialized)), report: false);
+
+        return is_object($command) && method_exists($command, 'retryUntil')
+            ? (int) $this->driver->getJobExpiration($command)
+            : $this->currentTime() + $original - $this->native->enqueuedAt->getTimestamp();
     }
 
     private function fireGuarded(): void

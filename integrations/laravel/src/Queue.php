@@ -153,7 +153,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $fields = json_decode($payload, true);
         if (($id = $fields[Job::DEAD_ID_FIELD] ?? null) && $this->native()->find($id)) {
             try {
-                $this->retryDead($id, $fields['retryUntil'] ?? null);
+                $this->retryDead($id);
             } catch (DuplicateJob $e) {
                 return $e->id;
             }
@@ -228,14 +228,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * Returns false if the job is not dead.
      *
      * @internal
-     * @param int|null $retryUntil the job's new deadline
      * @throws DuplicateJob a queued job has the same unique key
      */
-    public function retryDead(string $id, ?int $retryUntil): bool
+    public function retryDead(string $id): bool
     {
-        if ($retryUntil) {
-            $this->container['cache.store']->put(Job::RETRY_UNTIL_KEY . $id, $retryUntil, $retryUntil - $this->currentTime() + 1);
-        }
         try {
             return (bool) $this->native()->retry($id);
         } catch (NotFound) {

@@ -47,8 +47,7 @@ final class RetryCommand extends Base
 
             return true;
         }
-        $deadline = isset(json_decode($row->payload)->retryUntil) ? json_decode($this->refreshRetryUntil($row->payload))->retryUntil : null;
 
-        return Queue::of($this->laravel, $row->connection)->retryDead($row->id, $deadline);
+        return Queue::of($this->laravel, $row->connection)->retryDead($row->id);
     }
 }
