@@ -1,5 +1,6 @@
 // One job: its steps, attempts, payload, result and properties.
 import { Ban, EyeOff, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
+import { useMemo } from "preact/hooks";
 import { ActionButton, DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
@@ -14,6 +15,7 @@ import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
 import { post } from "../lib/api";
 import { plural } from "../lib/format";
+import { phpProperties } from "../lib/php";
 import { usePoll } from "../lib/poll";
 import { flowLink, jobLink, link, navigate, queueLink, route } from "../lib/router";
 import type { Cancelled, Job, StepList } from "../lib/types";
@@ -144,6 +146,7 @@ function ValueCard({
 }
 
 function UserData({ job }: { job: Job }) {
+    const properties = useMemo(() => phpProperties(job), [job.payload]);
     if (job.payload_hidden) {
         return (
             <Card title="Payload">
@@ -155,6 +158,7 @@ function UserData({ job }: { job: Job }) {
     }
     return (
         <>
+            {properties != null && <ValueCard title="Properties" value={properties} error={null} />}
             <ValueCard title="Payload" value={job.payload} error={job.payload_error} />
             {(job.result !== null || job.result_error) && (
                 <ValueCard title="Result" value={job.result} error={job.result_error} />
