@@ -11,6 +11,7 @@ import { ONCE, outage, useResource } from "./lib/poll";
 import { route, type Route } from "./lib/router";
 import { application, token } from "./lib/session";
 import type { Info } from "./lib/types";
+import { BatchesScreen, BatchScreen } from "./screens/batches";
 import { DeadScreen } from "./screens/dead";
 import { DeadGroupScreen } from "./screens/dead-group";
 import { DoctorScreen } from "./screens/doctor";
@@ -44,6 +45,8 @@ function screenFor({ section, item }: Route) {
             return <SchedulesScreen />;
         case "flows":
             return item ? <FlowScreen id={item} /> : <FlowsScreen />;
+        case "batches":
+            return item ? <BatchScreen id={item} /> : <BatchesScreen />;
         case "doctor":
             return <DoctorScreen />;
         default:

@@ -79,8 +79,12 @@ static int pause_queue(jobq__request *request)
 static int resume_queue(jobq__request *request)
 {
     const char *name = request->segment;
-    int rc = jobq_queue_resume(request->queue, name, strlen(name));
+    bool all = false;
+    int rc = jobq__request_bool(request, "all", &all);
 
+    rc = rc < 0 ? rc : jobq_queue_resume(request->queue, name, strlen(name));
+    if (rc >= 0 && all)
+        rc = jobq_queue_resume(request->queue, NULL, 0);
     rc = rc < 0 ? rc : jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
     if (rc > 0)
         return jobq__request_fail(request, 409, "conflict",
@@ -159,7 +163,8 @@ static int remove_limit(jobq__request *request)
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
     {"POST", "/api/queues/{name}/pause", .handle = pause_queue, .changes = true},
-    {"POST", "/api/queues/{name}/resume", .handle = resume_queue, .changes = true},
+    {"POST", "/api/queues/{name}/resume", .handle = resume_queue, .changes = true,
+     .parameters = "all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .changes = true},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .changes = true,
      .parameters = "value"},

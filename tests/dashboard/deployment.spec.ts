@@ -44,6 +44,38 @@ test("hidden payloads are neither shown nor searched", async ({ ui, site }) => {
     await ui.expectLoaded("No jobs match");
 });
 
+test("the properties of Laravel jobs and Messenger messages are decoded", async ({ ui, site }) => {
+    const command =
+        'O:3:"A\\B":4:{s:5:"\0*\0to";s:6:"😀";";s:1:"e";E:3:"S:X";' +
+        's:1:"n";a:2:{i:0;i:9007199254740993;i:1;N;}s:1:"r";r:1;}';
+    const body = `O:1:"E":1:{s:7:"message";${command}}`.replace(/["\\]/g, "\\$&");
+    const [broken, ...ids] = site.push(
+        { name: "laravel:B", payload: JSON.stringify({ data: { command: command.slice(0, 30) } }) },
+        { name: "laravel:B", payload: JSON.stringify({ data: { command } }) },
+        { name: "message", payload: { body: body.replaceAll("\0", "\\0") } },
+    );
+    for (const id of ids) {
+        await ui.open(`jobs/${id}`);
+        await ui.expectLoaded(id);
+        await expect(ui.card("Properties")).toContainText(
+            '"@class": "A\\\\B", "to": "😀\\";", "e": "S::X", "n": [ "9007199254740993", null ]',
+        );
+    }
+    await ui.open(`jobs/${broken}`);
+    await ui.expectLoaded(broken);
+    await expect(ui.card("Payload")).toBeVisible();
+    await expect(ui.card("Properties")).toHaveCount(0);
+});
+
+test("Resume offers to end the global pause", async ({ ui, site }) => {
+    site.push({ name: "send" });
+    site.run(["pause", "--all"]);
+    await ui.open("queues");
+    await ui.button("Resume").click();
+    await ui.confirm("Resume all");
+    await site.expectQueue("default", { paused: false });
+});
+
 test("it works behind a proxy that removes a path prefix", async ({ ui, site }) => {
     site.push({ name: "send" });
     await site.serve();

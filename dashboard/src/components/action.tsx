@@ -43,7 +43,8 @@ export function ActionButton({
     async function click() {
         setBusy(true);
         try {
-            showToast("success", await run());
+            const message = await run();
+            if (message) showToast("success", message);
         } catch (error) {
             showToast("danger", (error as Error).message);
         }

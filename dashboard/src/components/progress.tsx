@@ -27,7 +27,10 @@ export function Progress({ label, total, parts }: ProgressProps) {
     );
 }
 
-export function FlowProgress({ flow: { total, done, failed, skipped } }: { flow: Flow }) {
+type Counts = Pick<Flow, "total" | "done" | "failed"> & { skipped?: number };
+
+export function FlowProgress({ flow, of = "Flow" }: { flow: Counts; of?: string }) {
+    const { total, done, failed, skipped = 0 } = flow;
     const parts: ProgressProps["parts"] = [
         { value: done, tone: "success" },
         { value: failed, tone: "danger" },
@@ -35,7 +38,7 @@ export function FlowProgress({ flow: { total, done, failed, skipped } }: { flow:
     ];
     return (
         <>
-            <Progress label="Flow progress" total={total} parts={parts} />
+            <Progress label={`${of} progress`} total={total} parts={parts} />
             <div class="detail">
                 {number(done)} of {number(total)} done{failed > 0 && `, ${number(failed)} failed`}
             </div>

@@ -1,12 +1,13 @@
 // The table of queues, and the parts of it that a queue's own screen also uses.
 import { Layers, Pause, Play } from "lucide-preact";
-import { post } from "../lib/api";
+import { post, type ApiError } from "../lib/api";
 import { duration } from "../lib/format";
 import { link, queueLink } from "../lib/router";
 import type { Queue, QueueList, QueueSummary } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton } from "./action";
 import { StateBadge } from "./badge";
+import { Dialog, openDialog } from "./dialog";
 import { Empty, Loading } from "./states";
 import { Count, Table, type Column } from "./table";
 
@@ -15,9 +16,25 @@ export function QueueBadge({ queue }: { queue: Queue | QueueSummary }) {
     return <StateBadge state={queue.paused ? "paused" : isFull ? "full" : "active"} />;
 }
 
+function ResumeAllDialog({ queue }: { queue: string }) {
+    const resume = () =>
+        post(path`queues/${queue}/resume`, { all: true }).then(() => "Resumed the queues.");
+    return (
+        <Dialog title="All queues are paused" submitLabel="Resume all" onSubmit={resume}>
+            <p>This resumes every queue that has not been paused individually.</p>
+        </Dialog>
+    );
+}
+
 export function PauseQueueButton({ queue: { queue, paused } }: { queue: Queue | QueueSummary }) {
     async function toggle() {
-        await post(path`queues/${queue}/${paused ? "resume" : "pause"}`);
+        try {
+            await post(path`queues/${queue}/${paused ? "resume" : "pause"}`);
+        } catch (error) {
+            if ((error as ApiError).code !== "conflict") throw error;
+            openDialog(<ResumeAllDialog queue={queue} />);
+            return null;
+        }
         return `${paused ? "Resumed" : "Paused"} the queue ${queue}.`;
     }
     return (

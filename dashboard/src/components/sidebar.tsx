@@ -1,5 +1,6 @@
 // The navigation, the store's address, and the theme and sign-out buttons.
 import {
+    Boxes,
     CalendarClock,
     CircleX,
     Gauge,
@@ -27,6 +28,7 @@ const SECTIONS = [
     { section: "workers", label: "Workers", Icon: Server },
     { section: "schedules", label: "Schedules", Icon: CalendarClock },
     { section: "flows", label: "Flows", Icon: Workflow },
+    { section: "batches", label: "Batches", Icon: Boxes },
     { section: "doctor", label: "Doctor", Icon: Stethoscope },
 ];
 
@@ -51,12 +53,13 @@ export function Brand() {
 
 export function Sidebar() {
     const info = serverInfo.value;
+    const sections = SECTIONS.filter(({ section }) => section !== "batches" || info?.batches);
     return (
         <header class="sidebar">
             <div class="sidebar-content">
                 <Brand />
                 <nav aria-label="Main">
-                    {SECTIONS.map(({ section, label, Icon }) => (
+                    {sections.map(({ section, label, Icon }) => (
                         <a
                             href={link(section)}
                             aria-current={section === route.value.section ? "page" : undefined}

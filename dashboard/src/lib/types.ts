@@ -15,7 +15,8 @@ export type Flow = Schemas["Flow"];
 export type FlowDetails = Schemas["FlowDetails"];
 export type FlowList = Schemas["FlowList"];
 export type FlowMember = Schemas["FlowMember"];
-export type Info = Schemas["Info"];
+/** The Laravel package adds `batches`. */
+export type Info = Schemas["Info"] & { batches?: true };
 export type Job = Schemas["Job"];
 export type JobList = Schemas["JobList"];
 export type JobSummary = Schemas["JobSummary"];

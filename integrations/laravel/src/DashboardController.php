@@ -42,8 +42,18 @@ final class DashboardController
         $depth = substr_count($request->route()->uri(), '/') + 1;
         $basePath = $request->getBaseUrl() . implode('/', array_slice($segments, 0, $depth));
         $target = rtrim('/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'), '?');
-        [$status, $headers, $body] = $dashboard->handle($request->getRealMethod(), $target, $basePath, self::CSRF_HEADER, $token, $request->getContent());
         $request->headers->set('X-Requested-With', 'XMLHttpRequest'); // Otherwise back() in another tab would lead to the API.
+        if (! $isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
+            return $this->app->make(DashboardBatches::class)->reply($match[1] ?? null, $request->query->get('after'));
+        }
+        [$status, $headers, $body] = $dashboard->handle($request->getRealMethod(), $target, $basePath, self::CSRF_HEADER, $token, $request->getContent());
+        if ($target === '/api/info' && $status === 200 && $body !== '') {
+            $body = json_encode(['batches' => true] + json_decode($body, true));
+        }
+        // 409 means that only the global pause remains.
+        if (in_array($status, [200, 409], true) && preg_match('~^/api/queues/([^/?]+)/resume~', $target, $match)) {
+            $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));
+        }
         if ($isChange) {
             $this->app['log']->channel($settings['log_channel'] ?? null)->notice("jobqueue dashboard: POST $target", [
                 'user' => $request->user()?->getAuthIdentifier(),
@@ -53,6 +63,18 @@ final class DashboardController
         }
 
         return new Response($body, $status, $headers);
+    }
+
+    /** Queue::isPaused() and queue:work read Laravel's own flags, which older versions of Laravel do not have. */
+    private function resumeInLaravel(string $queue, bool $all): void
+    {
+        $manager = $this->app['queue'];
+        foreach ([Settings::CONNECTION, ...$this->settings->replaced()] as $connection) {
+            method_exists($manager, 'resume') && $manager->resume($connection, $queue);
+        }
+        if ($all && method_exists($manager, 'resumeAll')) {
+            $manager->resumeAll();
+        }
     }
 
     /** A gate that is not defined is open only in the local environment. Gate::before() applies in either case. */

@@ -146,16 +146,18 @@ final class PoolWorker extends Worker
         return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart));
     }
 
-    /** Called by Laravel 12. */
+    /** Called by Laravel 12. The store decides. Laravel's flag only makes a child notice a pause before the master does. */
     protected function queuePaused($connectionName, $queue)
     {
-        return $this->flags->remember("paused:$queue", fn() => parent::queuePaused($connectionName, $queue));
+        return $this->flags->remember("paused:$queue", fn() => parent::queuePaused($connectionName, $queue) && $this->driver->native()->isPaused($queue));
     }
 
     /** Called by Laravel 13. */
     protected function getPausedQueues($connectionName, $queues)
     {
-        return $this->flags->remember('paused', fn() => parent::getPausedQueues($connectionName, $queues));
+        return $this->flags->remember('paused', fn() => array_values(
+            array_filter(parent::getPausedQueues($connectionName, $queues), $this->driver->native()->isPaused(...)),
+        ));
     }
 
     private function nativeOptions(array $poolOptions): array

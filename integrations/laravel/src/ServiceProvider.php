@@ -14,6 +14,8 @@ use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
+use Illuminate\Queue\Events\QueuesPaused;
+use Illuminate\Queue\Events\QueuesResumed;
 use Illuminate\Queue\Events\WorkerStarting;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
@@ -66,7 +68,7 @@ final class ServiceProvider extends Base
     public function boot(): void
     {
         // Laravel keeps pauses in its cache, which the process that fetches jobs for jobqueue:work cannot read.
-        // The pause of a single queue is therefore copied to jobqueue's own database.
+        // Each pause is therefore written to the store, and holds for a pool as long as it is there.
         $this->app['events']->listen(
             QueuePaused::class,
             fn(QueuePaused $event) => Queue::of($this->app, $event->connection)?->pauseInStore($event->queue, $event->ttl),
@@ -75,6 +77,8 @@ final class ServiceProvider extends Base
             QueueResumed::class,
             fn(QueueResumed $event) => Queue::of($this->app, $event->connection)?->resumeInStore($event->queue),
         );
+        $this->app['events']->listen(QueuesPaused::class, fn() => collect(Queue::all($this->app))->map->native()->each->pause());
+        $this->app['events']->listen(QueuesResumed::class, fn() => collect(Queue::all($this->app))->map->native()->each->resume());
 
         $this->app['events']->listen(function (CommandFinished $event): void {
             if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {

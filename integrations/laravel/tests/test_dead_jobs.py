@@ -92,7 +92,8 @@ def test_queue_retry_skips_the_jobs_that_are_retried_in_the_store_meanwhile(view
     assert (succeed(view), listed(view)) == (["a 1"] * 3, [])
 
 
-def test_queue_retry_renews_retry_until(view):
+@pytest.mark.parametrize("retry", ["Artisan::call('queue:retry all');", RETRY_IN_STORE])
+def test_a_retry_renews_retry_until(view, retry):
     view.on_boot(
         r"""class Timed extends Fixtures\TestJob {
             function retryUntil() { return now()->addHours(is_file(storage_path('gate')) ? 1 : -1); }
@@ -100,8 +101,17 @@ def test_queue_retry_renews_retry_until(view):
     )
     view.php("dispatch(job('a', class: 'Timed'));")
     view.work()
+    view.php(retry)
+    view.work()  # The next retry must not reuse this one's deadline.
     view.open_gate()
-    view.artisan("queue:retry", "all")
+    view.php(retry)
+    assert succeed(view) == ["a 1"]
+
+
+@pytest.mark.skipif(VERSION < 12, reason="added in Laravel 12")
+def test_resuming_in_the_store_ends_queue_pause(view):
+    view.artisan("queue:pause", f"tested:{view.queue}")
+    view.php(f"dispatch(job('a')); {STORE}->resume(Queue::getQueue());")
     assert succeed(view) == ["a 1"]
 
 

@@ -10,7 +10,7 @@ from contextlib import closing
 from http.cookies import SimpleCookie
 
 import pytest
-from application import POOL, Application, wait_until
+from application import POOL, VERSION, Application, wait_until
 
 USERS = r"""
 Auth::viaRequest('test', fn ($request) => ($id = $request->header('X-User')) ? new Illuminate\Auth\GenericUser(['id' => $id]) : null);
@@ -91,6 +91,22 @@ def test_install_keeps_the_default_queue_and_after_commit_of_the_old_connection(
     assert "queue:work database" in output
 
 
+def test_the_dashboard_shows_batches(app):
+    app.artisan("jobqueue:install")
+    batch = app.php(
+        """$failing = job('b', fn () => throw new DomainException('boom'));
+        echo Bus::batch([job('a'), $failing])->allowFailures()->dispatch()->id;"""
+    )
+    app.work()
+    site = Site(app)
+    assert json.loads(site.request("", "/api/info")[1])["batches"]
+    [row] = json.loads(site.request("", "/api/batches")[1])["batches"]
+    assert [row[key] for key in ("id", "state", "done", "failed")] == [batch, "failed", 1, 1]
+    [job] = json.loads(site.request("", f"/api/batches/{batch}")[1])["failed_jobs"]
+    assert job["is_dead"] and job["error"].startswith("DomainException: boom")
+    assert site.request("", "/api/batches/unknown")[0] == 404
+
+
 def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(app):
     app.artisan("jobqueue:install")
     (app.skeleton / "routes/web.php").write_text(
@@ -121,3 +137,9 @@ def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(ap
     assert site.request("support", f"{job}/retry", "POST", **token)[0] == 403
     assert site.request("admin", f"{job}/retry", "POST", **token)[0] == 200
     assert re.search(f'POST {job}/retry {{"user":"admin",.*"status":200', app.log())
+    assert site.request("other", "/api/batches")[0] == 403
+
+    if VERSION >= 12:
+        app.artisan("queue:pause", "jobqueue:a/b")
+        assert site.request("admin", "/api/queues/a%2Fb/resume", "POST", **token)[0] == 200
+        assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "0"

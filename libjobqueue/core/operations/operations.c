@@ -255,6 +255,14 @@ static int resume_queue(call *c)
     return jobq_queue_resume(c->handle, TEXT(c->queue));
 }
 
+static int is_paused(call *c)
+{
+    const int rc = jobq_queue_is_paused(c->handle, TEXT(c->queue), /* until */ NULL);
+
+    jobq__emit_bool(c->out, NULL, rc > 0);
+    return rc;
+}
+
 static int clear_queue(call *c)
 {
     return reply_count(c, jobq_queue_clear(c->handle, TEXT(c->queue), /* progress */ NULL, NULL));
@@ -622,6 +630,7 @@ static const jobq_operation operations[] = {
     {"all_stats", read_all_stats, ONE, {DEFAULT(minutes, INT, 0)}},
     {"pause", pause_queue, ONE, {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0)}},
     {"resume", resume_queue, ONE, {ANY_QUEUE}},
+    {"is_paused", is_paused, ONE, {QUEUE}},
     {"clear", clear_queue, ONE, {QUEUE}},
     {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 215c3e3f5cd707a9dd2d49115e6095be48fc3f0c */
+ * Stub hash: 9a880492c0364de8f5836e29eae3f1c4f0863c6e */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -229,6 +229,10 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_resume, 0, 
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_isPaused, 0, 1, _IS_BOOL, 0)
+	ZEND_ARG_TYPE_INFO(0, queue, IS_STRING, 0)
+ZEND_END_ARG_INFO()
+
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_restartWorkers, 0, 0, IS_VOID, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, name, IS_STRING, 1, "null")
@@ -319,6 +323,7 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, previewSchedule, arginfo_class_JobQueue_Queue_previewSchedule, ZEND_ACC_PUBLIC|ZEND_ACC_STATIC)
 	ZEND_ME_MAPPING(pause, jobqueue_administer, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(resume, jobqueue_administer, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
+	ZEND_ME_MAPPING(isPaused, jobqueue_administer, arginfo_class_JobQueue_Queue_isPaused, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(restartWorkers, jobqueue_administer, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(restartVersion, jobqueue_administer, arginfo_class_JobQueue_Queue_restartVersion, ZEND_ACC_PUBLIC)
 	ZEND_ME_MAPPING(workers, jobqueue_administer, arginfo_class_JobQueue_Queue_workers, ZEND_ACC_PUBLIC)

@@ -485,6 +485,12 @@ final class Queue
     public function resume(?string $queue = null): void {}
 
     /**
+     * Whether the queue is paused, individually or globally. Unlike stats(), this counts no jobs.
+     * @implementation-alias jobqueue_administer
+     */
+    public function isPaused(string $queue): bool {}
+
+    /**
      * Asks the running workers to restart. They finish their jobs and exit with code 0, so that their
      * process manager starts them again. A worker with rollingRestart starts the new code itself.
      *

@@ -19,7 +19,7 @@ const ASSETS = join(process.env.JOBQ_SRCDIR ?? "../..", "dashboard/dist");
 export const TOKEN = "token+of/the=browser-tests";
 
 /** A line for `jobqueue push -`, or a flow's member. worker.py describes the payload. */
-export type Job = { name: string; payload?: object; [option: string]: unknown };
+export type Job = { name: string; payload?: unknown; [option: string]: unknown };
 
 type Fields = Record<string, unknown>;
 
