@@ -573,6 +573,29 @@ static void test_crash_at_any_store_call_of_a_retry_continues_the_children(void 
     }
 }
 
+/* Rule S12. */
+static void test_retry_finds_a_child_whose_queue_changed_before_its_push(void **state)
+{
+    jobq_job *job = push_parent();
+
+    (void)state;
+    add("bad@a", 1);
+    crash_at = store_calls + 2; /* the steps are read, and the call is stored */
+    assert_int_equal(call(job), JOBQ_ENOMEM);
+    crash_at = 0;
+    assert_ok(jobq_job_release(job, 0));
+    jobq_job_free(job);
+    set(messages[0], "queue", "b");
+    suspend(reserve("default"));
+    assert_int_equal(run_children("b"), 1);
+    die(resume(JOBQ_STEP_FAILED));
+    retry("p", /* flags */ 0);
+    failing = "";
+    suspend(reserve("default"));
+    assert_int_equal(run_children("b"), 1);
+    done(resume(JOBQ_STEP_DONE));
+}
+
 /* Rules S13 and S14. */
 static void test_timeout_cancels_the_children_and_a_retry_waits_for_their_end(void **state)
 {
@@ -863,6 +886,7 @@ int main(void)
         TEST(test_failure_is_kept_once_the_parent_has_continued),
         TEST(test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run),
         TEST(test_crash_at_any_store_call_of_a_retry_continues_the_children),
+        TEST(test_retry_finds_a_child_whose_queue_changed_before_its_push),
         TEST(test_timeout_cancels_the_children_and_a_retry_waits_for_their_end),
         TEST(test_every_end_of_a_child_wakes_the_parent),
         TEST(test_limits_neither_drop_a_child_nor_block_it_behind_its_parent),

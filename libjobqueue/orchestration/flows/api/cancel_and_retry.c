@@ -124,6 +124,28 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
     return range.more;
 }
 
+static int update_all_pages(dead_walk *walk)
+{
+    int rc;
+
+    do {
+        jobq__txn txn;
+
+        jobq__txn_init(&txn, walk->store, walk->home);
+        rc = update_page(walk, &txn);
+        jobq__txn_free(&txn);
+    } while (rc > 0);
+    return rc;
+}
+
+int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id)
+{
+    dead_walk walk = {.store = store, .id = id, .home = home};
+
+    walk.update.action = JOBQ_UPDATE_DEAD_RETRY;
+    return update_all_pages(&walk);
+}
+
 /* The journals of the members' queues report the changes to the flow. */
 static void catch_up_queues(const dead_walk *walk)
 {
@@ -153,14 +175,7 @@ int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, jobq_update_dea
     walk.skips_members =
         update.action == JOBQ_UPDATE_DEAD_RETRY &&
         (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
-    do {
-        jobq__txn txn;
-
-        jobq__txn_init(&txn, queue->store, walk.home);
-        rc = update_page(&walk, &txn);
-        jobq__txn_free(&txn);
-    } while (rc > 0);
-    if (rc < 0)
+    if ((rc = update_all_pages(&walk)) < 0)
         return jobq__count_if_failed(queue, rc);
     if (walk.affected > 0 && !update.dry_run)
         catch_up_queues(&walk);

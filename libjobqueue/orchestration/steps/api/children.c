@@ -9,6 +9,7 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/flows/api/api.h"
 #include "orchestration/flows/api/create.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/limits/rules.h"
@@ -201,23 +202,6 @@ static void store_chunk(jobq__txn *txn, void *user_data)
     jobq__flow_summary_put(txn, &summary);
 }
 
-static int retry_dead(jobq__store *store, const jobq__children *children)
-{
-    jobq__arena arena = {0};
-    jobq_slice *ids = jobq__arena_alloc(&arena, children->count * sizeof(*ids));
-    int *results = jobq__arena_alloc(&arena, children->count * sizeof(*results));
-    jobq_update_dead_params retry = {
-        .action = JOBQ_UPDATE_DEAD_RETRY, .ids = ids, .results = results};
-    int rc;
-
-    for (size_t i = 0; ids && i < children->count; i++)
-        if (children->outcomes[i].state != JOBQ_STEP_DONE)
-            ids[retry.count++] = jobq__slice_text(children->outcomes[i].child_id);
-    rc = ids && results ? jobq__store_update_dead(store, &retry) : jobq__error_nomem();
-    jobq__arena_free(&arena);
-    return rc;
-}
-
 int jobq__children_push(jobq__store *store, const jobq__children *children)
 {
     const jobq_slice home = children->parent->queue;
@@ -229,5 +213,7 @@ int jobq__children_push(jobq__store *store, const jobq__children *children)
         if (rc == 0 && self.has_events)
             jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
     }
-    return rc == 0 && self.must_retry ? retry_dead(store, children) : rc;
+    /* An id depends on the child's queue, which a run may change before the child is pushed. Only
+     * the flow is sure to have the right ids. */
+    return rc == 0 && self.must_retry ? jobq__flow_retry_dead(store, home, children->flow) : rc;
 }
