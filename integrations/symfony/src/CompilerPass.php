@@ -40,6 +40,12 @@ final class CompilerPass implements CompilerPassInterface
         }
         $this->addFailureTransports($container);
         $this->addConnections($container);
+        if (function_exists('Sentry\withScope')) {
+            /** @var list<array{messenger?: array{capture_soft_fails?: bool|string}}> $configs */
+            $configs = $container->getExtensionConfig('sentry');
+            $settings = array_column(array_column($configs, 'messenger'), 'capture_soft_fails');
+            $container->register('jobqueue.sentry', SentryReporter::class)->addArgument(array_pop($settings) ?? true)->addTag('kernel.event_subscriber');
+        }
     }
 
     /**

@@ -61,7 +61,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('messenger.senders_locator'),
                 ])
             ->set('jobqueue.step_retries', StepRetries::class)
-                ->args([service('messenger.retry_strategy_locator'), service('jobqueue.connections'), service('logger')])
+                ->args([service('messenger.retry_strategy_locator'), service('jobqueue.connections'), service('logger'), service('jobqueue.sentry')->nullOnInvalid()])
                 ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.suspension_boundary', SuspensionBoundary::class)
                 ->args([service('jobqueue.step_middleware')])

@@ -85,11 +85,6 @@ final class OutcomeListener implements EventSubscriberInterface
     {
         if ($stamp = $event->getEnvelope()->last(JobStamp::class)) {
             $stamp->retrying = null;
-            // Sentry's bundle reports the failure in a later listener.
-            if (function_exists('Sentry\configureScope')) {
-                $tags = ['job.name' => $event->getEnvelope()->getMessage()::class, 'job.tags' => implode(',', JobOptions::of($event->getEnvelope())->tags) ?: '-'];
-                \Sentry\configureScope(static fn(\Sentry\State\Scope $scope) => $scope->setTags($tags));
-            }
         }
     }
 

@@ -29,12 +29,18 @@ def test_failed_show_has_the_code_the_trace_and_the_history(app):
     assert output.count("Message failed at") == 3
 
 
-def test_a_sentry_event_has_the_name_and_tags(pool):
+def test_sentry_gets_each_failure_of_a_message_or_step_with_the_name_and_tags(pool):
     pool.send("throw new DomainException()", stamps="new JobOptions(tags: ['shop:7', 'eu'])")
+    pool.send(
+        """try { $this->steps->step('a', fn () => throw new DomainException()); }
+        catch (JobQueue\\StepFailed) { Sentry\\captureMessage('not a failure'); }""",
+        stamps="new JobOptions(tags: ['step'])",
+    )
     boot = """Sentry\\init(['default_integrations' => false, 'before_send' => fn ($e) => $this->note($e->getTags())]);
         $this->events->addListener(Event\\WorkerMessageFailedEvent::class, fn ($e) => Sentry\\captureException($e->getThrowable()), 50)"""
-    pool.work("async", on_boot=boot, stop_after=3).output()
-    assert pool.notes() == [{"job.name": "App\\Run", "job.tags": "shop:7,eu"}] * 3
+    pool.work("async", on_boot=boot, stop_after=6).output()
+    failures = [{"job.name": "App\\Run", "job.tags": tags} for tags in ("shop:7,eu", "step")]
+    assert sorted(pool.notes(), key=str) == sorted([[], *failures * 3], key=str)
 
 
 @pytest.mark.parametrize("worker", [TRANSPORT, POOL])

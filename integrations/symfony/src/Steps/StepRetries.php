@@ -10,6 +10,7 @@ use JobQueue\RetryAfter;
 use JobQueue\Step;
 use JobQueue\StepFailed;
 use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\SentryReporter;
 use Psr\Container\ContainerInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
@@ -28,7 +29,12 @@ use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 final class StepRetries
 {
     /** @param ContainerInterface $strategies the retry strategies, by transport name */
-    public function __construct(private readonly ContainerInterface $strategies, private readonly Connections $connections, private readonly LoggerInterface $logger) {}
+    public function __construct(
+        private readonly ContainerInterface $strategies,
+        private readonly Connections $connections,
+        private readonly LoggerInterface $logger,
+        private readonly ?SentryReporter $sentry,
+    ) {}
 
     /**
      * Returns the exception that makes Job::step() retry the step or fail it for good.
@@ -52,6 +58,7 @@ final class StepRetries
         };
         $context = ['step' => $step->name, 'class' => $envelope->getMessage()::class, 'error' => $error->getMessage(), 'exception' => $error];
         $this->logger->warning('Step "{step}" of {class} failed ' . ($retry ? 'and will be retried' : 'for good') . ': {error}', $context);
+        $this->sentry?->reportStep($envelope, $error, $retry);
         if (! $retry) {
             return new StepFailed($step->name, $error);
         }

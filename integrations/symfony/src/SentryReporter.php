@@ -1,0 +1,56 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use Sentry\State\Scope;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
+
+/**
+ * Tags the failures that Sentry's bundle reports, and reports failed steps, which it does not see. Registered only if Sentry is installed.
+ *
+ * @internal
+ */
+final class SentryReporter implements EventSubscriberInterface
+{
+    /** @param bool $captureSoftFails whether a failure is reported if a retry follows */
+    public function __construct(private readonly bool $captureSoftFails) {}
+
+    public static function getSubscribedEvents(): array
+    {
+        // Sentry's bundle listens at 50.
+        return [WorkerMessageFailedEvent::class => [['addTags', 99], ['removeTags', -99]]];
+    }
+
+    public function addTags(WorkerMessageFailedEvent $event): void
+    {
+        if ($event->getEnvelope()->last(JobStamp::class)) {
+            \Sentry\configureScope(static fn(Scope $scope) => $scope->setTags(self::tagsOf($event->getEnvelope())));
+        }
+    }
+
+    public function removeTags(): void
+    {
+        \Sentry\configureScope(static fn(Scope $scope) => $scope->removeTag('job.name')->removeTag('job.tags'));
+    }
+
+    public function reportStep(Envelope $envelope, \Throwable $error, bool $willRetry): void
+    {
+        if ($this->captureSoftFails || ! $willRetry) {
+            \Sentry\withScope(static function (Scope $scope) use ($envelope, $error): void {
+                $scope->setTags(self::tagsOf($envelope));
+                \Sentry\captureException($error);
+            });
+        }
+    }
+
+    /** @return array<string, string> */
+    private static function tagsOf(Envelope $envelope): array
+    {
+        return ['job.name' => $envelope->getMessage()::class, 'job.tags' => implode(',', JobOptions::of($envelope)->tags) ?: '-'];
+    }
+}
