@@ -250,11 +250,12 @@ def test_bad_configuration_is_explained(site, config, error):
 
 
 def test_switching_drains_the_old_transport_and_its_failed_messages(site):
-    site.env["MESSENGER_TRANSPORT_DSN"] = "doctrine://default?auto_setup=0"
+    dsns = dict(re.findall(r"^(\w+)=(.*)", blocks("ini", SWITCHING)[0], re.M))
+    site.env.update({name: dsn.removeprefix("jobqueue:") for name, dsn in dsns.items()})
     files = {**first_example(), **DOCTRINE, **files_of(SWITCHING)}
     site.write(
         files,
-        lambda text: text.replace("'jobqueue:", "'").replace(
+        lambda text: text.replace(
             'echo "sending',
             r'throw new \Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException(); echo "',
         ),
@@ -263,6 +264,7 @@ def test_switching_drains_the_old_transport_and_its_failed_messages(site):
         """for command in messenger:setup-transports app:invoice 'messenger:consume async --limit=1' app:invoice
         do php bin/console $command; done"""
     )
+    site.env.update(dsns)
     site.write(files)
     start, drain = blocks("sh", SWITCHING)
     setup, work = start.strip().splitlines()
