@@ -278,6 +278,11 @@ def test_switching_drains_the_old_transport_and_its_failed_messages(site):
         assert database.execute("SELECT * FROM messenger_messages").fetchall() == []
 
 
+def test_a_pool_without_tables_names_the_setup_command(site):
+    site.write(first_example(), lambda text: text.replace("queue.db", "queue.db?auto_setup=0"))
+    assert "messenger:setup-transports" in site.shell("! php bin/console jobqueue:work async 2>&1")
+
+
 def test_a_pool_with_limits_waits_for_a_store_that_is_down(site):
     config = "jobqueue: {limits: [{transport: async, concurrency: 1}]}"
     site.write(

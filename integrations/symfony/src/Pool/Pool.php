@@ -15,6 +15,7 @@ use JobQueue\Worker as NativeWorker;
 use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
+use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
  * Connects the extension's process pool (JobQueue\Worker) to Messenger's worker.
@@ -82,7 +83,7 @@ final class Pool
             WorkerTracing::flushWith($this->native);
         }
 
-        return $this->native
+        $status = $this->native
             ->resolver(fn() => $this->handleJob(...))
             ->on('child.started', $this->startChild(...))
             ->on('looping', $this->beforeNextJob(...))
@@ -93,6 +94,16 @@ final class Pool
             ->on('job.timed_out', $this->logTimeout(...))
             ->on('store.error', fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
             ->run(array_column($this->transports, 'queue'));
+        if ($status !== 0 && $this->transports) {
+            try {
+                array_values($this->transports)[0]->getMessageCount();
+            } catch (TransportException $e) {
+                // The transport names Symfony's remedy, such as messenger:setup-transports. The library's own message cannot.
+                $this->logger->error('The jobqueue store failed: {message}', ['message' => $e->getMessage()]);
+            }
+        }
+
+        return $status;
     }
 
     private function startChild(): void
