@@ -27,6 +27,7 @@ from jobqueue import (
     StepFailed,
     Suspended,
     UncommittedTransaction,
+    Worker,
     task,
 )
 from jobqueue.testing import JobTester
@@ -249,6 +250,15 @@ def test_a_step_is_retried_and_the_dead_job_shows_its_error(
     stored = handle.info().last_error
     assert stored["class"].endswith(type(error).__name__) and stored["message"] == str(error)
     assert 'step "charge"' in stored["location"] and "in throw" in stored["trace"]
+
+
+def test_errors_class_stores_no_message_of_a_step(queue):
+    worker = Worker(queue, processes=0, output="quiet", errors="class")
+    worker.handle("pay", lambda job, _: job.step("charge", throw, ValueError("card 4111")))
+    id = queue.push("pay")
+    worker.run_next()
+    [step] = queue.steps(id)
+    assert step.error_class.endswith("ValueError") and not step.error_message
 
 
 def test_retry_keeps_steps_unless_it_is_fresh(tester):

@@ -75,6 +75,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
     policy->record_starts_from = worker->s.record_starts_from;
     policy->jitter = PICK(jitter);
+    policy->error_class_only = worker->s.errors == JOBQ__ERRORS_CLASS;
 }
 
 static int64_t max_ms(int64_t a_ms, int64_t b_ms)

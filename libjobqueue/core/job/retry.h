@@ -44,6 +44,7 @@ typedef struct {
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* the options track and unique_scope=until_started */
     bool in_flow;                /* the flow needs the result, even if the job is not retained */
+    bool error_class_only;       /* the option errors=class */
     bool unresolved; /* provisional: the handler is not known yet (worker/scheduler/resolve.h) */
     jobq__backoff backoff;
     double jitter;

@@ -162,9 +162,9 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     int rc;
 
     record.error_class = error.class_name.p;
-    record.error_message = error.message.p;
+    record.error_message = job->policy.error_class_only ? "" : error.message.p;
     record.error_where = error.where.p;
-    record.error_trace = error.trace.p;
+    record.error_trace = job->policy.error_class_only ? "" : error.trace.p;
     record.error_code = failure->code;
     record.failed_in_fence = job->fence;
     record.failures++;
