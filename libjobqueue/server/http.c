@@ -123,10 +123,6 @@ static bool open_loop(event_loop *loop)
     jobq__ev.evhttp_set_bevcb(loop->http, on_connection, &loop->connections);
     jobq__ev.evhttp_set_gencb(loop->http, on_request, loop);
     for (size_t i = 0; i < SIGNAL_COUNT; i++) {
-        struct sigaction old;
-
-        if (signals[i] == SIGHUP && sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler == SIG_IGN)
-            continue; /* under nohup */
         loop->signal_events[i] = jobq__ev.event_new(loop->base, signals[i], EV_SIGNAL | EV_PERSIST,
                                                     on_signal, loop->base);
         if (!loop->signal_events[i] || jobq__ev.event_add(loop->signal_events[i], NULL) != 0)
