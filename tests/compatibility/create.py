@@ -6,8 +6,11 @@ import sys
 
 from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store
 
-# Workers store the host's name, so they run in a namespace that has a neutral one.
-NEUTRAL_HOST = ["unshare", "--map-root-user", "--uts", "sh", "-ec", 'hostname example; "$@"', "sh"]
+# Workers store the host's name and the paths in stack traces, so a namespace gives them neutral ones.
+ENTER = (
+    'hostname example; mount --rbind "$0" /mnt; PYTHONPATH=${PYTHONPATH//$0//mnt} "${@/#$0//mnt}"'
+)
+NEUTRAL_HOST = ["unshare", "--map-root-user", "--uts", "--mount", "bash", "-ec", ENTER, str(ROOT)]
 # Later migrations must be added here when they are released.
 MIGRATIONS = [
     "driver/mysql/sql/schema.sql",
