@@ -89,9 +89,10 @@ enum {
     /* If the key's owner is waiting, it takes this push's name, version, priority, header, body and
      * due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
-     * If the owner is reserved or has attachments, the push creates or replaces the owner's single successor: a job
-     * that waits for the key. A successor counts as delayed and cannot be reserved. It takes over
-     * the key atomically when the owner releases it, and then waits for its own due time.
+     * If the owner is reserved or has attachments, the push creates or replaces the owner's single
+     * successor: a job that waits for the key. A successor counts as delayed and cannot be
+     * reserved. It takes over the key atomically when the owner releases it, and then waits for its
+     * own due time.
      *
      * A replaced job keeps its deduplication window (how long its id is remembered after it ends).
      * Its result is retained if either push asked for that (doc/reference/payload.md). */

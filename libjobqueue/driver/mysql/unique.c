@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes that replace the owner of a unique key. If the owner is still waiting, it is overwritten.
- * If it is reserved or has attachments, the new job becomes its successor and receives the key when the owner releases
- * it. The owner's has_successor column tells the transaction that acknowledges it to pass the key
- * on. The owner's row is always locked before the successor's.
+ * If it is reserved or has attachments, the new job becomes its successor and receives the key when
+ * the owner releases it. The owner's has_successor column tells the transaction that acknowledges
+ * it to pass the key on. The owner's row is always locked before the successor's.
  */
 #include <time.h>
 
