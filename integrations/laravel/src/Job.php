@@ -334,10 +334,6 @@ final class Job extends Base implements JobContract
     private function fireGuarded(): void
     {
         $this->running = true;
-        if (function_exists('Sentry\configureScope')) {
-            $tags = $this->payload()['jobqueue']['tags'] ?? JobOptions::storableTags((array) ($this->payload()['tags'] ?? []));
-            \Sentry\configureScope(fn($scope) => $scope->setTags(['job.name' => $this->resolveName(), 'job.tags' => implode(',', $tags) ?: '-']));
-        }
         try {
             $this->forgetEarlierFailure();
             $this->native->untilSuspended(fn() => parent::fire());

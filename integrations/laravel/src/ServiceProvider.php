@@ -94,6 +94,9 @@ final class ServiceProvider extends Base
                 }
             }
         });
+        if (function_exists('Sentry\configureScope')) {
+            $this->app->booted(fn() => SentryListener::listen($this->app['events']));
+        }
         $this->addDashboardRoute();
 
         if ($this->app->runningInConsole()) {

@@ -56,6 +56,8 @@ def test_sentry_gets_one_event_per_failed_attempt(make_app, worker):
         application.php(
             """
             dispatch(job('a', fn () => throw new DomainException, tries: 2));
+            dispatch(job('released', fn ($job) => $job->release(), tries: 1));
+            dispatch(job('slow', fn () => wait_for_gate(), tries: 1, timeout: 2));
             dispatch(durable('b', function ($job) {
                 $job->step('s', fn () => throw new RangeException);
             }, tries: 2));"""
@@ -64,8 +66,13 @@ def test_sentry_gets_one_event_per_failed_attempt(make_app, worker):
         events = sorted((note for note in application.notes() if isinstance(note, list)), key=str)
         assert events == [
             [error, {"job.name": f"Fixtures\\{name}", "job.tags": "shop:7,eu"}]
-            for error, name in [("DomainException", "TestJob"), ("RangeException", "DurableJob")]
-            for _ in range(2)
+            for error, name, count in [
+                ("DomainException", "TestJob", 2),
+                (r"Illuminate\Queue\MaxAttemptsExceededException", "TestJob", 1),
+                (r"Illuminate\Queue\TimeoutExceededException", "TestJob", 1),
+                ("RangeException", "DurableJob", 2),
+            ]
+            for _ in range(count)
         ]
 
 
