@@ -46,14 +46,15 @@ static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *
         value.body ? php_jobq_decode(value.format, value.body, value.n, as_objects, out) : 0);
 }
 
-/* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without a
- * boundary, that would silently end the script. */
+/* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without
+ * a boundary, that would silently end the script. */
 static zend_result unwind(php_jobq_job *job, const char *name)
 {
     const php_jobq_attempt *a = attempt_of(job);
     if (job->boundaries == 0) {
         return php_jobq_throw_logic(
-            "step \"%s\" has ended the job's run; outside a handler, run steps inside Job::untilSuspended()",
+            "step \"%s\" has ended the job's run; outside a handler, run steps "
+            "inside Job::untilSuspended()",
             name);
     }
     if (EG(active_fiber) && a && a->worker->child) {

@@ -103,9 +103,10 @@ JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 
-/* Stores a signal for the job, before or during its wait. If the job has received a signal with this
- * name and idempotency `key` (NULL = none), nothing is stored. Returns 0, JOBQ_ENOTFOUND if the job is
- * unknown or done, JOBQ_ELIMIT, JOBQ_EPAYLOAD, JOBQ_EINVAL or a store error. @since 0.1 */
+/* Stores a signal for the job, before or during its wait. If the job has received a signal with
+ * this name and idempotency `key` (NULL = none), nothing is stored. Returns 0, JOBQ_ENOTFOUND if
+ * the job is unknown or done, JOBQ_ELIMIT, JOBQ_EPAYLOAD, JOBQ_EINVAL or a store error. @since
+ * 0.1 */
 JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
                                jobq_step_value value, const char *key);
 

@@ -21,7 +21,6 @@ from . import _core, _process
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
 from ._reporting import (
-    class_name,
     exception_chain,
     log,
     log_exception,
