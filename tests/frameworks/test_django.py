@@ -918,3 +918,15 @@ def test_the_job_tester_runs_tasks_with_steps(project):
             assert refreshed(result).return_value == ["yes", 1]
         """
     )
+
+
+@on_sqlite
+def test_debug_does_not_open_the_dashboard(project):
+    project.run(
+        """
+        from django.test import Client, override_settings
+
+        with override_settings(DEBUG=True, ROOT_URLCONF="jobqueue.django.urls"):
+            assert Client(SERVER_NAME="localhost").get("/api/jobs").status_code == 403
+        """
+    )

@@ -4,8 +4,7 @@
 
     path("jobs/", include("jobqueue.django.urls"))
 
-A third argument to path() can set "backend" (an alias in TASKS) and "hide_payloads". Everybody has
-full access while DEBUG is true.
+A third argument to path() can set "backend" (an alias in TASKS) and "hide_payloads".
 """
 from __future__ import annotations
 
@@ -29,7 +28,7 @@ _logger = logging.getLogger("jobqueue.dashboard")
 
 
 def _may(user: Any, action: str) -> bool:
-    return bool(settings.DEBUG or (user and user.has_perm(f"jobqueue.{action}_dashboard")))
+    return bool(user and user.has_perm(f"jobqueue.{action}_dashboard"))
 
 
 def _serve(
