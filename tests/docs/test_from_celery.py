@@ -18,6 +18,8 @@ send.delay(1)
 send.apply_async(kwargs={"invoice": 2}, countdown=3600, expires=7200, task_id="later")
 send.delay("not a number")
 (send.s(4) | send.s()).delay()
+app.backend.mark_as_revoked(send.delay(5).id)
+send.apply_async([6], queue="mail", task_id="routed")
 app.send_task("unknown")
 request = Context(task="invoice.send", args=[3], kwargs={})
 app.backend.mark_as_failure("failed", KeyError(), request=request)
@@ -26,6 +28,7 @@ REMAINDER = """
 import jobs, old
 
 print(jobs.worker.queue.find("later").state, old.app.backend.client.llen("celery"))
+print(jobs.worker.queue.find("routed").queue)
 """
 
 
@@ -54,8 +57,9 @@ def test_the_backlog_and_the_failed_tasks_are_moved(tmp_path):
         run(sys.executable, "-c", BACKLOG)
         output = run("bash", "-ec", commands)
         assert sorted(re.findall(r"sent invoice (\d)", output)) == ["1", "3"], output
-        assert output.count("skipped") == 3
-        assert run(sys.executable, "-c", REMAINDER) == "delayed 3\n"
+        assert output.count("skipped") == 4
+        run(sys.executable, "move.py", "mail")
+        assert run(sys.executable, "-c", REMAINDER) == "delayed 4\nmail\n"
     finally:
         redis.terminate()
         redis.wait()
