@@ -930,3 +930,20 @@ def test_debug_does_not_open_the_dashboard(project):
             assert Client(SERVER_NAME="localhost").get("/api/jobs").status_code == 403
         """
     )
+
+
+@on_postgresql
+def test_a_connection_that_the_server_closed_between_tasks_is_replaced(project):
+    project.database["CONN_MAX_AGE"] = None
+    project.run(
+        """
+        def disconnect(event):
+            pid, other = query("SELECT pg_backend_pid()"), connection.copy()
+            other.cursor().execute(f"SELECT pg_terminate_backend({pid}, 60000)")
+            other.close()
+
+        note.enqueue("a"), note.enqueue("b")
+        backend.create_worker().on("job.processed", disconnect).run(stop_when_empty=True)
+        assert notes() == ["a", "b"], notes()
+        """
+    )

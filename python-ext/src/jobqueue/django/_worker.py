@@ -121,6 +121,7 @@ class DjangoWorker(Worker):
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
         store_limits(self.queue, self._limits)
+        _enable_health_checks()
         connection_created.connect(_enable_connection_check)
         for connection in connections.all(initialized_only=True):  # opened during an import
             if connection.connection is not None and connection.get_autocommit():
@@ -142,6 +143,14 @@ def _report_long_wait(sender: type, alias: str, event: Event) -> Any:
 def _send_long_wait(sender: type, details: dict[str, Any]) -> None:
     close_old_connections()  # the child may have been idle for longer than CONN_MAX_AGE
     long_wait.send_robust(sender, **details)
+
+
+def _enable_health_checks() -> None:
+    """The worker does not poll through Django's connections, so a server may close them as idle."""
+    for connection in connections.all():
+        if connection.settings_dict["AUTOCOMMIT"]:  # otherwise the check would begin a transaction
+            connection.settings_dict["CONN_HEALTH_CHECKS"] = True
+            connection.health_check_enabled = True  # if it is open already
 
 
 def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
