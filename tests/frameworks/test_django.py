@@ -947,3 +947,20 @@ def test_a_connection_that_the_server_closed_between_tasks_is_replaced(project):
         assert notes() == ["a", "b"], notes()
         """
     )
+
+
+@on_sqlite
+@pytest.mark.parametrize("options", [{}, {"DSN": "sqlite:queue.db"}], ids=["own", "dsn"])
+def test_enqueue_continues_the_trace(project, options):
+    project.options = options
+    project.run(
+        """
+        from jobqueue.opentelemetry import instrument_queue
+        from opentelemetry.sdk.trace import TracerProvider
+
+        instrument_queue(backend.queue, provider := TracerProvider())
+        with transaction.atomic(), provider.get_tracer("a").start_as_current_span("view") as span:
+            result = note.enqueue("a")
+        assert f"{span.context.trace_id:x}" in backend.queue.find(result.id).context["traceparent"]
+        """
+    )

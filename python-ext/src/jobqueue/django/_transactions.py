@@ -90,12 +90,8 @@ class TransactionAwareQueue(Queue):
         return self._current_view() or super()
 
     def push(self, /, name: str, payload: Any = None, **options: Any) -> str:
-        return self.push_then(name, payload, options, lambda id: None)
-
-    def push_then(
-        self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[str], None]
-    ) -> str:
-        """push() that calls stored(id) once the job has been written."""
+        # The backend's callback for the written job. As an option, it passes through the tracing.
+        stored = options.pop("_stored", lambda id: None)
 
         def push() -> str:
             id: str = self._target().push(name, payload, **options)

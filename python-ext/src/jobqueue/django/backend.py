@@ -168,7 +168,7 @@ class Backend(BaseTaskBackend):
         self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[str], None]
     ) -> None:
         if isinstance(queue := self.queue, TransactionAwareQueue):
-            queue.push_then(name, payload, options, stored)
+            queue.push(name, payload, **options, _stored=stored)
         else:
             stored(queue.push(name, payload, **options))
 
