@@ -24,5 +24,6 @@ dependencies:
   - patchelf
   - pytest
   - pytest-asyncio
+  - pytest-django
   - ruff
   - mypy

@@ -964,3 +964,11 @@ def test_enqueue_continues_the_trace(project, options):
         assert f"{span.context.trace_id:x}" in backend.queue.find(result.id).context["traceparent"]
         """
     )
+
+
+def test_the_job_tester_works_with_pytest_django(project):
+    arguments = ["-c", os.devnull, "-p", "no:cacheprovider", "-p", "pytest_django.plugin"]
+    arguments += ["-p", "jobqueue.pytest_plugin", "--disable-plugin-autoload"]
+    arguments += [str(HERE / "django_project/shop/pytest_cases.py")]
+    script = f"os.environ.pop('PYTEST_ADDOPTS', None); assert pytest.main({arguments}) == 0"
+    assert "5 passed" in project.run(script)

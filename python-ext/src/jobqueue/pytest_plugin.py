@@ -7,14 +7,23 @@ from collections.abc import Iterator
 import pytest
 
 from .queue import Queue
-from .testing import JobTester
+from .testing import JobTester, _is_django_project
 from .worker import Worker
 
 
 @pytest.fixture
-def job_worker() -> Worker:
-    """The Worker that job_tester uses. Override this fixture to return the application's."""
-    return Worker(Queue("memory:"))
+def job_worker() -> Iterator[Worker]:
+    """The Worker that job_tester uses. Override this fixture to return the application's.
+
+    In a Django project, it has the project's tasks, and all backends enqueue to its store.
+    """
+    if _is_django_project():
+        from .django.testing import _memory_worker
+
+        with _memory_worker() as worker:
+            yield worker
+    else:
+        yield Worker(Queue("memory:"))
 
 
 @pytest.fixture

@@ -215,6 +215,9 @@ class Queue(AdminMethods):
         """The tracing replaces this method."""
         return view
 
+    def _store_committed(self) -> None:
+        """Called before a test reads the store. The Django backend overrides this method."""
+
     def reserve(self, queues: str | Iterable[str] = (), lease: Seconds = 30) -> _core.Job | None:
         """Reserves one job for `lease` seconds (0.1 to 86400), or returns None if none is ready.
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import sys
 from collections.abc import Awaitable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -76,40 +77,51 @@ class JobTester:
 
     # ---- pushed jobs -------------------------------------------------------------------------
 
-    def pushed(
-        self, task: Task[..., Any] | str | None = None, /, **arguments: Any
-    ) -> list[JobInfo]:
+    def pushed(self, task: object = None, /, **arguments: Any) -> list[JobInfo]:
         """Returns the jobs pushed so far, oldest first, as they were right after the push.
 
-        `task` is a task or a job name. Keyword arguments select the jobs whose payload has these
-        values; the payload may have other keys too. The members of a flow count as pushed as soon
-        as it is created, but its callbacks do not.
+        `task` is a task, a Django task or a job name. Keyword arguments select the jobs that have
+        these values, among others. A parameter that the task lacks raises TypeError. The members of
+        a flow count as pushed as soon as it is created; callbacks and child jobs once they run.
         """
-        name = task.name if isinstance(task, Task) else task
-        if name is not None and not isinstance(name, str):
-            raise TypeError(f"expected a @task or a job name, got {type(task).__name__}")
+        self.queue._store_committed()
+        name = _name_of(task)
+        jobs = [job for job in self._pushed if name in (None, job.name)]
+        if _is_django_project():
+            from .django._discovery import declared
+            from .django.testing import _calls_with
+
+            for other in declared.values():
+                if name in (None, other.module_path):
+                    self._require_own_queue(other.get_backend())
+            if name in declared:
+                return _calls_with(declared[name], jobs, arguments)
+        defaults = set()  # the selected arguments that a call may have omitted
         if isinstance(task, Task):
+            task._signature.bind_partial(**arguments)
+            parameters = task._signature.parameters.values()
+            defaults = {p.name for p in parameters if (p.name, p.default) in arguments.items()}
             arguments = task._arguments.encode(arguments)
         expected = _core.decode(_core.encode(arguments))  # for example, a tuple becomes a list
-        return [
-            job
-            for job in self._pushed
-            if name in (None, job.name) and _contains(job.payload, expected)
-        ]
+        return [job for job in jobs if _contains(job.payload, expected, defaults)]
 
-    def assert_pushed(self, task: Task[..., Any] | str, /, **arguments: Any) -> JobInfo:
+    def _require_own_queue(self, backend: Any) -> None:
+        if getattr(backend, "queue", None) is not self.queue:
+            raise RuntimeError(
+                f'this JobTester cannot see the tasks of the backend "{backend.alias}"; use '
+                "jobqueue.django.testing.job_tester(), after any change to the TASKS setting"
+            )
+
+    def assert_pushed(self, task: object, /, **arguments: Any) -> JobInfo:
         """Returns the last job that pushed() selects. Raises AssertionError if there is none."""
         __tracebackhide__ = True
         jobs = self.pushed(task, **arguments)
         if not jobs:
-            name = task.name if isinstance(task, Task) else task
-            wanted = name + (f" with {arguments!r}" if arguments else "")
+            wanted = str(_name_of(task)) + (f" with {arguments!r}" if arguments else "")
             raise AssertionError(f"{wanted} was not pushed; pushed jobs:{_list(self._pushed)}")
         return jobs[-1]
 
-    def assert_not_pushed(
-        self, task: Task[..., Any] | str | None = None, /, **arguments: Any
-    ) -> None:
+    def assert_not_pushed(self, task: object = None, /, **arguments: Any) -> None:
         """Raises AssertionError if pushed() selects any job."""
         __tracebackhide__ = True
         if jobs := self.pushed(task, **arguments):
@@ -128,6 +140,7 @@ class JobTester:
         Schedules come due too, including those of the registered tasks. This runs no jobs, and
         does not affect time.time(), datetime.now() or handler timeouts.
         """
+        self.queue._store_committed()
         self.worker.store_schedules()
         self.queue._advance_time(seconds)
 
@@ -147,7 +160,7 @@ class JobTester:
         if is_loop_running():
             raise RuntimeError("in an async test, use `await arun_pending()`, not run_pending()")
         count = 0
-        while self._check_run(self.worker.run_next(self.queue.queues()), count, raise_errors):
+        while self._check_run(self.worker.run_next(self._queues()), count, raise_errors):
             count += 1
         return count
 
@@ -171,7 +184,7 @@ class JobTester:
 
     async def _run_next_in(self, thread: ThreadPoolExecutor, runner: _TestLoopRunner) -> bool:
         context = contextvars.copy_context()
-        queues = self.queue.queues()
+        queues = self._queues()
         run = asyncio.wrap_future(thread.submit(lambda: context.run(self.worker._run_one, queues)))
         try:
             # A handler's timeout signals the other thread, but Python handles it in this one.
@@ -185,6 +198,10 @@ class JobTester:
             self._errors.clear()
             raise
 
+    def _queues(self) -> list[str]:
+        self.queue._store_committed()
+        return self.queue.queues()
+
     def _check_run(self, ran: bool, earlier_jobs: int, raise_errors: bool) -> bool:
         """Raises the first failure of the last run. Otherwise returns `ran`."""
         errors, self._errors = self._errors, []
@@ -196,6 +213,8 @@ class JobTester:
 
     def _record_attempt(self, attempt: Attempt) -> None:
         job, error = attempt.job, attempt.error or attempt.decode_error
+        if job.flow_id and type(attempt) is Attempt and all(job.id != j.id for j in self._pushed):
+            self._pushed += filter(None, [self.queue.find(job.id)])
         if error is None and attempt.outcome == _core.OUTCOME_UNKNOWN_NAME:
             error = AssertionError(
                 f'the job "{job.name}" has no handler; add one with worker.register(task)'
@@ -245,9 +264,23 @@ class _TestLoopRunner(Runner):
         self._core.set_cancel_callback(None)
 
 
-def _contains(payload: Any, expected: dict[str, Any]) -> bool:
+def _is_django_project() -> bool:
+    apps = getattr(sys.modules.get("django.apps"), "apps", None)
+    return bool(apps and apps.ready and apps.is_installed("jobqueue.django"))
+
+
+def _name_of(task: object) -> str | None:
+    name = task.name if isinstance(task, Task) else task
+    if _is_django_project():
+        name = getattr(task, "module_path", name)
+    if name is not None and not isinstance(name, str):
+        raise TypeError(f"expected a @task or a job name, got {type(task).__name__}")
+    return name
+
+
+def _contains(payload: Any, expected: dict[str, Any], defaults: set[str]) -> bool:
     values = payload if isinstance(payload, dict) else {}
-    return all(key in values and values[key] == value for key, value in expected.items())
+    return all(values[k] == v if k in values else k in defaults for k, v in expected.items())
 
 
 def _list(jobs: list[JobInfo]) -> str:

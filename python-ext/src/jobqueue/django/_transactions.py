@@ -7,6 +7,7 @@ import uuid
 from collections.abc import Callable
 from contextlib import nullcontext
 from copy import deepcopy
+from functools import cache
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -66,6 +67,7 @@ class TransactionAwareQueue(Queue):
         super().__init__(dsn)
         self._database = database
         self._joins = joins
+        self._awaiting_test_commit: list[tuple[Any, Callable[[], Any]]] = []
         self._join_with(self._current_view)
 
     def _current_view(self) -> _core.Queue | None:
@@ -82,9 +84,25 @@ class TransactionAwareQueue(Queue):
 
     def _must_wait(self) -> bool:
         """A memory store has no SQL, so it waits for the commit instead of joining."""
-        if self._joins and (self.driver != "memory" or not _in_atomic(connections[self._database])):
-            return False
-        return must_wait_for_commit(self._database)
+        if self.driver != "memory":
+            return not self._joins and must_wait_for_commit(self._database)
+        self._store_committed()
+        return _in_atomic(connections[self._database]) and must_wait_for_commit(self._database)
+
+    def _on_commit(self, write: Callable[[], Any]) -> None:
+        if self.driver == "memory":
+            write = cache(write)  # runs once, although Django may call it too
+            self._awaiting_test_commit.append((connections[self._database], write))
+        transaction.on_commit(write, using=self._database)
+
+    def _store_committed(self) -> None:
+        """A TestCase never commits, so the end of the application's atomic() counts instead."""
+        waiting, self._awaiting_test_commit = self._awaiting_test_commit, []
+        for connection, write in waiting:
+            if _in_atomic(connection):
+                self._awaiting_test_commit.append((connection, write))
+            elif any(write in entry for entry in connection.run_on_commit):  # not rolled back
+                write()
 
     def _target(self) -> Any:
         return self._current_view() or super()
@@ -101,7 +119,7 @@ class TransactionAwareQueue(Queue):
         if not self._must_wait():
             return push()
         name, payload, options = _prepare_for_later(name, payload, options)
-        transaction.on_commit(push, using=self._database)
+        self._on_commit(push)
         return str(options["id"])
 
     def _push_chunk(self, items: list[Message], /) -> list[PushResult]:
@@ -122,7 +140,7 @@ class TransactionAwareQueue(Queue):
                 if isinstance(result, Exception):
                     raise result
 
-        transaction.on_commit(push, using=self._database)
+        self._on_commit(push)
         return results
 
     def _create_flow(self, flow: _Flow) -> str:
@@ -135,7 +153,7 @@ class TransactionAwareQueue(Queue):
         flow = flow.map_jobs(_copy_of)
         flow = flow._replace(members=list(flow.members))
         id = self._store_flow(*flow, None, True)
-        transaction.on_commit(lambda: self._store_flow(*flow, id, False), using=self._database)
+        self._on_commit(lambda: self._store_flow(*flow, id, False))
         return id
 
     def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> None:
@@ -144,7 +162,7 @@ class TransactionAwareQueue(Queue):
         send = (self._target() if is_joined else super())._signal
         if self._must_wait():
             value = _core.decode(_core.encode(value))
-            transaction.on_commit(lambda: send(id, name, value, key), using=self._database)
+            self._on_commit(lambda: send(id, name, value, key))
         else:
             send(id, name, value, key)
 

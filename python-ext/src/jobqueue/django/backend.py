@@ -176,6 +176,7 @@ class Backend(BaseTaskBackend):
 
     def get_result(self, result_id: str) -> Any:
         """Returns the TaskResult of a committed job, or raises TaskResultDoesNotExist."""
+        self.queue._store_committed()
         try:
             info = self.queue.find(result_id)
         except ValueError:  # not a valid job id

@@ -1,14 +1,23 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import"
-"""Empties the store after a test. Django's test cases reset only the tables of the models."""
+"""Helpers for the tests of a Django project."""
 from __future__ import annotations
 
-from contextlib import closing
+import inspect
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
 from typing import Any
+from unittest.mock import patch
 
+from django.conf import settings
+from django.core.signals import setting_changed
 from django.db import connections
-from django.tasks import task_backends
+from django.tasks import default_task_backend, task_backends
+from django.utils.json import normalize_json
 
+from ..records import JobInfo
+from ..testing import JobTester
+from ..worker import Worker
 from .backend import Backend
 
 _SQLITE_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND name GLOB 'jobqueue_*'"
@@ -16,6 +25,54 @@ _POSTGRESQL_TABLES = (
     "SELECT format('jobqueue.%I', tablename) FROM pg_tables "
     "WHERE schemaname = 'jobqueue' AND starts_with(tablename, 'jobqueue_')"
 )
+
+
+@contextmanager
+def job_tester() -> Iterator[JobTester]:
+    """Provides a JobTester with the project's tasks, like the pytest fixture of the same name.
+
+    Inside the block, all backends in TASKS enqueue to one store in memory. In a TestCase, call
+    self.enterContext(job_tester()).
+    """
+    with _memory_worker() as worker, JobTester(worker) as tester:
+        yield tester
+
+
+@contextmanager
+def _memory_worker() -> Iterator[Worker]:
+    default = default_task_backend.options
+    shared = {"DSN": "memory:", **{key: default.get(key) for key in ("DATABASE", "ENQUEUE")}}
+    entries = {}
+    for alias, entry in settings.TASKS.items():
+        if not isinstance(backend := task_backends[alias], Backend):
+            entry = {"BACKEND": "jobqueue.django.Backend", "QUEUES": sorted(backend.queues)}
+        entries[alias] = {**entry, "OPTIONS": {**entry.get("OPTIONS", {}), **shared}}
+
+    def reload_backends(enter: bool) -> None:
+        setting_changed.send(Backend, setting="TASKS", value=settings.TASKS, enter=enter)
+
+    # override_settings() must end in reverse order, which pytest-django's `settings` would violate.
+    with ExitStack() as stack:
+        stack.callback(reload_backends, enter=False)
+        stack.enter_context(patch.dict(settings.TASKS, entries))
+        reload_backends(enter=True)
+        default_task_backend.queue.close()  # deletes what earlier tests have left in memory
+        yield default_task_backend.create_worker()
+
+
+def _calls_with(task: Any, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
+    """Selects the task's jobs by parameter name, however the arguments were passed."""
+    parameters = list(inspect.signature(task.func).parameters.values())[task.takes_context :]
+    signature = inspect.Signature(parameters)
+    signature.bind_partial(**arguments)  # raises TypeError for a misspelled name
+    expected = normalize_json(arguments)
+
+    def matches(payload: dict[str, Any]) -> bool:
+        call = signature.bind_partial(*payload.get("args", ()))
+        call.apply_defaults()
+        return bool(expected.items() <= {**call.arguments, **payload.get("kwargs", {})}.items())
+
+    return [job for job in jobs if matches(job.payload or {})]
 
 
 class EmptyStoreMixin:
