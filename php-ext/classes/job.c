@@ -29,6 +29,7 @@ enum {
     P_FENCE,
     P_PAYLOAD,
     P_CONTEXT,
+    P_TAGS,
     P_ENQUEUED_AT,
     P_FLOW_ID
 };
@@ -77,6 +78,21 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
+static void make_tags(zval *out, const char *tags)
+{
+    if (!tags) {
+        ZVAL_EMPTY_ARRAY(out);
+        return;
+    }
+    array_init(out);
+    do {
+        const size_t length = strcspn(tags, ",");
+
+        add_next_index_stringl(out, tags, length);
+        tags += length;
+    } while (*tags++);
+}
+
 static void make_context(zval *out, const jobq_job *job)
 {
     const char *key, *value;
@@ -112,6 +128,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     php_jobq_job_read_counters(self);
     ZVAL_COPY_VALUE(&properties[P_PAYLOAD], payload);
     make_context(&properties[P_CONTEXT], job);
+    make_tags(&properties[P_TAGS], jobq_job_tags(job));
     php_jobq_time_from_ms(&properties[P_ENQUEUED_AT], jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));
     ZVAL_NULL(&properties[P_FLOW_ID]);
     if (jobq_job_flow_id(job)) {

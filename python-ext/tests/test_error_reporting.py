@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from conftest import Program, WorkerRun, run_one
+from conftest import Program, run_one
 from jobqueue import Job, Queue, RetryAfter
 
 # The transport delivers only when it is flushed, so an exit without a flush loses the events.
@@ -50,11 +50,6 @@ worker.handle("exits", lambda job, payload: sys.exit(3))
 """
 
 
-def failed_attempts(run: WorkerRun) -> list[dict[str, Any]]:
-    """Returns Sentry's events, without those about dead jobs."""
-    return [event for event in run.records() if "job_outcome" in event["extra"]]
-
-
 def exception_of(event: dict[str, Any]) -> tuple[str, list[str]]:
     """Returns the exception's class and the functions in its stack trace."""
     exception = event["exception"]["values"][-1]
@@ -65,7 +60,7 @@ def exception_of(event: dict[str, Any]) -> tuple[str, list[str]]:
 def test_each_failed_attempt_is_reported_once(program: Program, processes: int) -> None:
     id = program.queue.push("raises", backoff=0)
     run = program.run(SENTRY, processes=processes)
-    first, second = failed_attempts(run)
+    first, second = run.records()
     name, functions = exception_of(first)
     assert (name, functions[-1]) == ("KeyError", "raises")
     assert {key: value for key, value in second["extra"].items() if key.startswith("job_")} == {
@@ -75,13 +70,19 @@ def test_each_failed_attempt_is_reported_once(program: Program, processes: int) 
         "job_attempt": 2,
         "job_outcome": "failed",
     }
-    assert "failed permanently" in run.records()[2]["logentry"]["message"]
+
+
+def test_a_death_without_a_failed_attempt_is_reported(program: Program) -> None:
+    program.queue.cancel(program.queue.push("raises", tags=["a"]))
+    (event,) = program.run(SENTRY).records()
+    assert "failed permanently" in event["logentry"]["message"]
+    assert event["tags"] == {"job.name": "raises", "job.tags": "a"}
 
 
 @pytest.mark.parametrize("processes", [0, 1])
 def test_timeout_shows_where_the_handler_was(program: Program, processes: int) -> None:
     program.queue.push("sleeps")
-    (event,) = failed_attempts(program.run(SENTRY, processes=processes, timeout_grace=30))
+    (event,) = program.run(SENTRY, processes=processes, timeout_grace=30).records()
     name, functions = exception_of(event)
     assert name == "JobTimeout" and "sleeps" in functions
     assert event["extra"]["job_outcome"] == "timed_out"
@@ -94,7 +95,7 @@ def test_timeout_of_a_concurrent_job(program: Program) -> None:
 async def awaits(job, payload):
     await asyncio.sleep(60)
 """
-    (event,) = failed_attempts(program.run(SENTRY + handler, timeout_grace=30))
+    (event,) = program.run(SENTRY + handler, timeout_grace=30).records()
     name, functions = exception_of(event)
     assert name == "JobTimeout" and "awaits" in functions
 
@@ -103,8 +104,9 @@ async def awaits(job, payload):
     "name, outcome", [("crashes", "crashed"), ("hangs", "timed_out"), ("exits", "exited")]
 )
 def test_attempt_that_ends_its_process(program: Program, name: str, outcome: str) -> None:
-    id = program.queue.push(name)
-    (event,) = failed_attempts(program.run(SENTRY, timeout_grace=0.2 if name == "hangs" else 30))
+    id = program.queue.push(name, tags=["a:1", "b"])
+    (event,) = program.run(SENTRY, timeout_grace=0.2 if name == "hangs" else 30).records()
+    assert event["tags"] == {"job.name": name, "job.tags": "a:1,b"}
     extra = event["extra"]
     assert (extra["job_id"], extra["job_attempt"], extra["job_outcome"]) == (id, 1, outcome)
 

@@ -277,7 +277,7 @@ def test_each_job_has_its_own_sentry_scope(
         async def second(*_): sentry_sdk.capture_message("second")
         """
     result = run(program, "first second", source, processes=processes)
-    assert result.records() == [[None, {"boot": "yes"}]]
+    assert result.records() == [[None, {"boot": "yes", "job.name": "second", "job.tags": "-"}]]
 
 
 @pytest.mark.parametrize("concurrency", [1, 2])

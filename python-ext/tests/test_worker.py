@@ -156,7 +156,7 @@ def test_system_exit_inline(queue: Queue, code: Any, status: int) -> None:
     info = queue.find(id)
     message = f"the handler called sys.exit({status})" + (f": {code}" if code == "bye" else "")
     assert last_outcome(info) == "exited" and info is not None and info.last_error
-    assert info.last_error["message"] == message
+    assert (info.last_error["class"], info.last_error["message"]) == ("SystemExit", message)
 
 
 def test_retry_after(queue: Queue) -> None:

@@ -972,3 +972,20 @@ def test_the_job_tester_works_with_pytest_django(project):
     arguments += [str(HERE / "django_project/shop/pytest_cases.py")]
     script = f"os.environ.pop('PYTEST_ADDOPTS', None); assert pytest.main({arguments}) == 0"
     assert "5 passed" in project.run(script)
+
+
+@on_sqlite
+def test_a_failure_is_logged_with_its_cause_and_reaches_sentry_once(project):
+    project.run(
+        """
+        import logging, sentry_sdk
+
+        events = []
+        sentry_sdk.init("http://key@127.0.0.1:9/1", before_send=lambda e, _: events.append(e))
+        logging.getLogger("django.tasks").addHandler(logging.FileHandler("tasks.log"))
+        result = fail.enqueue()
+        backend.create_worker().run(stop_when_empty=True, processes=0, tries=2, backoff=0)
+        assert [event["tags"]["job.name"] for event in events] == ["shop.tasks.fail"] * 2, events
+        assert refreshed(result).errors[-1].traceback.strip() in open("tasks.log").read()
+        """
+    )

@@ -242,12 +242,12 @@ def test_php_failures_reach_sentry(peers, processes):
 @pytest.mark.parametrize("processes", ["0", "1"])
 def test_php_jobs_do_not_share_a_sentry_scope(peers, processes):
     with Queue(peers.dsn, queue="mail") as queue:
-        queue.push_many([("tags",), ("throws",)])
+        queue.push_many([("tags", None, {"tags": ["a:1", "b"]}), ("throws",)])
     peers.run("php", "work", processes)
-    events = [event for event in peers.all("sentry") if event["exceptions"]]
+    events = peers.all("sentry")
     assert [(event["user"], event["tags"], event["breadcrumbs"]) for event in events] == [
-        (7, {"role": "worker", "tenant": "acme"}, 1),
-        (None, {"role": "worker"}, 0),
+        (7, {"role": "worker", "tenant": "acme", "job.name": "tags", "job.tags": "a:1,b"}, 1),
+        (None, {"role": "worker", "job.name": "throws", "job.tags": "-"}, 0),
     ]
 
 

@@ -40,7 +40,7 @@ def test_each_failed_attempt_is_logged_once(tmp_path: Path, processes: int) -> N
     assert [(record["level_name"], record["message"]) for record in records] == [
         ("ERROR", "Queue job throws j1 failed on attempt 1: DomainException: no stock"),
         ("ERROR", "Queue job throws j1 failed on attempt 2: DomainException: no stock"),
-        ("ERROR", "Queue job throws j1 failed permanently: no stock"),
+        ("WARNING", "Queue job throws j1 failed permanently: no stock"),
     ]
     job = {"job_id": "j1", "job_name": "throws", "job_queue": "default"}
     assert records[1]["context"].pop("exception")["class"] == "DomainException"

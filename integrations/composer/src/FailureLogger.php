@@ -13,7 +13,8 @@ use Psr\Log\LogLevel;
 /**
  * Logs each failed attempt, and each job that has failed permanently (is dead).
  *
- * Records have the level "error", or "warning" for RetryAfter. Their context has the keys job_id,
+ * Records have the level "error", or "warning" for RetryAfter and for a job that died of an
+ * attempt that was logged as an error. Their context has the keys job_id,
  * job_name and job_queue. A failed attempt adds job_attempt, job_outcome and, if one was thrown,
  * exception. A dead job adds job_reason. Payloads are not logged.
  */
@@ -73,7 +74,7 @@ final class FailureLogger
             $cause = get_debug_type($exception) . ': ' . $exception->getMessage();
         }
         $level = $exception instanceof RetryAfter ? LogLevel::WARNING : LogLevel::ERROR;
-        $this->log($level, "Queue job $job->name $job->id failed on attempt $job->attempt: $cause", $context);
+        $this->log($job, $level, "Queue job $job->name $job->id failed on attempt $job->attempt: $cause", $context);
     }
 
     private function onDeadJob(Event $event): void
@@ -82,7 +83,11 @@ final class FailureLogger
         assert($job instanceof JobInfo);
         $cause = ($job->lastError['message'] ?? '') ?: $job->reason;
         $context = self::context($job) + ['job_reason' => $job->reason];
-        $this->log(LogLevel::ERROR, "Queue job $job->name $job->id failed permanently: $cause", $context);
+        $last = array_slice($job->history, -1)[0] ?? [];
+        $isReported = in_array($job->reason, ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'], true)
+            && in_array($last['outcome'] ?? null, ['failed', 'timed_out', 'crashed'], true)
+            && ($job->lastError['class'] ?? null) !== RetryAfter::class;
+        $this->log($job, $isReported ? LogLevel::WARNING : LogLevel::ERROR, "Queue job $job->name $job->id failed permanently: $cause", $context);
     }
 
     /**
@@ -90,9 +95,19 @@ final class FailureLogger
      *
      * @param array<string, mixed> $context
      */
-    private function log(string $level, string $message, array $context): void
+    private function log(Job|JobInfo $job, string $level, string $message, array $context): void
     {
-        $this->logger->log($level, (string) preg_replace('/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/', ' ', $message), $context);
+        $write = fn() => $this->logger->log($level, (string) preg_replace('/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/', ' ', $message), $context);
+        if (!function_exists('Sentry\withScope')) {
+            $write();
+
+            return;
+        }
+        // Crashes and dead jobs are logged outside the SentryScope middleware.
+        \Sentry\withScope(static function (\Sentry\State\Scope $scope) use ($job, $write): void {
+            $scope->setTags(SentryScope::tagsOf($job));
+            $write();
+        });
     }
 
     /** @return array<string, string> */

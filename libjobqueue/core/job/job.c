@@ -167,6 +167,11 @@ const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out)
     return job->body.p;
 }
 
+const char *jobq_job_tags(const jobq_job *job)
+{
+    return !job->header_error && job->header.tags.n ? job->header.tags.p : NULL;
+}
+
 bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
                       const char **value, size_t *value_n)
 {

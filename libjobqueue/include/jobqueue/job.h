@@ -70,6 +70,8 @@ JOBQ_API const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *form
 /* Reads the i-th key and value of the context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
                                const char **value, size_t *value_n);
+/* Returns the job's tags, separated by commas (borrowed), or NULL if it has none. @since 0.1 */
+JOBQ_API const char *jobq_job_tags(const jobq_job *job);
 /* Sets the error to store when the job is settled. Pass NULL and 0 for unknown parts; `where` is
  * "file:line". The strings are copied, truncated at a character boundary if too long, and invalid
  * bytes are escaped. */

@@ -50,6 +50,8 @@ final class Job
      * @var array<string, string>
      */
     public readonly array $context;
+    /** @var list<string> the tags given to push() */
+    public readonly array $tags;
     /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;
     /** The id of the flow of which the job is a member or callback, or null. */

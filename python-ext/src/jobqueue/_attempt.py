@@ -23,6 +23,7 @@ from ._core import Job
 from ._reporting import (
     exception_chain,
     log,
+    log_dead_job,
     log_exception,
     log_failed_attempt,
     log_open_transaction,
@@ -58,6 +59,15 @@ async def _as_awaitable(value: Any) -> Any:
     return value
 
 
+def log_killed_attempt(event: Event) -> None:
+    """Listens to job.crashed and job.timed_out, for attempts that could not log an exception."""
+    already_logged = event.name == "job.timed_out" and event.data.get("class")
+    if event.job is not None and not already_logged:
+        outcome = event.data["outcome"]
+        with _process.sentry_scope(event.job.name, event.job.tags):
+            log_failed_attempt(event.job, outcome, event.data.get("message") or outcome)
+
+
 class Attempt:
     """One attempt to run a job.
 
@@ -91,7 +101,7 @@ class Attempt:
         if _core.interrupt_handler() is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
         self.runner.awaited = False
-        with _process.sentry_scope():
+        with self._sentry_scope():
             self.transactions.close_old_django_connections()
             if self._can_run() and self._find_handler():
                 self._run_handler()
@@ -113,6 +123,9 @@ class Attempt:
         worker._restore_directory()
         worker._restore_signal_handlers()
         self._settle()
+
+    def _sentry_scope(self) -> Any:
+        return _process.sentry_scope(self.job.name, self.job.tags)
 
     def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
         failed = self.outcome != _core.OUTCOME_DONE
@@ -241,7 +254,7 @@ class Attempt:
         self._retire(message)
         if not self._apply_explicit_outcome() and not self.job.is_suspended():
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
-            record_error(self.job, message + detail)
+            record_error(self.job, error, message + detail)
             self._set_outcome(_core.OUTCOME_EXITED)
             self._log_failure(error)
 
@@ -456,6 +469,11 @@ class FailureHookAttempt(Attempt):
         super().__init__(worker, job, handler_index, None)
         self.info = info
 
+    def _sentry_scope(self) -> Any:
+        if self.info is None:
+            return super()._sentry_scope()
+        return _process.sentry_scope(self.info.name, self.info.options.get("tags", ()))
+
     def _can_run(self) -> bool:
         return self.info is not None
 
@@ -471,8 +489,7 @@ class FailureHookAttempt(Attempt):
             self._handle_result(*self.runner.call(self.failure_hook, self.info, error))
 
     def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:
-        message = str(error or "") or info.reason or ""
-        log.error("Queue job %s %s failed permanently: %.2000s", info.name, info.id, message)
+        log_dead_job(info, str(error or "") or info.reason or "")
         listeners = self.worker._listeners.get("job.failed", ())
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
         event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)

@@ -42,7 +42,7 @@ class ConcurrentAttempt(Attempt):
         transactions.concurrent_jobs += 1
         transactions.overlapped |= transactions.concurrent_jobs > 1
         try:
-            with sentry_scope():
+            with sentry_scope(self.job.name, self.job.tags):
                 await self._arun_stages()
         finally:
             transactions.concurrent_jobs -= 1

@@ -125,6 +125,7 @@ class Job(JobMethods, StepMethods):
     name: str
     queue: str
     flow_id: str | None
+    tags: list[str]
     payload: Any
     context: dict[str, str]
     version: Final[int]

@@ -15,7 +15,7 @@ import signal
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any, NoReturn
 
@@ -216,16 +216,20 @@ def exit_fork(error: BaseException | None) -> NoReturn:
 # ---- around a job ----------------------------------------------------------------------------
 
 
-def sentry_scope() -> AbstractContextManager[Any]:
-    """Keeps the Sentry user, tags and breadcrumbs that a job sets from reaching other jobs."""
-    scope: AbstractContextManager[Any] = _NO_SCOPE
-    if "sentry_sdk" in sys.modules:
-        if isolation_scope := _loaded("sentry_sdk", "isolation_scope"):
-            scope = isolation_scope()
-        elif _sentry_client():  # before version 2
-            hub = _loaded("sentry_sdk", "Hub")
-            scope = hub(hub.current)
-    return scope
+def sentry_scope(name: str, tags: Iterable[str]) -> AbstractContextManager[Any]:
+    """Gives a job its own Sentry scope, with its name and tags. Yields the scope or None."""
+    if "sentry_sdk" in sys.modules and _sentry_client():
+        return _tagged_scope(sys.modules["sentry_sdk"], name, tags)
+    return _NO_SCOPE
+
+
+@contextmanager
+def _tagged_scope(sdk: Any, name: str, tags: Iterable[str]) -> Iterator[Any]:
+    has_hubs = not hasattr(sdk, "isolation_scope")  # before version 2
+    with sdk.Hub(sdk.Hub.current) if has_hubs else sdk.isolation_scope() as entered:
+        sdk.set_tag("job.name", name)
+        sdk.set_tag("job.tags", ",".join(tags) or "-")  # Sentry rejects an empty value
+        yield entered.scope if has_hubs else entered
 
 
 def reopen_standard_streams() -> None:

@@ -13,7 +13,7 @@ from .errors import NotRetryable, RetryAfter, StepFailed
 
 if TYPE_CHECKING:
     from ._core import Job
-    from .records import Event
+    from .records import JobInfo
 
 _CONTROL_TO_SPACE = dict.fromkeys([*range(0x20), *range(0x7F, 0xA0)], " ")
 
@@ -41,6 +41,14 @@ _PACKAGE_DIRECTORY = os.path.dirname(os.path.abspath(__file__)) + os.sep
 _TRACE_MAX = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
+_REASONS_OF_ATTEMPTS = (
+    "attempts_exhausted",
+    "crashed",
+    "deadline_passed",
+    "not_retryable",
+    "timed_out",
+    "undecodable",
+)
 _CHAIN_MAX = 16
 _FRAMES_MAX = 100
 _STACKS_MAX = 64
@@ -119,9 +127,10 @@ def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     return class_name(type(error)), message_of(error), _location(error), _format_traceback(error)
 
 
-def record_error(job: Job, error: str | BaseException) -> None:
-    """Sets the error that is stored with the job's outcome."""
+def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
+    """Sets the error that is stored with the job's outcome. `text` replaces its message."""
     parts = ("", error, "", "") if isinstance(error, str) else describe_error(error)
+    parts = parts[0], text or parts[1], parts[2], parts[3]
     cls, message, location, trace = (part.encode(errors="backslashreplace") for part in parts)
     job._set_error(cls or None, message, location or None, trace or None)
 
@@ -186,9 +195,13 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
         pass
 
 
-def log_killed_attempt(event: Event) -> None:
-    """Listens to job.crashed and job.timed_out, for attempts that could not log an exception."""
-    already_logged = event.name == "job.timed_out" and event.data.get("class")
-    if event.job is not None and not already_logged:
-        outcome = event.data["outcome"]
-        log_failed_attempt(event.job, outcome, event.data.get("message") or outcome)
+def log_dead_job(info: JobInfo, cause: str) -> None:
+    """Logs an error, or only a warning if the job died of an attempt that was logged as one."""
+    last = info.history[-1] if info.history else {}
+    is_reported = (
+        info.reason in _REASONS_OF_ATTEMPTS
+        and last.get("outcome") in ("failed", "timed_out", "crashed", "exited", "cleanup_failed")
+        and last["class"] != class_name(RetryAfter)
+    )
+    level = logging.WARNING if is_reported else logging.ERROR
+    log.log(level, "Queue job %s %s failed permanently: %.2000s", info.name, info.id, cause)

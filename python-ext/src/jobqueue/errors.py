@@ -94,7 +94,7 @@ class JobStop(QueueError):
 
 
 class RecordedError(QueueError):
-    """The last stored error of a dead job. It is passed to the `failed` hook and is never raised.
+    """The last stored error of a dead job. It is passed to the `failed` hook.
 
     class_name is None if there was no exception because the process crashed or was killed.
     location is "file:line", and recorded_trace is the formatted traceback.

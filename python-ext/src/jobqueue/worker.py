@@ -19,12 +19,12 @@ from types import ModuleType
 from typing import Any, NamedTuple, NoReturn, Unpack
 
 from . import _core, _process, _signals
-from ._attempt import Attempt, FailureHookAttempt
+from ._attempt import Attempt, FailureHookAttempt, log_killed_attempt
 from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
 from ._concurrent import ConcurrentLoop
 from ._core import Job
 from ._reload import watch_loaded_modules
-from ._reporting import log_exception, log_killed_attempt, log_open_transaction
+from ._reporting import log_exception, log_open_transaction
 from ._runner import Runner
 from ._transactions import Rollback, Transactions
 from .options import HandlerOptions, WorkerOptions

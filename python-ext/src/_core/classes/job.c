@@ -11,6 +11,18 @@
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
+static PyObject *make_tags(const char *tags)
+{
+    PyObject *text, *list;
+
+    if (!tags)
+        return PyList_New(0);
+    text = core_str_or_none(tags);
+    list = text ? PyObject_CallMethod(text, "split", "s", ",") : NULL;
+    Py_XDECREF(text);
+    return list;
+}
+
 static PyObject *make_context(const jobq_job *job)
 {
     const char *key, *value;
@@ -64,7 +76,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
         !(self->name = core_str_or_none(jobq_job_name(job, NULL))) ||
         !(self->queue_name = core_str_or_none(jobq_job_queue(job, NULL))) ||
         !(self->flow_id = core_str_or_none(jobq_job_flow_id(job))) ||
-        !(self->context = make_context(job))) {
+        !(self->tags = make_tags(jobq_job_tags(job))) || !(self->context = make_context(job))) {
         Py_DECREF(self);
         return NULL;
     }
@@ -95,6 +107,7 @@ static int job_traverse(core_job *self, visitproc visit, void *arg)
     Py_VISIT(self->module);
     Py_VISIT(self->payload);
     Py_VISIT(self->context);
+    Py_VISIT(self->tags);
     Py_VISIT(self->cleanups);
     Py_VISIT(self->run);
     Py_VISIT(self->worker);
@@ -106,6 +119,7 @@ static int job_clear(core_job *self)
 {
     Py_CLEAR(self->payload);
     Py_CLEAR(self->context);
+    Py_CLEAR(self->tags);
     Py_CLEAR(self->cleanups);
     Py_CLEAR(self->run);
     Py_CLEAR(self->worker);
@@ -158,6 +172,7 @@ static PyMemberDef members[] = {
     {"flow_id", T_OBJECT_EX, offsetof(core_job, flow_id), READONLY,
      "The id of the flow of which the job is a member or callback, or None."},
     {"payload", T_OBJECT_EX, offsetof(core_job, payload), READONLY, "The decoded payload."},
+    {"tags", T_OBJECT_EX, offsetof(core_job, tags), READONLY, "The tags given to push()."},
     {"context", T_OBJECT_EX, offsetof(core_job, context), READONLY,
      "The dict of strings that was pushed as `context`."},
     {"version", NUMBER(JOBQ_JOB_VERSION), "The version of the payload format."},

@@ -25,7 +25,7 @@ typedef struct {
     int interrupt;   /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
     /* Indexed by jobq_job_number. Copied, so that they stay readable without `job`. */
     long long numbers[JOBQ_JOB_ENQUEUED_AT_MS + 1];
-    PyObject *id, *name, *queue_name, *flow_id, *payload, *context;
+    PyObject *id, *name, *queue_name, *flow_id, *payload, *context, *tags;
     PyObject *outcome;  /* (outcome, delay in ms or -1) once it is final, or NULL */
     PyObject *cleanups; /* list of callables from defer(), or NULL */
     PyObject *run;      /* the state of jobqueue/steps.py, or NULL */

@@ -26,7 +26,9 @@ from django.utils.json import normalize_json
 
 from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
+from .._process import sentry_scope
 from .._transactions import end_django_transactions, uncommitted
+from ..errors import RecordedError
 from ..pools import _read as read_pools
 from ..queue import Queue
 from ..records import Event, JobInfo
@@ -204,6 +206,10 @@ def _report_success(sender: type, successes: dict[Job, Any], event: Event) -> An
     return _with_own_connections(sync_to_async(send))() if is_loop_running() else send()
 
 
+def _unless_logged_by_django(event: dict[str, Any], hint: Any) -> dict[str, Any] | None:
+    return None if event.get("logger") == "django.tasks" else event
+
+
 class _TaskRunner:
     """The handler and the failure hook of one Django task.
 
@@ -231,7 +237,15 @@ class _TaskRunner:
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
         """Reports a dead job. Unlike an exception handler, this also sees crashes."""
         result = result_of_info(self.task, info, self.alias)
-        task_finished.send_robust(self.sender, task_result=result)
+        error = RecordedError(info.reason) if error is None else error
+        error.add_note(result.errors[-1].traceback if result.errors else "")
+        with sentry_scope(info.name, info.options.get("tags", ())) as scope:
+            if scope is not None:  # the worker has already reported this failure
+                scope.add_event_processor(_unless_logged_by_django)
+            try:
+                raise error
+            except RecordedError:  # Django's receiver logs sys.exc_info()
+                task_finished.send_robust(self.sender, task_result=result)
 
     def _start(self, job: Job, payload: Any) -> tuple[Any, list[Any]]:
         """Returns the RUNNING TaskResult and the function's positional arguments."""
