@@ -15,12 +15,13 @@ from dumps import RELEASES, Store, checksum_of_migration, empty_store  # noqa: E
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 
 # Flows and steps contain times and generated ids, so only the sizes of their records are compared.
-# Integers have a fixed width. The drain detects fields that have changed places.
+# Integers have a fixed width. The drain detects fields that have changed places. It alone
+# checks the records of failed steps, whose stack traces have the paths of this source tree.
 ENCODINGS = """
     SELECT 'job ' || id, hex(header) || ' ' || hex(body) FROM jobqueue_job
     WHERE NOT journaled AND length(id) < 36 -- not a generated id
     UNION SELECT 'attachment ' || hex(substr(key, 1, 1)), length(key) || ' ' || length(value)
-    FROM jobqueue_attachment
+    FROM jobqueue_attachment WHERE NOT instr(value, CAST('fixture_app.' AS BLOB))
     UNION SELECT 'record ' || hex(substr(key, 1, 1)), length(key) || ' ' || length(value)
     FROM jobqueue_kv
 """
