@@ -444,6 +444,40 @@ static void test_like_settlements_share_their_statements(void **state)
                      SERIES);
 }
 
+/* rule F6: a failure hook is stored only if its own settlement is accepted. */
+static void test_failure_hooks_share_their_statements(void **state)
+{
+    enum { JOBS = 7, DONE = 0, LOST = 2, REPEATED = 4, OTHER_REASON = 6 };
+    static const char *const ids[JOBS] = {"a", "b", "c", "d", "e", "f", "g"};
+    jobq_push hooks[JOBS];
+    jobq_settlement items[JOBS];
+    jobq_exchange exchange = {.worker = TEXT("w"), .lease_ms = 30000, .settle = items};
+
+    (void)state;
+    begin_worker("w", 30000);
+    execute("SELECT jobqueue_push('q', 'n', '1') FROM generate_series(1, 7)");
+    assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
+    for (const jobq_record *job = got.first; job; job = job->next) {
+        const size_t i = exchange.settle_count++;
+
+        hooks[i] = job_item(ids[i], "\x01q");
+        hooks[i].body = hooks[i].id;
+        items[i] = settlement(job, i == DONE ? JOBQ_OP_DONE : JOBQ_OP_DEAD);
+        items[i].failure_hook = i == DONE ? NULL : &hooks[i];
+    }
+    execute("DELETE FROM jobqueue_reserved WHERE seq = 3; DELETE FROM jobqueue_job WHERE seq = 3");
+    items[REPEATED].token = items[REPEATED - 1].token;
+    items[OTHER_REASON].reason++;
+    assert_ok(jobq__store_exchange(store, &exchange));
+
+    for (int i = 0; i < JOBS; i++)
+        assert_int_equal(find_job(ids[i]) != NULL, i != DONE && i != LOST && i != REPEATED);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_job WHERE body = id::bytea"), 4);
+    assert_int_equal(
+        query_int("SELECT count(DISTINCT cmin::text) FROM jobqueue_job WHERE fence > 0"), 2);
+    assert_int_equal(query_int("SELECT count(DISTINCT cmin::text) FROM jobqueue_ready"), 1);
+}
+
 static void test_empty_queue_costs_one_scan_of_ready_jobs(void **state)
 {
     PGconn *client = connect_client();
@@ -480,6 +514,7 @@ int main(void)
         TEST(test_aged_store_without_statistics),
         TEST(test_aged_store_with_stale_statistics),
         TEST(test_like_settlements_share_their_statements),
+        TEST(test_failure_hooks_share_their_statements),
         TEST(test_empty_queue_costs_one_scan_of_ready_jobs),
     };
 

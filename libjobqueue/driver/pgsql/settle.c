@@ -10,7 +10,8 @@
  * `failed` callback for a dead job.
  *
  * A series is a run of consecutive settlements in the full format that differ only in their job,
- * delay and details. The server applies a series with the same statements as a single settlement.
+ * delay, details and failure-hook job. The server applies a series with the same statements as a
+ * single settlement.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/alloc.h"
 
-/* The array elements per settlement in settle_many(), and per job in push_failure_hook(). */
+/* The array elements per settlement in settle_many(), and per job in push_failure_hooks(). */
 enum { SETTLEMENT_NUMBERS = 17, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
@@ -130,14 +131,11 @@ static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
            a->suspensions == b->suspensions;
 }
 
-/* A settlement with a failure-hook job is a series of its own, because that job is pushed only if
- * this settlement is accepted. */
 static bool may_share_series(const jobq_settlement *settlement)
 {
     const int op = settlement->op;
 
-    return !settlement->failure_hook && (op == JOBQ_OP_DONE || op == JOBQ_OP_RETRY ||
-                                         op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE);
+    return op == JOBQ_OP_DONE || op == JOBQ_OP_RETRY || op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE;
 }
 
 static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)

@@ -87,7 +87,7 @@ BEGIN
             PERFORM @.promote_successors(ARRAY[job.seq], ARRAY[job.successor], now_ms);
             PERFORM @.append_history(ARRAY[job.seq], ARRAY[history_entry]);
             PERFORM @.notify_jobs_ended(ARRAY[job_id], now_ms);
-            PERFORM @.push_failure_hook(1, hook_numbers, hook_strings);
+            PERFORM @.push_failure_hooks(ARRAY[1], hook_numbers, hook_strings);
             RETURN 0;
         ELSIF EXISTS (SELECT FROM @.reserved r WHERE r.seq = job.seq) THEN
             UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = job.seq;

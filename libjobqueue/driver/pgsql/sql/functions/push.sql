@@ -255,29 +255,27 @@ BEGIN
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
--- Inserts the job that runs a dead job's `failed` callback, if the outcome (settlement) with this
--- index has one. settle.c flattens the jobs into the two arrays.
-CREATE OR REPLACE FUNCTION @.push_failure_hook(
-    settlement_index int, numbers bigint[], strings bytea[]
-) RETURNS void LANGUAGE plpgsql STRICT AS $$
-DECLARE
-    belongs_to int;
+-- Inserts the jobs that run the `failed` callbacks of dead jobs, for the outcomes (settlements) at
+-- these positions. settle.c flattens the jobs into the two arrays.
+CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[], strings bytea[])
+RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN
-    FOR i IN 0 .. cardinality(numbers) / 4 - 1 LOOP
-        belongs_to := numbers[i * 4 + 1];
-        CONTINUE WHEN belongs_to <> settlement_index;
-        PERFORM @.push_single(
-            job_version => numbers[i * 4 + 2],
-            job_rank => numbers[i * 4 + 3],
-            due => numbers[i * 4 + 4],
-            job_id => convert_from(strings[i * 6 + 1], 'UTF8'),
-            queue_name => convert_from(strings[i * 6 + 2], 'UTF8'),
-            job_name => convert_from(strings[i * 6 + 3], 'UTF8'),
-            key => strings[i * 6 + 4],
-            job_header => strings[i * 6 + 5],
-            job_body => strings[i * 6 + 6],
-            max_wait => NULL);
-    END LOOP;
+    PERFORM @.push_items(
+        versions => array_agg(numbers[i * 4 + 2]::int),
+        ranks => array_agg(numbers[i * 4 + 3]::smallint),
+        delays => '{}',
+        times => CASE WHEN bool_and(numbers[i * 4 + 4] = 0) THEN '{}'
+            ELSE array_agg(@.resolve_due(numbers[i * 4 + 4], @.now_ms())) END,
+        ids => array_agg(convert_from(strings[i * 6 + 1], 'UTF8')),
+        queues => array_agg(convert_from(strings[i * 6 + 2], 'UTF8')),
+        names => array_agg(convert_from(strings[i * 6 + 3], 'UTF8')),
+        keys => array_agg(strings[i * 6 + 4]),
+        headers => array_agg(strings[i * 6 + 5]),
+        bodies => array_agg(strings[i * 6 + 6]),
+        max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint])
+    FROM generate_series(0, cardinality(numbers) / 4 - 1) i
+    WHERE numbers[i * 4 + 1] = ANY (positions)
+    HAVING count(*) > 0;
 END $$;
 
 -- Appends a message to a queue's journal in the application's transaction. With the id of a job,

@@ -255,6 +255,7 @@ DECLARE
     job_nonce bigint;
     op bigint;
     accepted bigint[];
+    accepted_positions int[];
     requeued bigint[];
 BEGIN
     FOR i IN 1 .. cardinality(errors) LOOP
@@ -284,7 +285,10 @@ BEGIN
         END IF;
         IF accepted IS NOT NULL THEN
             IF hook_numbers IS NOT NULL THEN
-                PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
+                -- If a job occurs twice in the series, its first settlement counts.
+                accepted_positions := accepted_positions || ARRAY(
+                    SELECT i - cardinality(series_seqs) + array_position(series_seqs, a)
+                    FROM unnest(accepted) a);
             END IF;
             seqs := seqs || accepted;
             nonces := nonces || array_fill(job_nonce, ARRAY[cardinality(accepted)]);
@@ -298,6 +302,9 @@ BEGIN
         series_entries := NULL;
         series_results := NULL;
     END LOOP;
+    IF accepted_positions IS NOT NULL THEN
+        PERFORM @.push_failure_hooks(accepted_positions, hook_numbers, hook_strings);
+    END IF;
     -- Requeued jobs return to their old positions, so workers must scan these queues from the
     -- start.
     IF requeued IS NOT NULL THEN
