@@ -14,6 +14,7 @@ import asyncio
 import contextvars
 import inspect
 import signal
+import sys
 from collections.abc import Coroutine, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -31,6 +32,7 @@ from ._reporting import (
     record_error,
 )
 from ._runner import Callback
+from ._signals import getsignal
 from ._transactions import Rollback, uncommitted
 from .errors import (
     JobStop,
@@ -52,7 +54,7 @@ _OUTCOME_EVENTS = {
     _core.OUTCOME_SUSPENDED: "job.suspended",
     _core.OUTCOME_DONE: "job.processed",
 }
-_OUTCOME_EVENT_NAMES = frozenset([*_OUTCOME_EVENTS.values(), "job.exception"])
+OUTCOME_EVENT_NAMES = frozenset([*_OUTCOME_EVENTS.values(), "job.exception"])
 
 
 async def _as_awaitable(value: Any) -> Any:
@@ -98,21 +100,14 @@ class Attempt:
     def run(self) -> None:
         """Runs the handler, listeners and cleanups, then settles the job."""
         worker = self.worker
-        if _core.interrupt_handler() is not _core.interrupt:  # a handler replaced it
+        if getsignal(signal.SIGURG) is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
         self.runner.awaited = False
-        with self._sentry_scope():
-            self.transactions.close_old_django_connections()
-            if self._can_run() and self._find_handler():
-                self._run_handler()
-                self._freeze_outcome()
-                self._end_transactions()
-                if not _OUTCOME_EVENT_NAMES.isdisjoint(worker._listeners):
-                    self._fire_outcome_event()
-                    self._end_transactions(of_listener=True)
-                self._run_cleanups()
-            self._end_transactions(last=True)
-            self.transactions.close_old_django_connections()
+        if "sentry_sdk" in sys.modules:
+            with self._sentry_scope():
+                self._run_stages()
+        else:
+            self._run_stages()
         if self.runner.cancelled:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
@@ -123,6 +118,24 @@ class Attempt:
         worker._restore_directory()
         worker._restore_signal_handlers()
         self._settle()
+
+    def _run_stages(self) -> None:
+        """Skips the calls that have nothing to do, which would be much of a short job's cost."""
+        if "django.db" in sys.modules:
+            self.transactions.close_old_django_connections()
+        if self._can_run() and self._find_handler():
+            self._run_handler()
+            self._freeze_outcome()
+            if self.transactions.named or "django.db" in sys.modules:
+                self._end_transactions()
+            if self.worker._has_outcome_listener:
+                self._fire_outcome_event()
+                self._end_transactions(of_listener=True)
+            if self.job._cleanups:
+                self._run_cleanups()
+        if self.transactions.named or "django.db" in sys.modules:
+            self._end_transactions(last=True)
+            self.transactions.close_old_django_connections()
 
     def _sentry_scope(self) -> Any:
         return _process.sentry_scope(self.job.name, self.job.tags)
@@ -158,7 +171,7 @@ class Attempt:
         if self.job.is_suspended():
             self._set_outcome(_core.OUTCOME_SUSPENDED)
             self.error = take_retried_error(self.job)
-        elif self._interrupt()[0] and not self.explicit_outcome:
+        elif self.job._interrupt and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
         self.job._outcome = self.outcome, self.delay_ms
 
@@ -240,7 +253,7 @@ class Attempt:
 
     def _store_result(self, result: Any) -> None:
         """Records the result. If that fails, the error is logged and the job is still done."""
-        if result is None or self.job.is_suspended():
+        if self.job.is_suspended():
             return
         task = self.declared_task
         error = self.job._set_result(result, task._arguments.encode_result if task else None)
@@ -330,14 +343,17 @@ class Attempt:
             if error is not None:
                 self._handle_result(False, error)
                 return
-            if self._interrupt()[0]:  # a listener swallowed the interrupt
+            if self.job._interrupt:  # a listener swallowed the interrupt
                 return
         context = contextvars.copy_context()
-        ok, value = self.core.call(context.run, self._entry_point())
+        if self.worker._middleware:
+            ok, value = self.core.call(context.run, (self._call_middleware, 0, self.job.payload))
+        else:
+            ok, value = self.core.call(context.run, (self.handler, self.job, self.job.payload))
         try:
             if value is not None and ok:
                 ok, value = self.runner.complete(value, context)
-            if self._has_steps_to_finish():
+            if self.job._run is not None and self._has_steps_to_finish():
                 self.runner.call(let_running_steps_finish, self.job)
             self.worker._restore_signal_handlers()  # one could raise in the code that follows
             self._finish_handler(ok, value)
@@ -346,13 +362,7 @@ class Attempt:
 
     def _has_steps_to_finish(self) -> bool:
         """When one step in gather() raises, the handler ends while the others still run."""
-        return has_running_steps(self.job) and not self._interrupt()[0]
-
-    def _entry_point(self) -> tuple[Any, ...]:
-        """Returns the handler or the middleware chain, followed by its arguments."""
-        if self.worker._middleware:
-            return (self._call_middleware, 0, self.job.payload)
-        return (self.handler, self.job, self.job.payload)
+        return has_running_steps(self.job) and not self.job._interrupt
 
     def _finish_handler(self, ok: bool, value: Any) -> None:
         """Records the return value or exception of the handler or the outermost middleware."""
@@ -361,7 +371,11 @@ class Attempt:
                 f'a middleware did not await call_next(), so the handler of "{self.job.name}" '
                 "did not finish"
             )
-        if self._handle_result(ok, value) and not self._apply_explicit_outcome():
+        if not ok:
+            self._handle_result(ok, value)
+        elif self.job._outcome is not None:
+            self._apply_explicit_outcome()
+        elif value is not None:
             self._store_result(value)
 
     def _call_next_finished(self) -> bool:
@@ -485,7 +499,7 @@ class FailureHookAttempt(Attempt):
         # is repeated.
         if self.job.failures == 0 and not self._report_failure(self.info, error):
             return
-        if self.failure_hook is not None and not self._interrupt()[0]:
+        if self.failure_hook is not None and not self.job._interrupt:
             self._handle_result(*self.runner.call(self.failure_hook, self.info, error))
 
     def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:

@@ -129,7 +129,7 @@ class ConcurrentLoop:
         self._signal_handler: Any = None  # the SIGURG handler that the event loop installed
 
     def run(self) -> None:
-        self.worker._signal_handlers = _signals.handlers()
+        self.worker._signal_handlers = _signals.save()
         while (attempt := self._run_event_loop()) is not None:
             attempt.run()
             watch_loaded_modules()
@@ -155,7 +155,7 @@ class ConcurrentLoop:
 
     def _install_signal_handler(self, loop: asyncio.AbstractEventLoop) -> None:
         loop.add_signal_handler(signal.SIGURG, self._cancel_interrupted_jobs)
-        self._signal_handler = _core.interrupt_handler()
+        self._signal_handler = _signals.getsignal(signal.SIGURG)
 
     def _cancel_interrupted_jobs(self) -> None:
         for attempt in list(self.running):
@@ -196,7 +196,7 @@ class ConcurrentLoop:
 
     def _start(self, attempt: ConcurrentAttempt) -> None:
         loop = asyncio.get_running_loop()
-        if _core.interrupt_handler() is not self._signal_handler:  # a job replaced it
+        if _signals.getsignal(signal.SIGURG) is not self._signal_handler:  # a job replaced it
             self._install_signal_handler(loop)
         if not self.running:
             self.worker._restore_directory()

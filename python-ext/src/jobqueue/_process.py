@@ -234,6 +234,11 @@ def _tagged_scope(sdk: Any, name: str, tags: Iterable[str]) -> Iterator[Any]:
 
 def reopen_standard_streams() -> None:
     """Replaces a stdout or stderr that a job has closed."""
+    try:
+        if not sys.stdout.closed and not sys.stderr.closed:
+            return
+    except (AttributeError, ValueError):  # the other stream may still be closed
+        pass
     for name, fd in _STANDARD_STREAMS:
         try:
             if getattr(sys, name).closed:

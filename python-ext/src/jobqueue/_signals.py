@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 import signal
 import sys
+from itertools import chain
 from typing import Any
 
 from . import _core
@@ -16,26 +17,29 @@ from ._reporting import log_exception
 
 # SIGURG interrupts jobs, so the code that runs them manages its handler.
 _SIGNALS: list[int] = sorted(signal.valid_signals() - {signal.SIGURG})
-_getsignal = sys.modules["_signal"].getsignal  # signal.getsignal() is 20 times slower
+getsignal = sys.modules["_signal"].getsignal  # signal.getsignal() is 20 times slower
 
 
 def handlers() -> list[Any]:
-    return list(map(_getsignal, _SIGNALS))
+    return list(map(getsignal, _SIGNALS))
 
 
-def restore(core: _core.Worker, saved: list[Any]) -> None:
-    """Reinstalls the handlers that handlers() returned. No other job may be running."""
-    if _core.has_signal_handlers(_SIGNALS, saved):
-        return
-    current = handlers()
+def save() -> tuple[Any, ...]:
+    """Returns each signal followed by its handler, as _core.has_signal_handlers() takes them."""
+    return tuple(chain.from_iterable(zip(_SIGNALS, handlers(), strict=True)))
+
+
+def restore(core: _core.Worker, saved: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Reinstalls the saved handlers and saves them again. No other job may be running."""
     core.reset_signals()  # first, so that a pending alarm cannot kill the process
-    for index, number in enumerate(_SIGNALS):
-        if current[index] is not saved[index]:
-            if not callable(saved[index]):  # until the library has reinstalled its own handler
+    for number, handler in zip(saved[::2], saved[1::2], strict=True):
+        if getsignal(number) is not handler:
+            if not callable(handler):  # until the library has reinstalled its own handler
                 signal.pthread_sigmask(signal.SIG_BLOCK, [number])
-            signal.signal(number, saved[index] or signal.SIG_DFL)
-            saved[index] = _getsignal(number)
+            signal.signal(number, handler or signal.SIG_DFL)
+    saved = save()
     core.reset_signals()
+    return saved
 
 
 def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:

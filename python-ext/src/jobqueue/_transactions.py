@@ -293,7 +293,7 @@ class Transactions:
     def __init__(self) -> None:
         self.concurrent_jobs = 0  # running now
         self.overlapped = False  # so an open transaction may be that of another job
-        self._named: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}  # by id
+        self.named: dict[int, tuple[type[_Client], Callable[[], Any]]] = {}  # by id
         self._recent: list[Any] = []  # keeps new connections alive until they have been checked
         # The ids of the connections that were in a transaction before the first job, and have not
         # been seen idle since. The caller of an inline worker or child.started began it.
@@ -310,7 +310,7 @@ class Transactions:
             )
         if issubclass(cls, _Session):
             _Session.watch_savepoints()
-        key, named = id(db), self._named
+        key, named = id(db), self.named
         if cls is _Sqlite:  # does not support weak references, so it is kept until it is closed
             named[key] = cls, lambda: db
         else:
@@ -320,10 +320,10 @@ class Transactions:
 
     def _clients(self) -> Iterator[_Client]:
         if self.concurrent_jobs <= 1:
-            for key, (cls, reference) in list(self._named.items()):
+            for key, (cls, reference) in list(self.named.items()):
                 client = cls(reference())
                 if client.db is None or (isinstance(client, _Sqlite) and client.is_closed()):
-                    self._named.pop(key, None)
+                    self.named.pop(key, None)
                 else:
                     yield client
         if "django.db" in sys.modules and not is_loop_running():  # where Django forbids queries
@@ -371,7 +371,7 @@ class Transactions:
         Listeners and cleanups may still commit an implicit transaction, so it stays open until the
         `last` check, unless the job has `failed`. `awaited` means that async code has run.
         """
-        if not self._named and "django.db" not in sys.modules:
+        if not self.named and "django.db" not in sys.modules:
             return
         found = list(self._open())
         failed = failed or any(state is State.EXPLICIT for _, state in found)

@@ -14,12 +14,13 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from itertools import chain
 from types import ModuleType
-from typing import Any, NamedTuple, NoReturn, Unpack
+from typing import Any, NoReturn, Unpack
 
 from . import _core, _process, _signals
-from ._attempt import Attempt, FailureHookAttempt, log_killed_attempt
+from ._attempt import OUTCOME_EVENT_NAMES, Attempt, FailureHookAttempt, log_killed_attempt
 from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
 from ._concurrent import ConcurrentLoop
 from ._core import Job
@@ -38,7 +39,8 @@ Handler = Callable[..., Any]
 _running = False  # only one worker may run per process
 
 
-class _Handler(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class _Handler:
     name: str
     function: Handler
     failed: Handler | None
@@ -78,9 +80,10 @@ class Worker:
         self._pools: Pools = {}
         self._middleware: list[Handler] = []
         self._listeners: dict[str, list[Listener]] = {}
+        self._has_outcome_listener = False
         self._resolver: Callable[[str], Any] | None = None
         self._directory: str | None = None  # the working directory in which each job starts
-        self._signal_handlers: list[Any] = []  # with which each job starts
+        self._signal_handlers: tuple[Any, ...] = ()  # with which each job starts
         self._stopped = False  # by stop() in this process, not by a signal
         self._is_child = False
         self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
@@ -173,6 +176,7 @@ class Worker:
         check_listener(event, listener, "Worker")
         self._core.listen(event)
         self._listeners.setdefault(event, []).append(listener)
+        self._has_outcome_listener |= event in OUTCOME_EVENT_NAMES
         return self
 
     def add_connection(self, connection: Any) -> Worker:
@@ -362,7 +366,8 @@ class Worker:
         return error
 
     def _restore_signal_handlers(self) -> None:
-        _signals.restore(self._core, self._signal_handlers)
+        if not _core.has_signal_handlers(*self._signal_handlers):
+            self._signal_handlers = _signals.restore(self._core, self._signal_handlers)
 
     def _fire_child_stopping(self) -> None:
         # After an interruption a listener could commit the transaction that the job left open.
@@ -380,18 +385,21 @@ class Worker:
     def _loop(self) -> tuple[int, int | None]:
         """Returns the number of jobs run and, if an inline job called sys.exit(), its status."""
         jobs = 0
-        self._signal_handlers = _signals.handlers()
+        self._signal_handlers = _signals.save()
         while True:
             step = self._core.next()
-            if step[0] == _core.STEP_STOP:
+            if step[0] == _core.STEP_JOB:
+                jobs += 1
+                attempt = Attempt(self, step[1], step[2], step[3])
+            elif step[0] == _core.STEP_HOOK:
+                attempt = self._step_attempt(*step)
+            elif step[0] == _core.STEP_STOP:
                 return jobs, None
-            if step[0] == _core.STEP_EVENT:
+            else:
                 self._retire_on_exit(self._runner.fire(*self._step_event(*step[1:])))
                 self._end_listener_transactions()
                 self._restore_signal_handlers()
                 continue
-            jobs += step[0] == _core.STEP_JOB
-            attempt = self._step_attempt(*step)
             del step  # do not keep the payload alive after the job
             attempt.run()
             watch_loaded_modules()

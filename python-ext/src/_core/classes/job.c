@@ -158,6 +158,12 @@ static PyObject *job_kind(core_job *self, void *Py_UNUSED(closure))
     return core_job_check_not_ended(self) ? PyUnicode_FromString(names[self->kind]) : NULL;
 }
 
+/* Returns the JOBQ_INTERRUPT_* that a handler's running job has received, or 0. */
+static PyObject *job_interrupt(core_job *self, void *Py_UNUSED(closure))
+{
+    return PyLong_FromLong(self->concurrent ? self->interrupt : self->state->interrupt);
+}
+
 static PyObject *job_enqueued_at(core_job *self, void *Py_UNUSED(closure))
 {
     return core_time_from_ms(self->state, self->numbers[JOBQ_JOB_ENQUEUED_AT_MS]);
@@ -187,7 +193,6 @@ static PyMemberDef members[] = {
     {"fence", NUMBER(JOBQ_JOB_FENCE),
      "A fencing token. It increases with each delivery and is not comparable between jobs."},
     {"_queue", T_OBJECT, offsetof(core_job, queue), READONLY, NULL},
-    {"_interrupt", T_INT, offsetof(core_job, interrupt), READONLY, NULL},
     {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},
     {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
     {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},
@@ -199,6 +204,7 @@ static PyMemberDef members[] = {
 static PyGetSetDef getters[] = {
     {"enqueued_at", (getter)job_enqueued_at, NULL,
      "When the job was first pushed, as a datetime in UTC.", NULL},
+    {"_interrupt", (getter)job_interrupt, NULL, NULL, NULL},
     {"_kind", (getter)job_kind, NULL, NULL, NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };

@@ -301,7 +301,7 @@ static PyMethodDef methods[] = {
     {"fd", METHOD(worker_fd), METH_NOARGS, NULL},
     {"mark_concurrent", METHOD(core_worker_mark_concurrent), METH_NOARGS, NULL},
     {"poll_interrupt", METHOD(core_worker_poll_interrupt), METH_VARARGS, NULL},
-    {"call", METHOD(core_worker_call), METH_VARARGS, NULL},
+    {"call", METHOD(core_worker_call), METH_FASTCALL, NULL},
     {"set_cancel_callback", METHOD(core_worker_set_cancel_callback), METH_O, NULL},
     {"settle", METHOD(core_worker_settle), METH_VARARGS, NULL},
     {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},

@@ -43,9 +43,8 @@ PyObject *core_worker_finish(core_worker *self, PyObject *unused);
 /* Delivers a pending interrupt. Returns false after raising JobTimeout or JobStop. */
 bool core_interrupt_deliver(core_state *state);
 PyObject *core_interrupt(PyObject *module, PyObject *args);
-PyObject *core_interrupt_handler(PyObject *module, PyObject *unused);
-PyObject *core_has_signal_handlers(PyObject *module, PyObject *args);
-PyObject *core_worker_call(core_worker *self, PyObject *args);
+PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count);
+PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t count);
 PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable);
 PyObject *core_worker_received_interrupt(core_worker *self, PyObject *unused);
 PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args);

@@ -49,37 +49,29 @@ PyObject *core_interrupt(PyObject *module, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
-/* Returns the current SIGURG handler. The worker checks it before each job. */
-PyObject *core_interrupt_handler(PyObject *module, PyObject *Py_UNUSED(args))
+static PyObject *call_with(PyObject *function, PyObject *argument)
 {
-    return PyObject_CallFunction(core_imported(core_state_of(module), CORE_GETSIGNAL), "i", SIGURG);
+    return PyObject_CallFunctionObjArgs(function, argument, NULL);
 }
 
-/* has_signal_handlers(signals, handlers): whether each signal still has that Python handler. This
- * checks about 60 signals twice per job, so it calls getsignal() without the interpreter's help. */
-PyObject *core_has_signal_handlers(PyObject *module, PyObject *args)
+/* has_signal_handlers(signal, handler, ...): whether each signal still has that Python handler.
+ * This checks about 60 signals for every job, so it calls getsignal() without the interpreter. */
+PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
-    PyObject *getsignal = core_imported(core_state_of(module), CORE_GETSIGNAL), *signals, *handlers;
-    if (!PyArg_ParseTuple(args, "O!O!", &PyList_Type, &signals, &PyList_Type, &handlers)) {
-        return NULL;
-    }
+    PyObject *getsignal = core_imported(core_state_of(module), CORE_GETSIGNAL);
     const bool is_direct =
         PyCFunction_CheckExact(getsignal) && PyCFunction_GetFlags(getsignal) == METH_O;
-    const PyCFunction function = is_direct ? PyCFunction_GetFunction(getsignal) : NULL;
-    PyObject *self = is_direct ? PyCFunction_GetSelf(getsignal) : NULL;
-    const Py_ssize_t count = PyList_Size(signals);
-    bool same = count == PyList_Size(handlers);
-    for (Py_ssize_t i = 0; same && i < count; i++) {
-        PyObject *number = PyList_GetItem(signals, i);
-        PyObject *current = function ? function(self, number)
-                                     : PyObject_CallFunctionObjArgs(getsignal, number, NULL);
-        if (!current) {
-            return NULL;
+    const PyCFunction function = is_direct ? PyCFunction_GetFunction(getsignal) : call_with;
+    PyObject *self = is_direct ? PyCFunction_GetSelf(getsignal) : getsignal;
+    for (Py_ssize_t i = 1; i < count; i += 2) {
+        PyObject *current = function(self, args[i - 1]);
+        if (current != args[i]) {
+            Py_XDECREF(current);
+            return PyErr_Occurred() ? NULL : Py_NewRef(Py_False);
         }
-        same = current == PyList_GetItem(handlers, i);
         Py_DECREF(current);
     }
-    return PyBool_FromLong(same);
+    Py_RETURN_TRUE;
 }
 
 /* Exits a process that the application forked, so that it cannot continue as a worker. */
@@ -92,27 +84,27 @@ static PyObject *exit_forked_process(core_state *state, PyObject *exception)
 }
 
 /* call(function, args) -> (True, result) or (False, exception) */
-PyObject *core_worker_call(core_worker *self, PyObject *args)
+PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t count)
 {
     core_state *state = self->state;
-    PyObject *function, *positional, *result = NULL;
-    if (!PyArg_ParseTuple(args, "OO!:call", &function, &PyTuple_Type, &positional)) {
-        return NULL;
+    PyObject *result = NULL;
+    if (count != 2) {
+        return PyErr_Format(PyExc_TypeError, "call() takes 2 arguments, got %zd", count);
     }
     const int64_t generation = jobq_fork_generation();
     state->protected_depth++;
     if (core_interrupt_deliver(state)) {
-        result = PyObject_Call(function, positional, NULL);
+        result = PyObject_CallObject(args[0], args[1]);
     }
     state->protected_depth--;
     PyObject *exception = result ? NULL : core_exception_take();
     if (jobq_fork_generation() != generation) {
         exit_forked_process(state, exception);
     }
-    if (result) {
-        return Py_BuildValue("(ON)", Py_True, result);
-    }
-    return Py_BuildValue("(ON)", Py_False, exception);
+    PyObject *value = result ? result : exception;
+    PyObject *pair = value ? PyTuple_Pack(2, result ? Py_True : Py_False, value) : NULL;
+    Py_XDECREF(value);
+    return pair;
 }
 
 /* Sets a callable that an interrupt calls instead of raising. None removes it. */
