@@ -31,6 +31,7 @@ from jobqueue import (
     task,
 )
 from jobqueue.testing import JobTester
+from stores import STORES, fresh_store
 
 
 @dataclass
@@ -559,6 +560,50 @@ def test_a_step_that_waits_for_the_store_does_not_block_the_event_loop(program):
     assert (run.records(), run.queue.wait(id, 0)) == ([False], 1)
 
 
+@pytest.fixture
+def dsn(request, directory):
+    yield from fresh_store(getattr(request, "param", "sqlite"), directory)
+
+
+@pytest.mark.parametrize("dsn", ["postgres"], indirect=True)
+def test_a_step_that_waits_for_the_store_does_not_block_other_jobs(program):
+    """The row of one job stays locked until another job has stored a step and is settled."""
+    pytest.importorskip("psycopg")
+    ids = [program.queue.push(name, program.dsn, track=True) for name in ("blocked", "free")]
+    run = program.run(
+        """
+        import psycopg
+        is_blocked, free_task = asyncio.Event(), []
+
+        @on("blocked", async_concurrency=2)
+        async def blocked(job, dsn):
+            address, schema = dsn.split("schema=")
+            waiters = "SELECT FROM pg_locks WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))"
+            while not free_task:
+                await asyncio.sleep(0.01)
+            with psycopg.connect(address[:-1]) as db:
+                db.execute(f"SELECT FROM {schema}.jobqueue_job WHERE id = %s FOR UPDATE", [job.id])
+                step = asyncio.create_task(job.astep("a", lambda: 1))
+                while not db.execute(waiters).rowcount:
+                    await asyncio.sleep(0.01)
+                is_blocked.set()
+                await free_task[0]
+                record(step.done())
+            return await step
+
+        @on("free", async_concurrency=2)
+        async def free(job, dsn):
+            free_task.append(asyncio.current_task())
+            await is_blocked.wait()
+            return await job.astep("a", lambda: 2)
+        """,
+        tries=2,  # the start of a final attempt is stored, which would also wait for the row
+    )
+    assert run.records() == [False], run.err
+    assert [run.queue.wait(id, 0) for id in ids] == [1, 2]
+
+
+@pytest.mark.parametrize("dsn", STORES, indirect=True)
 def test_concurrent_jobs_keep_their_own_steps_and_children(program):
     ids = [program.queue.push("parent", n, track=True) for n in range(20)]
     run = program.run(

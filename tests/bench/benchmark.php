@@ -147,6 +147,7 @@ abstract class Benchmark
     private array $results = [];
     protected string $ledger;
     protected string $trace;
+    protected ?Proxy $peerProxy = null; /* through which runPeer() connects */
     private string $binaries;
 
     public function __construct(protected string $build, protected Store $store, protected bool $quick)
@@ -363,8 +364,9 @@ abstract class Benchmark
     /* Runs a script of peers/ on an empty store, and returns the rate that it prints. */
     protected function runPeer(string $script, string $peer, int ...$sizes): float
     {
+        $dsn = strtok($this->fresh('peer'), '?');
         $rate = $this->execute(['env', "NODE_PATH={$this->installPeers()}", 'timeout', '600', 'node', __DIR__ . "/peers/$script",
-            $peer, strtok($this->fresh('peer'), '?'), ...array_map(strval(...), $sizes)]);
+            $peer, $this->peerProxy?->dsn($dsn) ?? $dsn, ...array_map(strval(...), $sizes)]);
         $this->store->drop('peer');
         return (float) $rate;
     }

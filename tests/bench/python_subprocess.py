@@ -68,6 +68,21 @@ def drain(dsn: str, processes: str, max_jobs: str, ledger: str) -> dict[str, int
     return {"code": worker.run([QUEUE], max_jobs=int(max_jobs), stop_when_empty=True)}
 
 
+def run_async_steps(dsn: str, steps: str, ledger: str, concurrency: str) -> dict[str, int]:
+    """Runs all jobs in one child. Each job appends its start and end to `ledger`."""
+
+    async def take_steps(job: Job, _payload: Any) -> None:
+        start = monotonic_ns()
+        for i in range(int(steps)):
+            await job.astep("step", lambda n: payload(n), i)  # no type conversion, as in DBOS
+        with open(ledger, "a", encoding="ascii") as file:
+            print(start, monotonic_ns(), file=file)
+
+    worker = Worker(Queue(dsn), processes=1, output="quiet")
+    worker.handle("noop", take_steps, async_concurrency=int(concurrency))
+    return {"code": worker.run([QUEUE], stop_when_empty=True)}
+
+
 def time_push(dsn: str, n: str, queues: str, options: str) -> dict[str, float]:
     """Pushes jobs in bulk. The time excludes building the list and creating the schema."""
     names, shared = queues.split(","), json.loads(options)

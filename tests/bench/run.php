@@ -139,6 +139,7 @@ const TARGETS = [
     'step_syncs' => ['disk syncs per step', '', null, '<=', 1.05],
     'step_rate' => ['steps of eight jobs at a time', '/s', null, null, null],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'dbos_step_rate', '>= ratio', 2],
+    'async_step_rate' => ['Python: steps of 100 async jobs at 1 ms, against DBOS', '/s', 'dbos_async_step_rate', '>= ratio', 2],
     'signal_latency' => ['signal to resumed handler, against push to start', 'ms', 'start_latency', '<= ratio', 3],
     'waiting_drain' => ['drain beside many suspended jobs', '/s', 'none_waiting_drain', '>= ratio', 0.85],
     'calls_for_300' => ['store calls for 300 children, against 30', '', 'calls_for_30', '<= ratio', 12],

@@ -31,7 +31,7 @@
 #include "worker/common/spawn.h"
 
 enum { IDLE_SLEEP_MS = 1000, BUFFER_FULL_SLEEP_MS = 20, OOM_SCORE_INCREASE = 200 };
-enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes its store connection */
+enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes a store connection */
 
 /* ---- waking other processes ------------------------------------------------------------------ */
 
@@ -379,7 +379,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
             return rc;
         if (retire_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
-        jobq__child_close_connection(worker, CONNECTION_IDLE_MS);
+        jobq__child_close_connections(worker, CONNECTION_IDLE_MS);
         if (wait)
             sleep_idle(worker, seen);
         else if (!wait_by_fd(worker, seen))
@@ -423,7 +423,7 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
     fflush(stdout);
     fflush(stderr);
     if (!worker->interrupted && !worker->abandoned_transaction)
-        jobq__child_close_connection(worker, /* min_idle_ms */ 0);
+        jobq__child_close_connections(worker, /* min_idle_ms */ 0);
     if (worker->stdio_flushed || !worker->run_conf->s.preload)
         fflush(NULL);
     if (worker->child->running)
@@ -507,6 +507,8 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     child->slot = jobq__slot_at(&worker->shared, slot);
     child->overflow = jobq__slot_body_buffer(&worker->shared, slot);
     child->started_ms = jobq__clock_mono_ms();
+    for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
+        pthread_mutex_init(&child->connections[i].lock, NULL);
     atomic_store(&child->slot->used, 1);
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
 }

@@ -7,8 +7,20 @@
 #ifndef JOBQ_WORKER_CHILD_CHILD_H
 #define JOBQ_WORKER_CHILD_CHILD_H
 
+#include <pthread.h>
+
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
+
+enum { JOBQ__CHILD_CONNECTIONS = 8 };
+
+/* For steps and fenced statements. It is not the worker's handle, which the application's threads
+ * may be using when the idle connection is closed. */
+typedef struct {
+    pthread_mutex_t lock; /* held for one store call */
+    jobq_queue *queue;    /* NULL until it is needed */
+    int64_t used_ms;      /* on the monotonic clock */
+} jobq__child_connection;
 
 /* The state of one running job. The first entry uses worker->job. Async jobs copy their header and
  * body into `payload`, so that the ring can advance while they run. */
@@ -17,6 +29,7 @@ typedef struct {
     int64_t started_us;
     jobq_job *job;
     jobq__buf payload;
+    jobq__child_connection *connection; /* the one that the job has locked, or NULL */
 } jobq__child_attempt;
 
 struct jobq__child {
@@ -33,10 +46,7 @@ struct jobq__child {
     int64_t handlers_reset_us; /* when the signal handlers were last restored */
     jobq__memory_gauge memory;
     jobq__buf job_error, result_data;
-    /* For steps and fenced statements; NULL until it is needed. It is not the worker's handle,
-     * which the application's threads may be using when the idle connection is closed. */
-    jobq_queue *connection;
-    int64_t connection_used_ms; /* on the monotonic clock */
+    jobq__child_connection connections[JOBQ__CHILD_CONNECTIONS];
     jobq_event event;
     jobq_job event_job;
 };
@@ -74,8 +84,9 @@ int jobq__child_progress(jobq_job *job);
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
-/* Closes the connection if no job is running and it has not been used for `min_idle_ms`. */
-void jobq__child_close_connection(jobq_worker *worker, int64_t min_idle_ms);
+void jobq__child_release_store(const jobq_job *job);
+/* If no job is running, closes the connections that have not been used for `min_idle_ms`. */
+void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms);
 
 /* job.c */
 /* Whether the job may start alongside the running ones. */

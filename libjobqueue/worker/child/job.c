@@ -179,18 +179,23 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     return 0;
 }
 
+/* The steps of concurrent jobs call this from several threads. */
 static void record_error(const jobq_job *job)
 {
-    struct jobq__child *child = child_of(job);
-    jobq__slot *slot = child->slot;
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    jobq__slot *slot = child_of(job)->slot;
+    jobq__buf error = {0};
 
+    jobq__job_error_write(&error, &job->job_error);
+    pthread_mutex_lock(&lock);
     atomic_store(&slot->recorded_error_delivery, 0);
-    jobq__job_error_write(&child->job_error, &job->job_error);
-    if (child->job_error.n == 0 || child->job_error.n > sizeof(slot->recorded_error))
-        return;
-    memcpy(slot->recorded_error, child->job_error.p, child->job_error.n);
-    atomic_store(&slot->recorded_error_n, (uint32_t)child->job_error.n);
-    atomic_store(&slot->recorded_error_delivery, delivery_of(job));
+    if (error.n > 0 && error.n <= sizeof(slot->recorded_error)) {
+        memcpy(slot->recorded_error, error.p, error.n);
+        atomic_store(&slot->recorded_error_n, (uint32_t)error.n);
+        atomic_store(&slot->recorded_error_delivery, delivery_of(job));
+    }
+    pthread_mutex_unlock(&lock);
+    jobq__buf_free(&error);
 }
 
 static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
@@ -259,6 +264,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
  * that for a lost lease. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
+    jobq__child_release_store(job);
     if (for_done && access->result == 0)
         atomic_store(&run_of(job)->done_statement_delivery, delivery_of(job));
 }

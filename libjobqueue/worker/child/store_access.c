@@ -3,7 +3,7 @@
  * Progress reports, results and fenced statements of jobs that run in a child process. Progress and
  * results go to the dispatcher process through shared memory (the child's slot).
  *
- * The connection for steps and statements is opened on first use and closed when the child is idle,
+ * A connection for steps and statements is opened on first use and closed when the child is idle,
  * so that idle children occupy no server connections.
  */
 #include <string.h>
@@ -77,31 +77,61 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
         jobq__buf_free(&child->result_data);
 }
 
-/* ---- the connection for steps and fenced statements ------------------------------------------ */
+/* ---- the connections for steps and fenced statements ----------------------------------------- */
+
+/* Takes the first free one, so that another is opened only when calls overlap. A store in a file
+ * has one writer at a time, and gets one connection. */
+static jobq__child_connection *lock_connection(const jobq_worker *worker, const jobq_job *job)
+{
+    jobq__child_connection *connections = worker->child->connections;
+    const size_t count = jobq__store_file(worker->queue->store) ? 1 : JOBQ__CHILD_CONNECTIONS;
+
+    for (size_t i = 0; i < count; i++)
+        if (pthread_mutex_trylock(&connections[i].lock) == 0)
+            return &connections[i];
+    pthread_mutex_lock(&connections[job->concurrency_slot % count].lock);
+    return &connections[job->concurrency_slot % count];
+}
 
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     const jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
+    jobq__child_connection *connection;
     int rc;
 
     access->store = worker->queue->store;
     access->lease_ms = worker->run_conf->s.lease_ms;
     access->worker = jobq__slice_text(worker->shared.control_block->worker_id);
-    if (jobq__store_is_open(access->store)) /* the application has a connection already */
-        return 0;
-    if (!child->connection && (rc = jobq_queue_clone(worker->queue, &child->connection)) < 0)
+    if (worker->shared.concurrency <= 1 && jobq__store_is_open(access->store))
+        return 0; /* the application has a connection already */
+    connection = lock_connection(worker, job);
+    if (!connection->queue && (rc = jobq_queue_clone(worker->queue, &connection->queue)) < 0) {
+        pthread_mutex_unlock(&connection->lock);
         return rc;
-    access->store = child->connection->store;
-    child->connection_used_ms = jobq__clock_mono_ms();
+    }
+    child->attempts[job->concurrency_slot].connection = connection;
+    access->store = connection->queue->store;
+    connection->used_ms = jobq__clock_mono_ms();
     return 0;
 }
 
-void jobq__child_close_connection(jobq_worker *worker, int64_t min_idle_ms)
+void jobq__child_release_store(const jobq_job *job)
 {
-    const struct jobq__child *child = worker->child;
+    const jobq_worker *worker = job->owner;
+    jobq__child_attempt *attempt = &worker->child->attempts[job->concurrency_slot];
 
-    if (child->connection && child->running == 0 &&
-        jobq__clock_mono_ms() - child->connection_used_ms >= min_idle_ms)
-        jobq__store_disconnect(child->connection->store);
+    if (attempt->connection)
+        pthread_mutex_unlock(&attempt->connection->lock);
+    attempt->connection = NULL;
+}
+
+void jobq__child_close_connections(jobq_worker *worker, int64_t min_idle_ms)
+{
+    for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS && worker->child->running == 0; i++) {
+        const jobq__child_connection *connection = &worker->child->connections[i];
+
+        if (connection->queue && jobq__clock_mono_ms() - connection->used_ms >= min_idle_ms)
+            jobq__store_disconnect(connection->queue->store);
+    }
 }

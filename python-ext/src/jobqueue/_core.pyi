@@ -142,6 +142,7 @@ class Job(JobMethods, StepMethods):
     _outcome: tuple[int, int] | None
     _cleanups: list[Callable[[], Any]] | None
     _run: object
+    _concurrent: bool
     _worker: Worker | None
     @property
     def enqueued_at(self) -> datetime: ...

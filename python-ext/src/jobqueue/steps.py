@@ -55,6 +55,8 @@ K = TypeVar("K")
 
 # The step whose function the calling code is part of.
 _enclosing: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar("step", default=None)
+# Concurrent jobs share as many threads as a child has connections for steps.
+_thread_numbers = itertools.cycle(range(8))
 
 
 class _DjangoTask(Protocol):
@@ -79,17 +81,18 @@ class _Outcome(NamedTuple):
 class _Run:
     """What the steps of one run of a job share."""
 
-    def __init__(self) -> None:
+    def __init__(self, thread: int = 0) -> None:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
         self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
         self.retried_error: Exception | None = None  # of a step that awaits its next try
         self.prepare_child: Callable[[Any], Any] = lambda job: job  # the tracing replaces it
-        self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]] = _in_thread
+        self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]
+        self.in_thread = functools.partial(_in_thread, thread)
 
     @staticmethod
     def of(job: Job) -> _Run:
         if job._run is None:
-            job._run = _Run()
+            job._run = _Run(next(_thread_numbers) if job._concurrent else 0)
         return cast(_Run, job._run)
 
 
@@ -130,13 +133,13 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
 
 
 @functools.cache
-def _thread_of(pid: int) -> CallThread:
+def _thread_of(pid: int, number: int) -> CallThread:
     return CallThread("jobqueue-steps")
 
 
-async def _in_thread(call: Callable[[], R]) -> R:
+async def _in_thread(number: int, call: Callable[[], R]) -> R:
     """The thread keeps calls in order. The library itself waits for a store that is unavailable."""
-    return await _thread_of(os.getpid()).call(call, uses_store=False)
+    return await _thread_of(os.getpid(), number).call(call, uses_store=False)
 
 
 @contextmanager

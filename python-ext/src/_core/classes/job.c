@@ -68,6 +68,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->state = state;
     self->module = Py_NewRef(PyType_GetModule(state->job_type));
     self->queue = (core_queue *)Py_NewRef((PyObject *)queue);
+    self->lock = queue->parent ? &queue->parent->lock : &queue->lock;
     self->job = job;
     self->kind = kind;
     self->needs_lock = kind == CORE_JOB_RESERVED;
@@ -132,6 +133,9 @@ static void job_dealloc(core_job *self)
     PyObject_GC_UnTrack(self);
     core_job_detach(self);
     job_clear(self);
+    if (self->own_lock.mutex) {
+        PyThread_free_lock(self->own_lock.mutex);
+    }
     Py_XDECREF(self->id);
     Py_XDECREF(self->name);
     Py_XDECREF(self->queue_name);
@@ -193,6 +197,7 @@ static PyMemberDef members[] = {
     {"fence", NUMBER(JOBQ_JOB_FENCE),
      "A fencing token. It increases with each delivery and is not comparable between jobs."},
     {"_queue", T_OBJECT, offsetof(core_job, queue), READONLY, NULL},
+    {"_concurrent", T_BOOL, offsetof(core_job, concurrent), READONLY, NULL},
     {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},
     {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
     {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},

@@ -20,7 +20,7 @@ typedef struct {
     core_job_kind kind;
     bool lease_lost; /* only for CORE_JOB_RESERVED */
     bool needs_lock; /* calls lock `queue`: the job came from Queue.reserve() or runs inline */
-    bool used_store; /* the handler used `queue`'s connection, so settling must lock it */
+    bool used_store; /* the handler made a store call, so settling must take `lock` */
     bool concurrent; /* runs as an asyncio task alongside other jobs (async_concurrency) */
     int interrupt;   /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
     /* Indexed by jobq_job_number. Copied, so that they stay readable without `job`. */
@@ -31,6 +31,9 @@ typedef struct {
     PyObject *run;      /* the state of jobqueue/steps.py, or NULL */
     PyObject *worker;   /* the native Worker while it runs the job, or NULL */
     core_queue *queue;  /* the Queue that the job belongs to */
+    /* Held for store calls. It is the lock of `queue`, or `own_lock` for a concurrent job, to which
+     * the library lends one of the child's connections. */
+    core_lock *lock, own_lock;
 } core_job;
 
 PyTypeObject *core_job_type(PyObject *module);

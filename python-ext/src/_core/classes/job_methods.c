@@ -2,8 +2,7 @@
  *
  * The native methods of Job and their docstrings. jobqueue/_job.py adds those that set the outcome.
  *
- * The handle is the library connection of the job's Queue. An interrupt is a timeout or a hard
- * stop. A delay of -1 means that none was given.
+ * An interrupt is a timeout or a hard stop. A delay of -1 means that none was given.
  */
 #include "classes/steps.h"
 #include "classes/worker.h"
@@ -11,30 +10,30 @@
 
 #include <jobqueue/sys/view.h>
 
-/* Locks the handle if `lock` is set, then checks that the job has not ended. */
+/* Takes the job's lock if `lock` is set, then checks that the job has not ended. */
 static bool begin_call(core_job *self, bool lock)
 {
-    if (lock && !core_queue_lock(self->queue)) {
+    if (lock && !core_lock_acquire(self->lock)) {
         return false;
     }
-    if (core_job_check_not_ended(self)) { /* it may have ended while we waited for the handle */
+    if (core_job_check_not_ended(self)) { /* it may have ended while we waited for the lock */
         return true;
     }
     if (lock) {
-        core_queue_unlock(self->queue);
+        core_lock_release(self->lock);
     }
     return false;
 }
 
-/* CORE_CALL for a job. Locks the handle only if `always_lock` or job->needs_lock is set. Raises if
+/* CORE_CALL for a job. Takes its lock only if `always_lock` or job->needs_lock is set. Raises if
  * the job has ended. */
-#define JOB_CALL(job, always_lock, result, call)                               \
-    do {                                                                       \
-        const bool locked_ = (always_lock) || (job)->needs_lock;               \
-        if (begin_call(job, locked_)) {                                        \
-            Py_BEGIN_ALLOW_THREADS result = (call);                            \
-            Py_END_ALLOW_THREADS if (locked_) core_queue_unlock((job)->queue); \
-        }                                                                      \
+#define JOB_CALL(job, always_lock, result, call)                              \
+    do {                                                                      \
+        const bool locked_ = (always_lock) || (job)->needs_lock;              \
+        if (begin_call(job, locked_)) {                                       \
+            Py_BEGIN_ALLOW_THREADS result = (call);                           \
+            Py_END_ALLOW_THREADS if (locked_) core_lock_release((job)->lock); \
+        }                                                                     \
     } while (0)
 
 /* ---- results --------------------------------------------------------------------------------- */
@@ -213,7 +212,7 @@ static PyObject *job_result_of(core_job *self, PyObject *key_object)
     PyObject *value = core_check(self->state, rc)
                           ? core_decode(self->state, result.format, result.body, result.n, NULL)
                           : NULL;
-    core_queue_unlock(self->queue);
+    core_lock_release(self->lock);
     return value;
 }
 
@@ -235,7 +234,7 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
         JOB_CALL(self, /* always_lock */ true, rc,
                  jobq_job_add_members(self->job, messages, count));
     } else if (found && core_queue_lock(view)) {
-        JOB_CALL(self, /* always_lock */ false, rc,
+        JOB_CALL(self, /* always_lock */ true, rc,
                  jobq_view_add_members(view->queue, self->job, messages, count));
         core_queue_unlock(view);
     }

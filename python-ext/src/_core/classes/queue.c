@@ -25,38 +25,36 @@ bool core_queue_check_initialized(core_queue *self)
 }
 
 /* Creates a new lock. An inherited one may be held by a thread that did not survive the fork. */
-static bool recreate_lock(core_queue *self)
+static bool recreate_lock(core_lock *self)
 {
-    self->lock = PyThread_allocate_lock();
+    self->mutex = PyThread_allocate_lock();
     self->fork_generation = jobq_fork_generation();
     self->owner = 0;
     self->depth = 0;
     self->idle_worker = NULL;
-    if (!self->lock) {
+    if (!self->mutex) {
         PyErr_NoMemory();
     }
-    return self->lock != NULL;
+    return self->mutex != NULL;
 }
 
-static void set_lock_owner(core_queue *self)
+static void set_lock_owner(core_lock *self)
 {
     self->owner = PyThread_get_thread_ident();
     self->depth = 1;
 }
 
-bool core_queue_lock(core_queue *self)
+bool core_lock_acquire(core_lock *self)
 {
-    self = self->parent ? self->parent : self;
-    if (!core_queue_check_initialized(self) ||
-        (self->fork_generation != jobq_fork_generation() && !recreate_lock(self))) {
+    if ((!self->mutex || self->fork_generation != jobq_fork_generation()) && !recreate_lock(self)) {
         return false;
     }
     if (self->owner == PyThread_get_thread_ident()) {
         self->depth++;
         return true;
     }
-    if (!PyThread_acquire_lock(self->lock, NOWAIT_LOCK)) {
-        Py_BEGIN_ALLOW_THREADS PyThread_acquire_lock(self->lock, WAIT_LOCK);
+    if (!PyThread_acquire_lock(self->mutex, NOWAIT_LOCK)) {
+        Py_BEGIN_ALLOW_THREADS PyThread_acquire_lock(self->mutex, WAIT_LOCK);
         Py_END_ALLOW_THREADS
     }
     set_lock_owner(self);
@@ -64,9 +62,8 @@ bool core_queue_lock(core_queue *self)
 }
 
 /* Does nothing in a child that was forked while the lock was held. */
-void core_queue_unlock(core_queue *self)
+void core_lock_release(core_lock *self)
 {
-    self = self->parent ? self->parent : self;
     if (self->fork_generation != jobq_fork_generation() ||
         self->owner != PyThread_get_thread_ident() || --self->depth > 0) {
         return;
@@ -75,21 +72,32 @@ void core_queue_unlock(core_queue *self)
         jobq_worker_wake(self->idle_worker);
     }
     self->owner = 0;
-    PyThread_release_lock(self->lock);
+    PyThread_release_lock(self->mutex);
+}
+
+bool core_queue_lock(core_queue *self)
+{
+    self = self->parent ? self->parent : self;
+    return core_queue_check_initialized(self) && core_lock_acquire(&self->lock);
+}
+
+void core_queue_unlock(core_queue *self)
+{
+    core_lock_release(self->parent ? &self->parent->lock : &self->lock);
 }
 
 void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker)
 {
-    self->idle_worker = idle_worker;
-    self->owner = 0;
-    PyThread_release_lock(self->lock);
+    self->lock.idle_worker = idle_worker;
+    self->lock.owner = 0;
+    PyThread_release_lock(self->lock.mutex);
 }
 
 void core_queue_relock(core_queue *self)
 {
-    PyThread_acquire_lock(self->lock, WAIT_LOCK);
-    set_lock_owner(self);
-    self->idle_worker = NULL;
+    PyThread_acquire_lock(self->lock.mutex, WAIT_LOCK);
+    set_lock_owner(&self->lock);
+    self->lock.idle_worker = NULL;
 }
 
 /* Skips a Queue that another thread is using, because that thread may be waiting for a job
@@ -100,9 +108,9 @@ void core_queues_disconnect(core_state *state)
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
         if (queue->queue && !queue->parent &&
             strcmp(jobq_queue_driver(queue->queue), "memory") != 0 &&
-            PyThread_acquire_lock(queue->lock, NOWAIT_LOCK)) {
+            PyThread_acquire_lock(queue->lock.mutex, NOWAIT_LOCK)) {
             jobq_queue_disconnect(queue->queue);
-            PyThread_release_lock(queue->lock);
+            PyThread_release_lock(queue->lock.mutex);
         }
     }
 }
@@ -118,7 +126,7 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
         return NULL;
     }
     self->state = core_state_of_type(type);
-    if (!self->state || !recreate_lock(self)) {
+    if (!self->state || !recreate_lock(&self->lock)) {
         Py_DECREF(self);
         return NULL;
     }
@@ -189,8 +197,8 @@ static void queue_dealloc(core_queue *self)
         Py_BEGIN_ALLOW_THREADS jobq_queue_free(self->queue);
         Py_END_ALLOW_THREADS
     }
-    if (self->lock) {
-        PyThread_free_lock(self->lock);
+    if (self->lock.mutex) {
+        PyThread_free_lock(self->lock.mutex);
     }
     freefunc free_object = (freefunc)PyType_GetSlot(type, Py_tp_free);
     free_object(self);

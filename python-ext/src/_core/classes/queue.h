@@ -9,17 +9,25 @@
 
 #include "core.h"
 
+/* A recursive lock that starts zeroed. A waiting thread releases the GIL. */
+typedef struct {
+    PyThread_type_lock mutex;
+    int64_t fork_generation;     /* jobq_fork_generation() when the mutex was created */
+    _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
+    unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
+    jobq_worker *idle_worker;    /* inline worker to wake on release, or NULL */
+} core_lock;
+
+bool core_lock_acquire(core_lock *self); /* returns false after raising */
+void core_lock_release(core_lock *self);
+
 struct core_queue {
     PyObject_HEAD core_state *state;
     jobq_queue *queue;
-    core_queue *next, **link;    /* position in state->queues */
-    jobq_message *message;       /* reused by the next push; NULL while in use */
-    PyThread_type_lock lock;     /* library handles are not thread-safe */
-    int64_t fork_generation;     /* jobq_fork_generation() when the lock was created */
-    _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
-    unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
-    jobq_worker *idle_worker;    /* inline worker to wake after the handle is used, or NULL */
-    PyObject *on_pushed;         /* callable (id, name, queue[, info]), or NULL */
+    core_queue *next, **link; /* position in state->queues */
+    jobq_message *message;    /* reused by the next push; NULL while in use */
+    core_lock lock;           /* library handles are not thread-safe */
+    PyObject *on_pushed;      /* callable (id, name, queue[, info]), or NULL */
     /* A callable that returns the view of the caller's open transaction or None, or NULL. It is
      * used by Job.add_members(). */
     PyObject *current_view;
@@ -31,7 +39,7 @@ struct core_queue {
 PyTypeObject *core_queue_type(PyObject *module);
 /* Raises and returns false if the constructor was not called. */
 bool core_queue_check_initialized(core_queue *self);
-/* A recursive lock on the handle. A waiting thread releases the GIL. */
+/* Locks the handle, which for a view is its parent's. */
 bool core_queue_lock(core_queue *self);
 void core_queue_unlock(core_queue *self);
 /* Release and reacquire the lock while an inline worker is idle. A thread that uses the handle in

@@ -38,7 +38,7 @@ static PyObject *make_step(core_state *state, const jobq_step *step)
 
 /* ---- in a handler ---------------------------------------------------------------------------- */
 
-/* Locks the handle. That serializes the steps of a job, and keeps it from being settled while
+/* Takes the job's lock. That serializes the steps of a job, and keeps it from being settled while
  * another thread reads one. */
 static bool lock_job(core_job *self)
 {
@@ -47,7 +47,7 @@ static bool lock_job(core_job *self)
         return false;
     }
     self->used_store = true;
-    if (!core_queue_lock(self->queue)) {
+    if (!core_lock_acquire(self->lock)) {
         return false;
     }
     if (core_job_check_not_ended(self) && self->outcome) {
@@ -56,7 +56,7 @@ static bool lock_job(core_job *self)
             jobq_outcome_name((jobq_outcome)PyLong_AsLong(PyTuple_GetItem(self->outcome, 0))));
     }
     if (PyErr_Occurred()) {
-        core_queue_unlock(self->queue);
+        core_lock_release(self->lock);
     }
     return !PyErr_Occurred();
 }
@@ -72,7 +72,7 @@ static bool lock_job(core_job *self)
                 result = make_step((job)->state, &(step));          \
             }                                                       \
             core_job_copy_numbers(job);                             \
-            core_queue_unlock((job)->queue);                        \
+            core_lock_release((job)->lock);                         \
         }                                                           \
     } while (0)
 
@@ -194,15 +194,15 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     if (!lock_job(self)) {
         return NULL;
     }
-    CORE_CALL(self->queue, rc, jobq_job_call(self->job, name, call, &step, children));
-    core_job_copy_numbers(self);
+    Py_BEGIN_ALLOW_THREADS rc = jobq_job_call(self->job, name, call, &step, children);
+    Py_END_ALLOW_THREADS core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
     for (size_t i = 0; list && step.state != JOBQ_STEP_SUSPENDED && i < call->count; i++) {
         core_list_add(&list, make_step(self->state, &children[i]));
     }
     step.value = (jobq_step_value){0}; /* it repeats the children's results */
     PyObject *result = list ? Py_BuildValue("(NN)", make_step(self->state, &step), list) : NULL;
-    core_queue_unlock(self->queue);
+    core_lock_release(self->lock);
     return result;
 }
 

@@ -313,7 +313,9 @@ PyObject *core_worker_poll(core_worker *self, PyObject *Py_UNUSED(args))
 PyObject *core_worker_mark_concurrent(core_worker *self, PyObject *Py_UNUSED(args))
 {
     if (self->job) {
-        ((core_job *)self->job)->concurrent = true;
+        core_job *job = (core_job *)self->job;
+        job->concurrent = true;
+        job->lock = &job->own_lock;
     }
     Py_CLEAR(self->job);
     self->state->job = NULL;
@@ -330,12 +332,12 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
         !core_job_check_not_ended(job)) {
         return NULL;
     }
-    /* Settling a job that used the Queue's connection uses that connection again. Even a child must
-     * then lock it, because the handler's threads may still be using it. */
-    if (job->used_store) {
-        CORE_CALL(self->queue, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
-    } else {
+    /* Even a child must lock the job if another thread may be making a store call for it. */
+    if (!job->used_store && !job->concurrent) {
         WORKER_CALL(self, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
+    } else if (core_lock_acquire(job->lock)) {
+        Py_BEGIN_ALLOW_THREADS rc = jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms);
+        Py_END_ALLOW_THREADS core_lock_release(job->lock);
     }
     if (job->concurrent) {
         core_job_detach(job);
