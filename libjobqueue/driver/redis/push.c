@@ -257,10 +257,9 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     rds_reply *reply;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 3 + 2 * n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 2 + 2 * n);
     jobq__redis_add_int(&store->conn, items[0].priority);
-    jobq__redis_add_int(&store->conn, items[0].group.p != NULL);
-    jobq__redis_add_int(&store->conn, !items[0].fresh_id);
+    jobq__redis_add_int(&store->conn, (items[0].group.p ? 1 : 0) + (items[0].fresh_id ? 0 : 2));
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_slice(&store->conn, items[i].id);
     for (size_t i = 0; i < n; i++)

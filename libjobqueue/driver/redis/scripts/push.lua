@@ -6,9 +6,9 @@
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    priority
---   ARGV[2]    1 if all jobs have a group, 0 if none has
---   ARGV[3]    1 if all ids are custom (never on a Cluster), 0 if all are generated
---   ARGV[4..]  the job ids, and then the encoded jobs in the same order
+--   ARGV[2]    flags: 1 if all jobs have a group (otherwise none has), plus 2 if all ids are custom
+--              (never on a Cluster; otherwise all are generated)
+--   ARGV[3..]  the job ids, and then the encoded jobs in the same order
 --
 -- Returns the number of jobs stored (the others exceed the capacity). Returns nil and stores
 -- nothing if the stream does not exist yet, or if a custom id may be in use.
@@ -20,17 +20,41 @@
 --- @include "includes/routes"
 --- @include "includes/streams"
 
-local FIRST_ID_ARG = 4
-local queue, priority = KEYS[1], ARGV[1]
-local have_groups, have_custom_ids = ARGV[2] == '1', ARGV[3] == '1'
+local FIRST_ID_ARG = 3
+local queue, priority, flags = KEYS[1], ARGV[1], ARGV[2]
 local count = (#ARGV - FIRST_ID_ARG + 1) / 2
 local first_job_arg = FIRST_ID_ARG + count
 
-local used_priorities, capacity = unpack(call('MGET', queue .. ':priorities', queue .. ':capacity'))
+local settings = call('MGET', queue .. ':priorities', queue .. ':capacity')
+local used_priorities, capacity = settings[1], settings[2]
 if not used_priorities or not used_priorities:find(priority, 1, true) then
     return nil
 end
 
+local is_bounded = capacity and (tonumber(capacity) or 0) > 0
+
+-- Parameters are cheaper than captured variables, each of which Lua allocates.
+local function store_ready_jobs(queue, priority, count, first_id_arg, first_job_arg)
+    local stream = queue .. ':p' .. priority
+    local ids_and_locations = {'', ''} -- sized for one job, because growing a table is slow
+    for i = 0, count - 1 do
+        ids_and_locations[2 * i + 1] = ARGV[first_id_arg + i]
+        ids_and_locations[2 * i + 2] =
+            priority .. ':' .. call('XADD', stream, '*', 'j', ARGV[first_job_arg + i])
+    end
+    call('HSET', queue .. ':ids', unpack(ids_and_locations))
+    for _ = 1, count do
+        wake_worker(queue, 'ready')
+    end
+end
+
+-- Most calls end here, before Redis creates the shared functions that the other cases need.
+if flags == '0' and not is_bounded then
+    store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
+    return count
+end
+
+local have_groups, have_custom_ids = has_flag(tonumber(flags), 1), has_flag(tonumber(flags), 2)
 if have_custom_ids then
     local function has_any(key, ...)
         for _, value in ipairs(call('HMGET', key, ...)) do
@@ -53,7 +77,7 @@ if have_custom_ids then
     end
 end
 
-if (tonumber(capacity) or 0) > 0 then
+if is_bounded then
     count = math.min(count, capacity - queue_size(queue))
     if count <= 0 then
         return 0
@@ -72,16 +96,7 @@ if have_groups then
     end
     block_jobs(queue, records)
 else
-    local stream, prefix, ids_and_locations = queue .. ':p' .. priority, priority .. ':', {}
-    for i = 0, count - 1 do
-        ids_and_locations[2 * i + 1] = ARGV[FIRST_ID_ARG + i]
-        ids_and_locations[2 * i + 2] =
-            prefix .. call('XADD', stream, '*', 'j', ARGV[first_job_arg + i])
-    end
-    call('HSET', queue .. ':ids', unpack(ids_and_locations))
-    for _ = 1, count do
-        wake_worker(queue, 'ready')
-    end
+    store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
 end
 
 if have_custom_ids then

@@ -20,25 +20,20 @@ local function is_error(reply)
     return type(reply) == 'table' and reply.err
 end
 
--- Renames the key of a command to KEY:damaged, which `jobqueue doctor` reports.
-local function set_key_aside(...)
-    for _, key in ipairs({...}) do
-        local base = type(key) == 'string' and key:match('^{[^}]*}')
-        if base then
-            redis.call('RENAME', key, key .. ':damaged')
-            redis.pcall('SADD', base .. ':damaged_keys', key .. ':damaged')
-            return
-        end
-    end
-end
-
 -- Removes the cause of a command's error, if possible. A key of the wrong type was overwritten by
--- another program and has none of our data. It is set aside, because it would otherwise stop every
--- worker of its queue, in the middle of a script. For the same reason, a counter that cannot be
--- incremented restarts from 0.
+-- another program and has none of our data. It is renamed to KEY:damaged, which `jobqueue doctor`
+-- reports, because it would otherwise stop every worker of its queue, in the middle of a script.
+-- For the same reason, a counter that cannot be incremented restarts from 0.
 local function repair_key(err, ...)
     if err:find('WRONGTYPE', 1, true) then
-        set_key_aside(...)
+        for _, key in ipairs({...}) do
+            local base = type(key) == 'string' and key:match('^{[^}]*}')
+            if base then
+                redis.call('RENAME', key, key .. ':damaged')
+                redis.pcall('SADD', base .. ':damaged_keys', key .. ':damaged')
+                return
+            end
+        end
     elseif err:find('hash value is not an integer', 1, true) or
         (... == 'HINCRBY' and err:find('would overflow', 1, true)) then
         local _, key, field = ...
