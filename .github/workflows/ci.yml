@@ -46,6 +46,7 @@ jobs:
           - store: mariadb
           - command: test frameworks docs examples unit tools fuzz dashboard package
           - command: lint
+          - command: costs
           - command: asan unit
           - command: asan --fast server contract integration
           - command: tsan --fast server

@@ -60,8 +60,6 @@ const TARGETS = [
     'depth' => ['drain with 1,000,000 waiting', '/s', 'depth_shallow', '>= ratio', 0.85],
     'depth_delayed' => ['drain with 1,000,000 delayed jobs present', '/s', 'depth_shallow', '>= ratio', 0.85],
     'depth_dead' => ['drain with 100,000 dead jobs present', '/s', 'depth_shallow', '>= ratio', 0.85],
-    'trips_load' => ['round trips per job under load', '', null, '<=', 0.05],
-    'commits_load' => ['commits per job under load', '', null, '<=', 0.05],
     'syscalls_load' => ['system calls per job under load', '', null, '<=', 0.5],
     'trips_single' => ['round trips per job, one at a time', '', null, '<=', 2.05],
     'transactions_single' => ['transactions per job, one at a time', '', null, '<=', 2.05],

@@ -239,45 +239,20 @@ final class Throughput extends Benchmark
 
     /* ---- exact counts --------------------------------------------------------------------------- */
 
-    /* Round trips, commits and system calls per job. Subtracting a short run from a long one
-     * removes the startup cost. */
+    /* System calls and disk syncs per job; ./dev costs has the other counts. Subtracting a short
+     * run from a long one removes the startup cost. */
     private function counts(): void
     {
-        $few = $this->countDrain(2000);
-        $many = $this->countDrain(22_000);
-        foreach ($few as $name => $count) {
-            $this->record("{$name}_load", ($many[$name] - $count) / 20_000);
-        }
+        $this->record('syscalls_load', ($this->countDrain(22_000) - $this->countDrain(2000)) / 20_000);
         $this->countSingles(200);
     }
 
-    private function countDrain(int $n): array
+    private function countDrain(int $n): int
     {
-        $dsn = $this->fresh();
-        $this->call('push_many', $dsn, $n);
-        $counts = $this->store->name === 'redis' ? [] : $this->countCommits($dsn, fn() => $this->call('drain', $dsn, 1, 0, '/dev/null'));
         $dsn = $this->fresh();
         $this->call('push_many', $dsn, $n);
         $this->traced('drain', $dsn, 1, 0, '/dev/null');
-        $calls = $this->calls();
-        if ($this->store->name !== 'sqlite') {
-            $counts['trips'] = $calls['trips'];
-        }
-        return $counts + ['syscalls' => $calls['all']];
-    }
-
-    /* Counts write transactions, or log syncs if the store has no transaction counter. */
-    private function countCommits(string $dsn, callable $run): array
-    {
-        $connection = $this->startInteractive('keep_open', $dsn);
-        $before = $this->store->transactions($dsn);
-        $strace = $before === null ? $this->traceStore() : null;
-        $run();
-        $strace?->signal(2 /* SIGINT */);
-        $strace?->await();
-        $commits = $before === null ? $this->syncs("$this->trace.store") : $this->store->transactions($dsn) - $before;
-        $connection->closeInput();
-        return ['commits' => $commits];
+        return $this->calls()['all'];
     }
 
     private function traceStore(): Subprocess

@@ -31,6 +31,11 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
     output_matches 'unknown suite "nope" \(allowed: .*unit .*--all'
 }
 
+@test "an unknown option of the cost check is reported with the allowed one" {
+    run -2 ./dev costs --nope
+    output_matches 'unknown option "--nope" \(allowed: --write\)'
+}
+
 @test "an unknown server is reported with the allowed ones" {
     for command in up down; do
         run -2 ./dev $command nope

@@ -21,7 +21,7 @@ php_cs_fixer() {
     [ -x "$tool/vendor/bin/php-cs-fixer" ] || {
         mkdir -p "$tool" && COMPOSER_ALLOW_SUPERUSER=1 composer -qn --working-dir="$tool" require "php-cs-fixer/shim:$version"
     } || return
-    for directory in integrations examples tests/bench tests/cli tests/interop tools; do
+    for directory in integrations examples tests/bench tests/cli tests/costs tests/interop tools; do
         "$PHP" "$tool/vendor/bin/php-cs-fixer" fix -n --show-progress=none --using-cache=no --rules=@PER-CS "$@" "$ROOT/$directory" || return
     done
 }
