@@ -277,13 +277,10 @@ static void handle_failure(step_object *self, jobq_conf *options)
     if (a) { /* an open transaction would block the store or a compensating step */
         zend_tmp_string_release(php_jobq_transactions_roll_back(a->worker, /* after_job */ true));
     }
-    if (store_failure(self, Z_OBJ(thrown), options) < 0) {
-        zend_throw_exception_object(&thrown);
-        return;
-    }
-    if (check(job, job->running_step, 0, &self->step) == SUCCESS) {
+    const int rc = store_failure(self, Z_OBJ(thrown), options);
+    if (check(job, job->running_step, rc, &self->step) == SUCCESS) {
         throw_step_failed(job->running_step, &self->step);
-    } else if (a) {
+    } else if (a && rc == 0) {
         php_jobq_assign(&a->exception, &thrown); /* for the listeners of job.suspended */
     }
     zval_ptr_dtor(&thrown);

@@ -25,6 +25,7 @@ from jobqueue import (
     State,
     Step,
     StepFailed,
+    StoreError,
     Suspended,
     UncommittedTransaction,
     Worker,
@@ -260,6 +261,20 @@ def test_errors_class_stores_no_message_of_a_step(queue):
     worker.run_next()
     [step] = queue.steps(id)
     assert step.error_class.endswith("ValueError") and not step.error_message
+
+
+def test_a_failure_that_cannot_be_stored_raises_the_error_of_the_store(tmp_path):
+    def decline():
+        other.execute("BEGIN IMMEDIATE")
+        raise ValueError
+
+    with Queue(f"sqlite:{tmp_path}/queue.db?read_timeout=0.1") as queue:
+        queue.push("pay")
+        job, other = queue.reserve("default", lease=1), sqlite3.connect(tmp_path / "queue.db")
+        with pytest.raises(StoreError):
+            job.using(tries=1).step("charge", decline)
+        other.close()
+        assert queue.steps(job.id) == []
 
 
 def test_retry_keeps_steps_unless_it_is_fresh(tester):

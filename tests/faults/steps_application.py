@@ -259,7 +259,7 @@ class StepsApplication(Application):
                 self.log("stuck", jobs=left)
                 break
         for job in queue.dead(limit=1000):
-            self.log("dead", id=job.id, reason=job.reason)
+            self.log("dead", id=job.id, reason=job.reason, error=job.last_error)
             queue.forget(job.id)
 
 

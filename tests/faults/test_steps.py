@@ -169,7 +169,7 @@ def check_signals(job: Events) -> Iterator[str]:
 def check_order(job: Events, parts: list[list[Events]]) -> Iterator[str]:
     """`parts` has the jobs that ran as each child of the order."""
     if not job["end"] and not job["cancel"]:
-        yield "a wake-up was lost: the job did not end"
+        yield f"a wake-up was lost: the job did not end; as a dead job: {job['dead']}"
     part_dies = job["pushed"][0]["part_dies"]
     if any(len(jobs) > 1 for jobs in parts):
         yield "a child was pushed twice"

@@ -37,8 +37,8 @@ from .errors import (
     InvalidStepValue,
     JobStop,
     JobTimeout,
+    LeaseLost,
     PayloadError,
-    QueueError,
     RetryAfter,
     SignalTimedOut,
     StepFailed,
@@ -273,7 +273,7 @@ class Step(Generic[C]):
         return call
 
     def _prepare_failed(self, error: Exception) -> Callable[[], _Outcome]:
-        """Raises the error itself if it concerns the whole attempt, or cannot be stored."""
+        """Raises the error itself if it concerns the whole attempt."""
         if isinstance(error, JobStop | JobTimeout | UncommittedTransaction):
             raise error
         if Transactions.active and not is_loop_running():
@@ -286,7 +286,7 @@ class Step(Generic[C]):
         def store() -> _Outcome:
             try:
                 fields = job._step_failed(self._handle, texts, _code_of(error), is_final, options)
-            except (QueueError, RuntimeError):  # the attempt was interrupted or has its outcome
+            except (LeaseLost, RuntimeError):  # the attempt was interrupted or has its outcome
                 raise error from error.__cause__
             if _Outcome(*fields).state == "suspended":
                 _Run.of(job).retried_error = error
