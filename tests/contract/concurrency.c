@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -189,6 +190,8 @@ static void finish_slowly(int fd)
         child_assert(settle_with("w", &s) == 0);
         now_us = clock_us(CLOCK_MONOTONIC);
         child_assert(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
+        /* Otherwise one pause of the waiter would be counted in the latency of several jobs. */
+        child_assert(read(fd, &now_us, 1) == 1);
     }
     _exit(0);
 }
@@ -209,7 +212,7 @@ void test_finished_job_wakes_its_waiter(void **state)
         push_job(id, "q");
     }
     begin_worker("w", 3600000);
-    assert_int_equal(pipe(fds), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
     pid = fork();
     if (pid == 0)
         finish_slowly(fds[1]);
@@ -225,6 +228,7 @@ void test_finished_job_wakes_its_waiter(void **state)
         latency_us[i] = clock_us(CLOCK_MONOTONIC);
         assert_int_equal(read(fds[0], &finished_us, sizeof(finished_us)), sizeof(finished_us));
         latency_us[i] -= finished_us;
+        assert_int_equal(write(fds[0], "", 1), 1);
     }
     qsort(latency_us, FINISHED_JOBS, sizeof(latency_us[0]), compare_int64);
     print_message("wake-up after a job finished: p50 %.2f ms, longest %.2f ms\n",
