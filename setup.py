@@ -2,7 +2,7 @@
 """Builds the Python extension module, jobqueue._core. pyproject.toml describes the package.
 
 By default the C library in ./libjobqueue is compiled into the module. A driver whose client library
-is missing is left out. python-ext/README.md lists the environment variables that change this.
+is missing is left out. doc/installation.md lists the environment variables that change this.
 """
 import os
 import re

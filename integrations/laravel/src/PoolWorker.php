@@ -39,7 +39,7 @@ final class PoolWorker extends Worker
 
     /**
      * How long a child may wait for its next job before it has to repeat the checks of prepareForJob(). With the age of the
-     * ControlFlags, this gives the 60 ms that the README allows.
+     * ControlFlags, this gives the 60 ms that doc/frameworks/laravel.md allows.
      */
     private const PREPARED_FOR_NS = 30_000_000;
 

@@ -10,8 +10,8 @@ use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 
 /**
- * Reads and checks config/jobqueue.php. The file's comments and the README describe the keys. The ranges of values that are passed
- * on to the extension are checked there.
+ * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. The ranges of values
+ * that are passed on to the extension are checked there.
  *
  * @internal
  */

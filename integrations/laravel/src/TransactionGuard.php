@@ -12,7 +12,7 @@ use JobQueue\UncommittedTransaction;
 
 /**
  * Rolls back the transactions that application code leaves open on Laravel's database connections in a worker.
- * See "Transactions left open" in the README.
+ * See doc/guides/transactions.md.
  *
  * A transaction is implicit if it may exist only because autocommit is off. Any other transaction is explicit.
  *

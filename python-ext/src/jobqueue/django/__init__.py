@@ -4,7 +4,7 @@
     INSTALLED_APPS += ["jobqueue.django"]
     TASKS = {"default": {"BACKEND": "jobqueue.django.Backend"}}
 
-Requires Django 6.0 or later. See doc/guides/django.md.
+Requires Django 6.0 or later. See doc/frameworks/django.md.
 """
 from ._context import TaskContext
 from ._task_options import task
