@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs examples/python/fastapi_app, the application of doc/guides/fastapi.md, as the guide says."""
+"""Runs examples/python/fastapi_app, the application of doc/frameworks/fastapi.md, as the guide says."""
 import os
 import socket
 import subprocess
@@ -38,7 +38,7 @@ def serve():
 @pytest.mark.parametrize("name", ["main.py", "test_main.py"])
 def test_guide_shows_the_example(name):
     code = (EXAMPLE / name).read_text().split('"""\n', 1)[1]
-    assert code in (ROOT / "doc/guides/fastapi.md").read_text()
+    assert code in (ROOT / "doc/frameworks/fastapi.md").read_text()
 
 
 def test_worker_builds_the_report(serve, tmp_path):

@@ -168,7 +168,7 @@ def test_each_job_has_its_own_scope_in_the_current_sentry(tmp_path):
 
 
 def test_flask_sample_of_the_guide_gives_each_job_its_own_session(tmp_path):
-    guide = (HERE.parents[1] / "doc/guides/python.md").read_text()
+    guide = (HERE.parents[1] / "doc/frameworks/flask.md").read_text()
     sample = re.search(r"needs Flask.*?\n(.*?)```", guide, re.DOTALL)[1]
     source = f"""
         import functools, flask, flask_sqlalchemy, jobqueue

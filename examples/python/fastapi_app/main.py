@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A FastAPI application that builds reports in the background; see doc/guides/fastapi.md."""
+"""A FastAPI application that builds reports in the background; see doc/frameworks/fastapi.md."""
 from fastapi import FastAPI, HTTPException, Query
 from fastapi.responses import JSONResponse
 

@@ -27,10 +27,8 @@ def check_all_done():
         os._exit(1)
 
 
-handlers = {"log.trim": lambda job, payload: print("trimmed")}
 queue = Queue()
 send_invoice.push(queue, invoice=6)
 queue.push("thumbnail.make", {"file": "a.jpg"})
-queue.push("log.trim")
 atexit.register(check_all_done)
 # SAMPLE
