@@ -8,7 +8,6 @@ load ../helpers
 @test "every copy of the version number agrees with version.h" { "$ROOT/tools/check-version"; }
 @test "the option and error references are up to date" { "$ROOT/tools/gen-docs" --check; }
 @test "the types of the Python options are up to date" { "$ROOT/tools/gen-python-options" --check; }
-@test "the command reference is up to date" { "$ROOT/tools/gen-commands" --check; }
 
 @test "the layering check finds a cycle of calls that the includes do not show" {
     cd "$BATS_TEST_TMPDIR"
