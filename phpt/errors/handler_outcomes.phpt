@@ -1,5 +1,5 @@
 --TEST--
-Outcomes of exceptions, exit, fatal errors and signals in a handler (rules D2 - D5, E2; case B067)
+Outcomes of exceptions, exit, fatal errors and signals in a handler (rules D2 - D5, E2)
 --DESCRIPTION--
 Each output line shows a job's state after one attempt, followed by its stored error. job_summary()
 prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead. "gone"

@@ -1,5 +1,5 @@
 --TEST--
-Unserializable values are rejected with their path, and nothing is stored (rule A4; case B020)
+Unserializable values are rejected with their path, and nothing is stored (rule A4)
 --DESCRIPTION--
 36 in the output is the length of a generated job id, so it means that the push succeeded.
 --EXTENSIONS--

@@ -1,5 +1,5 @@
 --TEST--
-An attempt whose lease expires appears in the job's history, and the job gets an error if that makes it dead (rule F5; cases B037, B065)
+An attempt whose lease expires appears in the job's history, and the job gets an error if that makes it dead (rule F5)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-Push options: behaviour and validation (rules A1, B2, B6, B9; case B141)
+Push options: behaviour and validation (rules A1, B2, B6, B9)
 --EXTENSIONS--
 jobqueue
 --FILE--

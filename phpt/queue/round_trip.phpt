@@ -1,5 +1,5 @@
 --TEST--
-Payloads keep their values and types in a round trip (rules A2, A3; cases B016, B020)
+Payloads keep their values and types in a round trip (rules A2, A3)
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,5 +1,5 @@
 --TEST--
-A handler keeps running when its output has no reader (case B149, rule D7)
+A handler keeps running when its output has no reader (rule D7)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().

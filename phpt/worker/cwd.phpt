@@ -1,5 +1,5 @@
 --TEST--
-The working directory is restored after a job, including interrupted and inline jobs (rule D7, case B146)
+The working directory is restored after a job, including interrupted and inline jobs (rule D7)
 --DESCRIPTION--
 An inline worker runs jobs in the calling process instead of in child processes. work() runs a
 worker until its queues are empty; ledger() returns the lines that any process has passed to

@@ -1,5 +1,5 @@
 --TEST--
-Middleware order, $next, defer, events and listeners that throw (rules D1, D2, D8, M1, M2; case B140)
+Middleware order, $next, defer, events and listeners that throw (rules D1, D2, D8, M1, M2)
 --DESCRIPTION--
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job
 is dead. work() runs a worker until its queues are empty; ledger() returns the lines that any

@@ -1,5 +1,5 @@
 --TEST--
-Output buffers are neither lost nor duplicated; children have separate state and random numbers (rule D7; cases B146, B149)
+Output buffers are neither lost nor duplicated; children have separate state and random numbers (rule D7)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().

@@ -1,5 +1,5 @@
 --TEST--
-A pool runs every job exactly once; options, queues, counters, exit code (rules B1, C1, G2, G3, J1; case B151)
+A pool runs every job exactly once; options, queues, counters, exit code (rules B1, C1, G2, G3, J1)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().

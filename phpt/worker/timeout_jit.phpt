@@ -1,5 +1,5 @@
 --TEST--
-Timeouts interrupt JIT-compiled loops and never affect the next job (case B070)
+Timeouts interrupt JIT-compiled loops and never affect the next job
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has
 passed to record().

@@ -1,5 +1,5 @@
 --TEST--
-Handler output is complete, in whole lines, in order, and precedes the job's log line (rules D7, G4; case B149)
+Handler output is complete, in whole lines, in order, and precedes the job's log line (rules D7, G4)
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

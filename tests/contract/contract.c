@@ -195,8 +195,7 @@ static void test_second_push_with_same_key_is_dropped(void **state)
     assert_int_equal(push_item(&second), 0);
 }
 
-/* rule B6, case B120: a dead job releases its key and cannot be retried while another job owns the
- * key. */
+/* rule B6: a dead job releases its key and cannot be retried while another job owns the key. */
 static void test_unique_key_and_death(void **state)
 {
     jobq_push first = job_item("first", "q"), second = job_item("second", "q"),
@@ -279,7 +278,7 @@ static void test_push_rejects_invalid_arguments(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ELIMIT);
 }
 
-/* cases B004, B141: names may contain colons, braces and non-ASCII characters. */
+/* Names may contain colons, braces and non-ASCII characters. */
 static void test_names_do_not_collide(void **state)
 {
     static const char *const queues[] = {
@@ -503,7 +502,7 @@ static void test_exhausted_is_never_wrong(void **state)
     }
 }
 
-/* case B049: reserving again and again without settling gives distinct jobs. */
+/* Reserving again and again without settling gives distinct jobs. */
 static void test_reserves_distinct_jobs(void **state)
 {
     char id[8];
@@ -706,7 +705,7 @@ static void test_result_per_settlement(void **state)
     assert_string_equal(got.last->id.p, "c");
 }
 
-/* case B048: an older attempt's late failure does not overwrite the final state. */
+/* An older attempt's late failure does not overwrite the final state. */
 static void test_late_failure_keeps_the_final_state(void **state)
 {
     jobq_record second, third;
@@ -782,7 +781,7 @@ static void test_done_job_is_retained(void **state)
     assert_null(find_job("a"));
 }
 
-/* case B062: counters beyond 2^31. */
+/* Counters beyond 2^31. */
 static void test_counters_exceed_31_bits(void **state)
 {
     int64_t big = (int64_t)1 << 40;
@@ -861,7 +860,7 @@ static void test_crash_and_stall(void **state)
     assert_int_equal(reserved, 0);
 }
 
-/* case B037, rule F5: the job's history names the worker that lost the attempt. */
+/* Rule F5: the job's history names the worker that lost the attempt. */
 static void test_history_names_lost_worker(void **state)
 {
     jobq_maintenance m = {.limit = 100,
@@ -1100,7 +1099,7 @@ static void test_worker_is_listed_until_its_lease_expires(void **state)
 
 /* ---- counting, listing and managing jobs ----------------------------------------------------- */
 
-/* case B138, rule N1: every driver reports the same counts. */
+/* Rule N1: every driver reports the same counts. */
 static void test_jobs_are_counted_by_state(void **state)
 {
     jobq_counts c;

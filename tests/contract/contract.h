@@ -106,7 +106,7 @@ jobq_maintenance maintain_all(void); /* also rescues the jobs of expired leases 
 /* Runs maintenance without rescuing jobs, that is, without making the jobs of expired leases ready
  * again. */
 jobq_maintenance maintain_without_rescue(void);
-/* Rule C5, case B054: a reserved job is rescued after its worker's record was deleted manually.
+/* Rule C5: a reserved job is rescued after its worker's record was deleted manually.
  * `delete_records` deletes the record, and `make_scan_due` makes the next scan for orphaned jobs
  * due. */
 void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_scan_due)(void));

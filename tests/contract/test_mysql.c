@@ -18,7 +18,7 @@
 
 /* ---- the server's version -------------------------------------------------------------------- */
 
-/* case B102: servers without SKIP LOCKED are rejected with a fatal error. */
+/* Servers without SKIP LOCKED are rejected with a fatal error. */
 static void test_minimum_server_version(void **state)
 {
     static const struct {
@@ -492,7 +492,7 @@ static void test_view_omits_internal_queues(void **state)
 
 /* ---- strings and payloads -------------------------------------------------------------------- */
 
-/* case B006: names, ids and unique keys are compared byte by byte. */
+/* Names, ids and unique keys are compared byte by byte. */
 static void test_strings_compare_bytewise(void **state)
 {
     static const char *const strings[] = {"Mail",
@@ -528,8 +528,7 @@ static void test_strings_compare_bytewise(void **state)
     assert_int_equal(count_jobs("one").ready, STRING_COUNT);
 }
 
-/* case B115: bodies stay intact around the sizes at which the driver changes how it fetches
- * them. */
+/* Bodies stay intact around the sizes at which the driver changes how it fetches them. */
 static void test_bodies_of_boundary_sizes_stay_intact(void **state)
 {
     static const size_t sizes[] = {0, 1, 8191, 8192, 8193, 65535, 65536, 4 << 20};
@@ -555,8 +554,8 @@ static void test_bodies_of_boundary_sizes_stay_intact(void **state)
     jobq__free(body);
 }
 
-/* case B115, rule B3: a job larger than max_allowed_packet is rejected, never truncated. The rest
- * of the batch is stored. */
+/* Rule B3: a job larger than max_allowed_packet is rejected, never truncated. The rest of the batch
+ * is stored. */
 static void test_oversized_job_is_rejected(void **state)
 {
     size_t n = 1 << 20;

@@ -65,7 +65,7 @@ static void test_unusual_session_defaults(void **state)
                      sizeof(unusual_defaults) / sizeof(unusual_defaults[0]));
 }
 
-/* case B096: the driver reconnects after the server closes an idle connection. */
+/* The driver reconnects after the server closes an idle connection. */
 static void test_reconnects_after_idle_disconnect(void **state)
 {
     (void)state;

@@ -113,8 +113,8 @@ static void test_sql_push_stores_its_arguments(void **state)
     assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
 }
 
-/* rule B8, cases B039, B121: a rollback discards the job. A duplicate id is reported as a result
- * and does not abort the transaction. */
+/* rule B8: a rollback discards the job. A duplicate id is reported as a result and does not abort
+ * the transaction. */
 static void test_rollback_discards_a_pushed_job(void **state)
 {
     PGconn *client;
@@ -382,7 +382,7 @@ static void test_required_privileges(void **state)
     execute("DROP OWNED BY worker");
 }
 
-/* case B095: connection errors name the cause and never include the password. */
+/* Connection errors name the cause and never include the password. */
 static void test_connection_errors(void **state)
 {
     static const struct {
@@ -616,8 +616,7 @@ static void test_timed_out_call_reserves_nothing(void **state)
     reserve_one("w", "q", "a");
 }
 
-/* case B093: after losing its connection, a worker receives notifications again in its next
- * wait. */
+/* After losing its connection, a worker receives notifications again in its next wait. */
 static void test_worker_listens_again_after_reconnecting(void **state)
 {
     jobq_slice q = TEXT("q");

@@ -186,7 +186,7 @@ static void test_audit_reports_attachments_without_a_job(void **state)
     assert_string_equal(audit_orphans("q"), "a/0 ");
 }
 
-/* rule K3, case B030: at maxmemory a push stores nothing, and workers continue. */
+/* rule K3: at maxmemory a push stores nothing, and workers continue. */
 static void test_workers_continue_at_maxmemory(void **state)
 {
     static const char *const ids[] = {"a", "b", "c", "d", "e", "f"};
@@ -274,7 +274,7 @@ static void test_clear_leaves_no_keys(void **state)
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-/* case B091: the driver recovers when the server's script cache is flushed. */
+/* The driver recovers when the server's script cache is flushed. */
 static void test_scripts_are_loaded_again(void **state)
 {
     (void)state;
@@ -288,7 +288,7 @@ static void test_scripts_are_loaded_again(void **state)
     assert_int_equal(count_all_jobs("q"), 2);
 }
 
-/* rule K2, case B096: the driver reconnects transparently if an idle connection was closed. */
+/* rule K2: the driver reconnects transparently if an idle connection was closed. */
 static void test_reconnects_after_idle_disconnect(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -321,7 +321,7 @@ static void test_configuration_errors_are_fatal(void **state)
         {"redis://", "/99", "DB index"},
         {"redis://", "/none", "not a number"},
         {"redis-sentinel://", "", "sentinels and the master name"},
-        {"redis-cluster://", "", "not part of a Redis Cluster"}, /* case B143 */
+        {"redis-cluster://", "", "not part of a Redis Cluster"},
     };
     char address[64], text[160];
 
@@ -808,7 +808,7 @@ static void test_grace_period_after_restart(void **state)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* case B141: stores with overlapping prefixes are independent. */
+/* Stores with overlapping prefixes are independent. */
 static void test_overlapping_prefixes_are_independent(void **state)
 {
     static const char *const names[] = {"p", "p:a", "{p}", "p%3Aa", "p}:a"};
@@ -881,8 +881,7 @@ static void test_keys_stay_within_the_prefix(void **state)
     }
 }
 
-/* rule C6, case B031: stream entries written by other programs are preserved and do not block the
- * queue. */
+/* rule C6: stream entries written by other programs are preserved and do not block the queue. */
 static void test_entries_of_other_programs(void **state)
 {
     (void)state;
@@ -900,7 +899,7 @@ static void test_entries_of_other_programs(void **state)
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
 }
 
-/* case B054: the driver recovers from deleted worker records and streams. */
+/* The driver recovers from deleted worker records and streams. */
 static void test_driver_recovers_from_deleted_records(void **state)
 {
     (void)state;
@@ -1746,7 +1745,7 @@ static void test_admission_skips_deleted_jobs(void **state)
     assert_int_equal(redis_run_round(&(jobq_kv_commit){0}).entry_count, 0);
 }
 
-/* case B031: in a limited queue, an entry of another program needs an admission too. */
+/* In a limited queue, an entry of another program needs an admission too. */
 static void test_malformed_job_can_be_blocked(void **state)
 {
     jobq_settlement s;

@@ -125,7 +125,7 @@ static void test_generated_ids_in_several_queues_need_no_lookups(void **state)
     assert_non_null(find_job(ids[JOBS - 1]));
 }
 
-/* case B143: whatever a queue is called, all its keys share a slot. */
+/* Whatever a queue is called, all its keys share a slot. */
 static void test_queue_keys_share_a_slot(void **state)
 {
     static const char *const names[] = {"default", "{a}b", "x{y", "}z{", "{}", "\xc3\xa4:%7B"};
@@ -331,8 +331,7 @@ static void expect_clean_exit(pid_t pid)
     assert_int_equal(status, 0);
 }
 
-/* rule K2, case B143: MOVED, ASK and TRYAGAIN cause no failed calls and no lost or duplicated
- * jobs. */
+/* rule K2: MOVED, ASK and TRYAGAIN cause no failed calls and no lost or duplicated jobs. */
 static void test_moving_slot_loses_no_job(void **state)
 {
     pid_t producer, worker;

@@ -722,7 +722,8 @@ static void reap(const pid_t *pids, size_t n)
     }
 }
 
-/* Child process for case B099. It pushes, reserves and completes jobs with the inherited handle. */
+/* Child process for the next test. It pushes, reserves and completes jobs with the inherited
+ * handle. */
 static void churn(int round, int64_t until_ms)
 {
     char id[32], worker[16];
@@ -755,8 +756,7 @@ static void churn(int round, int64_t until_ms)
     }
 }
 
-/* case B099: forking with an open handle does not corrupt the database, however the children
- * exit. */
+/* Forking with an open handle does not corrupt the database, however the children exit. */
 static void test_fork_with_open_handle(void **state)
 {
     int64_t end_ms = jobq__clock_mono_ms() + 4000;

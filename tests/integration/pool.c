@@ -226,7 +226,7 @@ static int do_slow_fail(jobq_job *job, int arg)
     return outcome == JOBQ_OUTCOME_DONE ? do_fail(job, arg) : outcome;
 }
 
-/* Case B052: the three forked processes also return from the handler. */
+/* The three forked processes also return from the handler. */
 static int do_fork(jobq_job *job, int arg)
 {
     pid_t pids[3];

@@ -113,7 +113,7 @@ static void test_slow_clock_does_not_affect_scheduling(void **state)
     check_skewed_worker(&f->behind);
 }
 
-/* Rule C10, case B127: jobs that run longer than a lease are not rescued by the other worker. */
+/* Rule C10: jobs that run longer than a lease are not rescued by the other worker. */
 static void test_skew_does_not_expire_leases(void **state)
 {
     fixture *f = *state;
@@ -129,8 +129,7 @@ static void test_skew_does_not_expire_leases(void **state)
     assert_int_equal(count_in_both_ledgers(f, "begin sleep"), 2);
 }
 
-/* Rules A1, B9, N3, case B127: a producer's skew shows in its ids but does not affect
- * scheduling. */
+/* Rules A1, B9, N3: a producer's skew shows in its ids but does not affect scheduling. */
 static void test_producer_skew_does_not_affect_scheduling(void **state)
 {
     fixture *f = *state;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2; case B143).
+ * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2).
  *
  * A slot is a Redis Cluster hash slot.
  */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker in a container: running as PID 1 (case B085), and under the kernel's out-of-memory (OOM)
- * killer (case B056).
+ * A worker in a container: running as PID 1, and under the kernel's out-of-memory (OOM) killer.
  */
 #include "integration/pool.h"
 
@@ -60,7 +59,7 @@ static void skip_without_pid_namespace(void)
     skip();
 }
 
-/* Case B085: SIGTERM works although PID 1 has no default signal actions, and orphans are reaped. */
+/* SIGTERM works although PID 1 has no default signal actions, and orphans are reaped. */
 static void test_pid1_reaps_and_stops(void **state)
 {
     pool *p = *state;
@@ -134,7 +133,7 @@ static int oom_score(pid_t pid)
     return score;
 }
 
-/* Case B056: the OOM killer prefers children to the master and the dispatcher. */
+/* The OOM killer prefers children to the master and the dispatcher. */
 static void test_oom_prefers_children(void **state)
 {
     pool *p = *state;
@@ -153,8 +152,7 @@ static void test_oom_prefers_children(void **state)
     assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
 }
 
-/* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run.
- * Case B056. */
+/* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run. */
 static void test_repeatedly_killed_job_is_buried(void **state)
 {
     pool *p = *state;

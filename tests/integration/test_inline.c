@@ -297,7 +297,7 @@ static void test_final_failure_buries_job(void **state)
     assert_string_equal(job_reason(f, f->id), "attempts_exhausted");
 }
 
-/* Rule D3, case B140: a release does not use a try. */
+/* Rule D3: a release does not use a try. */
 static void test_release_uses_no_try(void **state)
 {
     fixture *f = *state;
@@ -335,8 +335,8 @@ static void test_expired_job_never_starts(void **state)
     assert_int_equal(jobq_worker_jobs_run(f->worker), 0);
 }
 
-/* Rule F3, case B059: an unknown job is postponed, and buried after unknown_handler_timeout.
- * Other jobs run. */
+/* Rule F3: an unknown job is postponed, and buried after unknown_handler_timeout. Other jobs
+ * run. */
 static void test_unknown_job_is_postponed(void **state)
 {
     fixture *f = *state;

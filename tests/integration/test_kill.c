@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * SIGKILL for each kind of worker process, and handlers that crash. Only the running job counts as
- * crashed, and no other job is lost or repeated (rules C5, D4, D5, D7, H3; cases B052, B072, B074).
+ * crashed, and no other job is lost or repeated (rules C5, D4, D5, D7, H3).
  */
 #include "harness/stores.h"
 #include "integration/pool.h"
@@ -42,7 +42,7 @@ static void test_stop_when_empty_runs_requeued(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 0);
 }
 
-/* A killed idle child is replaced, and no job counts as crashed (case B074). */
+/* A killed idle child is replaced, and no job counts as crashed. */
 static void test_killed_idle_child_is_replaced(void **state)
 {
     pool *p = *state;
@@ -164,8 +164,8 @@ static void test_random_kills_lose_no_job(void **state)
     assert_true(pool_ledger_count(p, "begin sleep") <= 300 + kills);
 }
 
-/* Rules D4, D5, case B072: the cause of death is recorded, and the worker continues. The delivery
- * count is not checked: under load, a job may be requeued while a child is being replaced. */
+/* Rules D4, D5: the cause of death is recorded, and the worker continues. The delivery count is not
+ * checked: under load, a job may be requeued while a child is being replaced. */
 static void test_cause_of_crash_is_recorded(void **state)
 {
     static const int signals[] = {SIGABRT, SIGSEGV, SIGBUS, SIGKILL, SIGXCPU};
@@ -225,7 +225,7 @@ static void test_poison_job_is_buried(void **state)
     pool_stop(p, 20);
 }
 
-/* Case B052: the job completes once, when the handler returns in the parent process. */
+/* The job completes once, when the handler returns in the parent process. */
 static void test_forking_handler_completes_once(void **state)
 {
     pool *p = *state;

@@ -192,7 +192,7 @@ static int push_numbered(fixture *f, int k)
     return rc;
 }
 
-/* Rule B5, case B045: a push correctly reports stored, not stored or unknown. */
+/* Rule B5: a push correctly reports stored, not stored or unknown. */
 static void test_cut_push_reports_accurately(void **state)
 {
     fixture *f = *state;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Handler output (rules D7, G4; case B149). Lines stay intact and in order, and survive a kill. An
- * unwritable destination neither fails handlers nor blocks the worker.
+ * Handler output (rules D7, G4). Lines stay intact and in order, and survive a kill. An unwritable
+ * destination neither fails handlers nor blocks the worker.
  *
  * The master collects the output of the other processes and writes it.
  */
@@ -193,7 +193,7 @@ static void test_order_with_delayed_master(void **state)
     check_tail_order(p, id);
 }
 
-/* Case B149: an unterminated line is flushed when the child is idle, not only when it exits. */
+/* An unterminated line is flushed when the child is idle, not only when it exits. */
 static void test_idle_child_flushes_partial_line(void **state)
 {
     pool *p = *state;
@@ -278,7 +278,7 @@ static void test_json_wraps_handler_output(void **state)
 
 /* ---- kills ----------------------------------------------------------------------------------- */
 
-/* Case B149: a partial line is preserved when the child is killed externally or by a timeout. */
+/* A partial line is preserved when the child is killed externally or by a timeout. */
 static void check_killed(pool *p, const char *id, const char *label)
 {
     char *text = pool_output(p);
@@ -289,7 +289,6 @@ static void check_killed(pool *p, const char *id, const char *label)
     free(text);
 }
 
-/* Case B149. */
 static void test_partial_line_survives_kill(void **state)
 {
     pool *p = *state;
@@ -303,7 +302,6 @@ static void test_partial_line_survives_kill(void **state)
     check_killed(p, id, "Crashed");
 }
 
-/* Case B149. */
 static void test_partial_line_survives_timeout(void **state)
 {
     pool *p = *state;
@@ -350,7 +348,6 @@ static void test_output_survives_master_crash(void **state)
 
 /* ---- unwritable output ----------------------------------------------------------------------- */
 
-/* Case B149. */
 static void test_jobs_run_with_closed_output(void **state)
 {
     pool *p = *state;
@@ -367,7 +364,6 @@ static void test_jobs_run_with_closed_output(void **state)
     assert_int_equal(pool_ledger_count(p, "end print_lines"), 20);
 }
 
-/* Case B149. */
 static void test_jobs_run_with_broken_pipe(void **state)
 {
     pool *p = *state;
@@ -383,7 +379,6 @@ static void test_jobs_run_with_broken_pipe(void **state)
     assert_int_equal(pool_ledger_count(p, "end"), 11);
 }
 
-/* Case B149. */
 static void test_jobs_run_with_full_disk(void **state)
 {
     pool *p = *state;
@@ -420,8 +415,8 @@ static int count_whole_lines(const char *path)
     return n;
 }
 
-/* Rules G4, J1, case B149: the worker keeps running while the log disk is full. Afterwards it
- * writes the lines that it has buffered. */
+/* Rules G4, J1: the worker keeps running while the log disk is full. Afterwards it writes the lines
+ * that it has buffered. */
 static void test_lines_outlast_a_full_disk(void **state)
 {
     pool *p = *state;
@@ -454,7 +449,7 @@ static void test_lines_outlast_a_full_disk(void **state)
 }
 
 /* If nothing reads the worker's stdout, a handler that prints is blocked for one second. The worker
- * then drops output that it cannot write, so that all jobs still finish. Case B149. */
+ * then drops output that it cannot write, so that all jobs still finish. */
 static void test_jobs_run_with_full_pipe(void **state)
 {
     static char text[1 << 20];
@@ -521,8 +516,8 @@ static void check_fields(const char *line)
     }
 }
 
-/* Rules G4, D7, case B149: children are killed while printing. Every line is still a complete JSON
- * object, and no output of a completed job is lost. */
+/* Rules G4, D7: children are killed while printing. Every line is still a complete JSON object, and
+ * no output of a completed job is lost. */
 static void test_json_stays_valid_under_kills(void **state)
 {
     enum { PRINTING_JOBS = 400 };

@@ -299,7 +299,7 @@ static void test_memory_limit_at_startup_stops_worker(void **state)
         p, "MB of private memory before its first job; the memory limit is 10 MB"));
 }
 
-/* Case B083, rule G5: when a handler stops the worker, running jobs finish and no more start. */
+/* Rule G5: when a handler stops the worker, running jobs finish and no more start. */
 static void test_stop_from_handler(void **state)
 {
     pool *p = *state;
@@ -314,7 +314,7 @@ static void test_stop_from_handler(void **state)
     assert_true(pool_output_contains(p, "Stopping: shutdown requested"));
 }
 
-/* Case B099: the worker refuses to fork while this process has an SQLite file open. */
+/* The worker refuses to fork while this process has an SQLite file open. */
 static void test_open_sqlite_file_prevents_fork(void **state)
 {
     pool *p = *state;

@@ -473,8 +473,7 @@ static void test_idle_worker_reconnects(void **state)
 
 /* ---- leases ---------------------------------------------------------------------------------- */
 
-/* Rule C2, case B104: heartbeats that are delayed for less than a lease lose no job to another
- * worker. */
+/* Rule C2: heartbeats that are delayed for less than a lease lose no job to another worker. */
 static void test_short_freeze_keeps_lease(void **state)
 {
     fixture *f = *state;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * How a worker responds to stop, pause and status signals (rules H1, H2, H3; cases B083, B085).
+ * How a worker responds to stop, pause and status signals (rules H1, H2, H3).
  */
 #include "harness/stores.h"
 #include "integration/pool.h"
@@ -43,7 +43,7 @@ static void test_signal_stops_idle_worker(void **state)
     }
 }
 
-/* Case B083: the first SIGTERM lets running jobs finish and requeues the rest without penalty. */
+/* The first SIGTERM lets running jobs finish and requeues the rest without penalty. */
 static void test_running_jobs_finish(void **state)
 {
     pool *p = *state;
@@ -112,8 +112,8 @@ static void test_drain_timeout_interrupts_jobs(void **state)
     pool_assert_job(p, unresponsive, "ready failures=0 crashes=0 ");
 }
 
-/* Case B085: sending SIGTERM to every process has the same effect as sending it to the master. The
- * worker does not signal a handler's subprocess. */
+/* Sending SIGTERM to every process has the same effect as sending it to the master. The worker does
+ * not signal a handler's subprocess. */
 static void test_sigterm_to_all_processes(void **state)
 {
     pool *p = *state;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforcement of job timeouts (rules I1, I2; cases B050, B074, B078).
+ * Enforcement of job timeouts (rules I1, I2).
  *
  * At its timeout, a handler is interrupted with SIGURG. If it is still running after the grace
  * period (timeout_grace), its child process is killed.
@@ -95,7 +95,7 @@ static void test_late_return_counts_as_timeout(void **state)
     assert_int_equal(pool_ledger_count(p, "end ignore_interrupt"), 1);
 }
 
-/* Case B050: the handler's subprocesses are killed with it, before the job can run again. */
+/* The handler's subprocesses are killed with it, before the job can run again. */
 static void test_subprocesses_are_killed_with_handler(void **state)
 {
     pool *p = *state;
@@ -140,7 +140,7 @@ static void test_waiting_for_a_stalled_child_is_not_timed(void **state)
     assert_null(strstr(pool_job_summary(p, id), "deliveries=1"));
 }
 
-/* Case B074, shortened: a pool keeps replacing its children when every job times out. */
+/* A pool keeps replacing its children when every job times out. */
 static void test_pool_survives_when_every_job_times_out(void **state)
 {
     static const char *const names[] = {"unresponsive", "ignore_interrupt"};

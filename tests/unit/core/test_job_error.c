@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests how job errors are recorded (rule F5, case B118): size limits, truncation, invalid bytes
- * and allocation failure.
+ * Tests how job errors are recorded (rule F5): size limits, truncation, invalid bytes and
+ * allocation failure.
  *
  * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
  * all later ones. n = 0 turns this off.
@@ -79,8 +79,8 @@ static void values_of_a_later_version_are_ignored(void **state)
     jobq__arena_free(&arena);
 }
 
-/* Covers case B037: when a lease expires, the driver builds the job's history entry from a fixed
- * head, the worker id and a fixed tail. The result must be a valid entry. */
+/* When a lease expires, the driver builds the job's history entry from a fixed head, the worker id
+ * and a fixed tail. The result must be a valid entry. */
 static void lease_lost_entry_is_readable(void **state)
 {
     const char id[] = "host:4711:ab";

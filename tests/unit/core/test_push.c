@@ -15,7 +15,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-/* ---- name formats (rule A1, case B059) ------------------------------------------------------- */
+/* ---- name formats (rule A1) ------------------------------------------------------------------ */
 
 #define TEN "0123456789"
 #define HUNDRED TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN
@@ -338,7 +338,7 @@ static int push_with_lost_reply(void *store, jobq_push *items, size_t n)
     return jobq__error_set_driver(JOBQ_EUNKNOWN, /* flags */ 0, "fake", 7, "the reply was lost");
 }
 
-/* Covers rule B5 and case B052: when the reply is lost, the error contains the job id. */
+/* Covers rule B5: when the reply is lost, the error contains the job id. */
 static void reports_ids_after_lost_reply(void **state)
 {
     jobq_queue *queue = *state;

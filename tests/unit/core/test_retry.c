@@ -130,7 +130,7 @@ static const struct {
      .op = JOBQ_OP_RETRY,
      .delay_ms = 300000,
      .after = {.failures = 1000001}},
-    {.name = "B062 counters far beyond 32 bits",
+    {.name = "counters far beyond 32 bits",
      .limits = {.tries = 0},
      .before = {.releases = 5000000000},
      .outcome = JOBQ_OUTCOME_RELEASED,
@@ -651,7 +651,7 @@ static void push_wins_over_handler_over_worker(void **state)
     assert_int_equal(p.tries, 0);
     assert_int_equal(p.retry_until_at_ms, 123456);
     jobq__policy_init(&p, w, NULL, &header,
-                      /* deadline_base_ms */ 1000); /* both given: both apply (B062) */
+                      /* deadline_base_ms */ 1000); /* both given: both apply */
     assert_int_equal(p.tries, 5);
     jobq_conf_free(w);
     jobq_conf_free(h);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests malicious payloads (rule A6, case B026). Decoding must finish in bounded time and use at
- * most 64 x input + 64 KiB of memory. Sanitizers bypass mallinfo2(), so only the time is checked
- * under them.
+ * Tests malicious payloads (rule A6). Decoding must finish in bounded time and use at most 64 x
+ * input + 64 KiB of memory. Sanitizers bypass mallinfo2(), so only the time is checked under them.
  */
 #include "unit/payload/bodies.h"
 
@@ -75,7 +74,7 @@ static const struct {
     {"dd00ffffff", 300000, "nested lists that each declare the whole input"},
 };
 
-/* B026: a few bytes declare a length of gigabytes. */
+/* A few bytes declare a length of gigabytes. */
 static void test_rejects_huge_declared_lengths(void **state)
 {
     jobq__buf body = {0};
@@ -214,5 +213,5 @@ int main(void)
         cmocka_unit_test(test_reuse_shrinks),
     };
 
-    return cmocka_run_group_tests_name("payload/malicious (rule A6; B026)", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("payload/malicious (rule A6)", tests, NULL, NULL);
 }

@@ -34,7 +34,7 @@ static void assert_bytes(jobq_writer *w, const char *hex)
     jobq__buf_free(&expected);
 }
 
-/* B008: a float with an integral value stays a float, and zero keeps its sign. */
+/* A float with an integral value stays a float, and zero keeps its sign. */
 static void test_doubles_stay_doubles(void **state)
 {
     static const double values[] = {212.0, 1.0, 0.0, -0.0, -3.0, 1e15, 9007199254740992.0};
@@ -60,7 +60,7 @@ static void test_doubles_stay_doubles(void **state)
     jobq_writer_free(w);
 }
 
-/* B002: 64-bit integers are encoded exactly. */
+/* 64-bit integers are encoded exactly. */
 static void test_integers_are_exact(void **state)
 {
     static const int64_t values[] = {130775545883395173, 9007199254740993, -9007199254740993,
@@ -77,7 +77,7 @@ static void test_integers_are_exact(void **state)
     jobq_writer_free(w);
 }
 
-/* B006: strings are preserved byte for byte. */
+/* Strings are preserved byte for byte. */
 static void test_strings_are_preserved(void **state)
 {
     static const char *const texts[] = {"\xe6\x95\x8f\xe7\x90\xb3\xe5\xbc\xa0",
@@ -102,7 +102,7 @@ static void test_strings_are_preserved(void **state)
     jobq_writer_free(w);
 }
 
-/* B010: negative, sparse and unordered integer keys are preserved. */
+/* Negative, sparse and unordered integer keys are preserved. */
 static void test_integer_keys(void **state)
 {
     static const int64_t keys[] = {2, 0, -1};
@@ -278,6 +278,5 @@ int main(void)
         cmocka_unit_test(test_accepts_output_of_maximum_size),
     };
 
-    return cmocka_run_group_tests_name("payload/writer (rules A2, A4; B002 B006 B008 B010)", tests,
-                                       NULL, NULL);
+    return cmocka_run_group_tests_name("payload/writer (rules A2, A4)", tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests the logger: text lines (rule G4), JSON output, summaries above 100 jobs per second, and
- * writing to a full or broken pipe (cases B118, B149).
+ * writing to a full or broken pipe.
  *
  * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
  */

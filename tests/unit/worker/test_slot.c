@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests delivery states while the child and the dispatcher race for them and the child is killed
- * at random. Every delivery must have exactly one outcome, and only the running job may count as
- * crashed (rule C5, case B074).
+ * Tests delivery states while the child and the dispatcher race for them and the child is killed at
+ * random. Every delivery must have exactly one outcome, and only the running job may count as
+ * crashed (rule C5).
  *
  * A slot is the shared memory between the dispatcher (the worker process that talks to the store)
  * and one child process. A delivery is one job assigned to that child. The dispatcher can revoke it
