@@ -43,7 +43,7 @@ spec:
           readinessProbe:
             exec: {command: [test, -e, /run/jobqueue/ready]}
           # Do not add a liveness probe that queries the store. During an outage it would kill every worker and lose
-          # the outcomes not yet recorded. A worker exits by itself if the outage lasts too long.
+          # the outcomes not yet recorded. Workers reconnect by themselves.
           resources:
             # processes x (the memory option + the peak use of one job) + 64 MB for the worker's own processes
             limits: {memory: 1Gi}

@@ -74,7 +74,7 @@ load helpers
     for command in $(command_names); do jobqueue help "$command"; done |
         grep -oE '^  --[a-z-]+' | tr -d ' ' | sort -u >existing
     # The second column of each table has jobqueue's equivalent of another queue's feature.
-    awk -F'|' '/^\|/ { print $3 }' "$SOURCE_DIR/doc/getting-started/coming-from.md" |
+    awk -F'|' '/^\|/ { print $3 }' "$SOURCE_DIR/doc/switching/other.md" |
         grep -oE -e '--[a-z][a-z-]+' | sort -u >mentioned
     [ -s mentioned ]
     capture 0 comm -23 mentioned existing

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """This version ("old") and the next one ("new", see next_version.py) share a store.
 
-doc/operations/upgrading.md states what these tests check. The test process uses the old library.
+doc/operations/upgrading.md has the promises under test. The test process uses the old library.
 """
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs the scripts of from-celery.md against Celery on a private Redis server."""
+"""Runs the scripts of doc/switching/celery.md against Celery on a private Redis server."""
 import os
 import re
 import subprocess
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-GUIDE = Path(__file__).resolve().parents[2] / "doc/getting-started/from-celery.md"
+GUIDE = Path(__file__).resolve().parents[2] / "doc/switching/celery.md"
 BACKLOG = """
 from celery.app.task import Context
 from old import app, send_invoice as send

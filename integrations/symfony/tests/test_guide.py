@@ -15,7 +15,7 @@ import pytest
 from symfony_app import DEADLINE_SECONDS, PHP, wait_until
 
 README = Path(__file__).resolve().parents[1] / "README.md"
-SWITCHING = README.parents[2] / "doc/getting-started/from-messenger.md"
+SWITCHING = README.parents[2] / "doc/switching/messenger.md"
 
 # These stand in for the files that Symfony Flex generates.
 KERNEL = r"""<?php
