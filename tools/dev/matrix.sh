@@ -9,7 +9,7 @@
 # described in tools/dev/matrix_servers.sh.
 # "routes" is described in tools/dev/matrix_routes.sh.
 # "interpreters" and "symfony" are described in tools/dev/matrix_interpreters.sh.
-# "posix", "musl" and "cross" are described in tools/dev/matrix_platforms.sh.
+# "posix", "musl", "cross" and "arm64" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix_servers.sh"
@@ -17,7 +17,7 @@
 . "$ROOT/tools/dev/matrix_platforms.sh"
 . "$ROOT/tools/dev/matrix_routes.sh"
 
-MATRIX=(routes bookworm trixie zts spaces servers interpreters symfony posix musl cross)
+MATRIX=(routes bookworm trixie zts spaces servers interpreters symfony posix musl cross arm64)
 
 # "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
@@ -48,18 +48,22 @@ mirrors() { apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' '
 mirror() { mirrors | grep -v security | head -n 1; }
 security_mirror() { mirrors | grep security | head -n 1; }
 
+# private_apt DIRECTORY deb|deb-src ARGUMENT...: runs apt-get for this Debian release as if no package were installed.
+# The package lists and the downloads are kept in DIRECTORY.
+private_apt() {
+    local state=$1 type=$2
+    shift 2
+    mkdir -p "$state/lists/partial" "$state/cache/archives/partial"
+    echo "$type $(mirror) $(. /etc/os-release && echo "$VERSION_CODENAME") main" >"$state/sources.list"
+    apt-get -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$state/lists" \
+        -o Dir::State::Status=/dev/null -o Dir::Cache="$state/cache" -o APT::Sandbox::User=root -o Debug::NoLocking=true "$@"
+}
+
 # upstream_source DIRECTORY PACKAGE: unpacks a Debian source package into DIRECTORY/source, without Debian's patches
 upstream_source() (
-    local release state=$1/apt
-    release=$(. /etc/os-release && echo "$VERSION_CODENAME")
-    mkdir -p "$state/lists/partial" "$state/cache/archives/partial" "$1/fetched"
-    echo "deb-src $(mirror) $release main" >"$state/sources.list"
-    cd "$1/fetched" || return
-    private_apt() {
-        apt-get -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$state/lists" \
-            -o Dir::Cache="$state/cache" -o APT::Sandbox::User=root "$@"
-    }
-    private_apt update && private_apt source --download-only "$2" && rm -rf ../source && dpkg-source --skip-patches -x ./*.dsc ../source
+    mkdir -p "$1/fetched" && cd "$1/fetched" && private_apt "$1/apt" deb-src update &&
+        private_apt "$1/apt" deb-src source --download-only "$2" && rm -rf ../source &&
+        dpkg-source --skip-patches -x ./*.dsc ../source
 )
 
 # matrix_tree DIRECTORY: copies the project's files without build products
@@ -154,9 +158,9 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = @(servers|interpreters|symfony|posix|musl|cross) || $environment = !(route)-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        [[ $environment = @(servers|interpreters|symfony|posix|musl|cross|arm64) || $environment = !(route)-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
         case $environment in
-            zts | spaces | servers | interpreters | symfony | posix | musl | cross) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | servers | interpreters | symfony | posix | musl | cross | arm64) ("matrix_$environment") || failed=1 ;;
             routes) (matrix_routes "${ROUTES[@]}") || failed=1 ;;
             route-*) (matrix_routes "$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;

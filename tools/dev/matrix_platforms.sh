@@ -4,10 +4,14 @@
 # the PHP extension compiles with musl's headers.
 # ./dev matrix cross: compiles the library and the program for other systems with `zig cc`, without linking or running
 # them. micromamba installs zig into build/zig, unless JOBQUEUE_ZIG names the program.
-# The compiler is called directly, because configure needs the target's client libraries.
+# These three call the compiler directly, because configure needs the target's client libraries.
+# ./dev matrix arm64: cross-compiles with Debian's packages, and runs the unit and contract suites under qemu-user. The
+# database servers run natively.
 # shellcheck shell=bash
 
-CROSS_TARGETS=(aarch64-macos x86_64-freebsd x86_64-linux-musl aarch64-linux-gnu)
+CROSS_TARGETS=(aarch64-macos x86_64-freebsd x86_64-linux-musl)
+ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-dev libmsgpack-dev libpq-dev libsqlite3-dev
+    libssl-dev)
 # The integration programs that need nothing that the fallback lacks (libjobqueue/util/platform.h).
 WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
     results_and_fencing sd_notify signals sqlite_locks timeouts)
@@ -131,4 +135,28 @@ matrix_cross() {
             cross_compile "${JOBQUEUE_ZIG:-$prefix/bin/zig}" "$target" || failed=1
     done
     return $failed
+}
+
+# arm64_sysroot DIRECTORY: unpacks the libraries into DIRECTORY/sysroot. Installing them could upgrade the host's own.
+arm64_sysroot() {
+    local link apt=(private_apt "$1/apt" deb -o APT::Architecture=arm64 -o APT::Architectures=arm64)
+    "${apt[@]}" update && "${apt[@]}" install --yes --download-only --no-install-recommends "${ARM64_LIBRARIES[@]}" &&
+        printf '%s\0' "$1"/apt/cache/archives/*.deb | xargs -0 -I{} dpkg-deb --extract {} "$1/unpacked" || return
+    # Absolute links would point to the host's files.
+    find "$1/unpacked" -lname '/*' | while read -r link; do ln -sfn "$1/sysroot$(readlink "$link")" "$link"; done
+    [ -e "$1/unpacked/lib" ] || ln -s usr/lib "$1/unpacked/lib"
+    mv "$1/unpacked" "$1/sysroot"
+}
+
+matrix_arm64() {
+    local sysroot=$BUILD/arm64/sysroot
+    need_packages test servers arm64
+    [ -d "$sysroot" ] || step "unpacking the ARM64 libraries" "$BUILD/logs/arm64-libraries.log" arm64_sysroot "$BUILD/arm64"
+    BUILD=$BUILD/arm64
+    CONFIGURE_OPTIONS+=(--build="$(cc -dumpmachine)" --host=aarch64-linux-gnu --with-{redis,pgsql,mysql}
+        CC="aarch64-linux-gnu-gcc --sysroot=$sysroot")
+    export PKG_CONFIG_SYSROOT_DIR=$sysroot PKG_CONFIG_LIBDIR=$sysroot/usr/lib/aarch64-linux-gnu/pkgconfig
+    # The default processor has pointer authentication, which is very slow to emulate.
+    export TEST_WRAPPER=qemu-aarch64 QEMU_LD_PREFIX=$sysroot QEMU_CPU=neoverse-n1 JOBQUEUE_TEST_SLOW=1
+    run_suites unit contract
 }

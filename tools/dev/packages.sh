@@ -16,6 +16,7 @@ declare -A PACKAGES=(
     [package]='php-pear composer php-mbstring php-xml php-zip unzip php-redis python3-wheel-whl'
     [matrix]='debootstrap util-linux'
     [musl]='musl-tools'
+    [arm64]='gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user'
     [lint]='black python3-mypy python3-pytest clang-format clang-tidy cloc cppcheck shellcheck composer php-cli php-mbstring unzip'
     [valgrind]='valgrind'
     [coverage]='gcovr'
