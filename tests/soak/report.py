@@ -15,7 +15,7 @@ from paths import HERE, ROOT
 import test_orchestration
 import test_steps
 from sizes import STORES
-from workload import DELAY_SECONDS, LEASE_SECONDS, TICK_SECONDS
+from workload import DELAY_SECONDS, LEASE_SECONDS, STEADY_CHILDREN, TICK_SECONDS
 
 PAGE = ROOT / "doc/internals/evidence.md"
 IMAGE = ROOT / "doc/images/soak.png"
@@ -157,22 +157,32 @@ class StoreReport:
     def largest_growth(self, metric):
         return max(last - middle for middle, last in (self.thirds(r, metric) for r in ROLES))
 
+    def load(self):
+        """Returns the figures of the period in which the producer ran."""
+        seconds = 60 * self.minutes
+        end = self.orchestration.events["began"][0]["time"] + seconds
+        jobs = sum(
+            len({start["id"] for start in ledger.events["start"] if start["time"] < end})
+            for ledger in (self.single, self.steps, self.orchestration)
+        )
+        busy = sum(e["time"] - e["since"] for e in self.single.events["busy"] if e["time"] < end)
+        return {
+            "Jobs that ran": jobs,
+            "Jobs per second": f"{jobs / seconds:.0f}",
+            "Busy time": f"{busy / seconds / sum(STEADY_CHILDREN.values()):.0%}",
+        }
+
     def figures(self):
         events = self.orchestration.events
-        ledgers = (self.single.events, self.steps.events, events)
-        kills = Counter(kill["target"] for kill in events["kill"])
         first_starts = [job["start"][0] for job in self.single.jobs.values() if job["start"]]
         latencies = [s["time"] - s["pushed"] for s in first_starts if s["name"] == "plain"]
         percentiles = quantiles(latencies, n=100, method="inclusive")
         seconds, cpu = self.series["all", "cpu"][-1]
         replaced = sum(len({pid for _, pid in self.series[role, "pid"]}) > 1 for role in ROLES)
-        return {
-            "Jobs that ran": sum(len({s["id"] for s in ledger["start"]}) for ledger in ledgers),
+        return self.load() | {
             "Flows": len(events["flow"]),
-            "Jobs with sleeps, signals and children": len(self.steps.events["pushed"]),
-            "Kills of children, dispatchers, workers": "{child}, {dispatcher}, {worker}".format_map(
-                kills
-            ),
+            "Jobs with steps": len(self.steps.events["pushed"]),
+            "Kills": len(events["kill"]),
             "Rolling restarts": len(events["restart"]),
             "Single jobs that completed twice": sum(
                 len(job["end"]) > 1 for job in self.single.jobs.values()
@@ -185,7 +195,7 @@ class StoreReport:
             ),
             "Latency, median": f"{1000 * percentiles[49]:.0f} ms",
             "Latency, 99th percentile": f"{1000 * percentiles[98]:.0f} ms",
-            "CPU, including the server": f"{cpu / seconds:.1%} of a core",
+            "CPU cores, including the server": f"{cpu / seconds:.2f}",
         }
 
 

@@ -43,8 +43,9 @@ def main():
     )
     parser.add_argument("--write", action="store_true", help="update doc/internals/evidence.md")
     arguments = parser.parse_args()
-    if not 2 <= arguments.minutes <= 1440:
-        parser.error(f"MINUTES must be from 2 to 1440, not {arguments.minutes:g}")
+    # The report needs about 1 GB of memory for each hour.
+    if not 2 <= arguments.minutes <= 480:
+        parser.error(f"MINUTES must be from 2 to 480, not {arguments.minutes:g}")
     directory = arguments.report or soak(arguments.minutes)
     if not (directory / "run.json").exists():
         parser.error(f"{directory} is not the directory of a run, such as build/soak/DATE-TIME")

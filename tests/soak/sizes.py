@@ -6,10 +6,7 @@ import sqlite3
 from contextlib import closing
 
 import paths  # noqa: F401
-import psycopg
 import servers
-
-from jobqueue import Queue
 
 # What the store keeps for an hour or a day, whatever the options are: metrics, recent activity, the
 # records of killed workers, and the flows of calls, whose home is the queue "orders".
@@ -76,17 +73,6 @@ class Redis(Server, servers.Redis):
 
 
 class Postgres(Server, servers.Postgres):
-    def __init__(self, directory):
-        super().__init__(directory)
-        with Queue(self.dsn) as queue:
-            queue.migrate()
-        # The schema asks for a vacuum after up to 10,000 dead rows, which would take over an hour.
-        with psycopg.connect(self.dsn) as connection:
-            for (table,) in self.query(
-                "SELECT oid::regclass::text FROM pg_class WHERE reloptions::text ~ 'threshold'"
-            ):
-                connection.execute(f"ALTER TABLE {table} SET (autovacuum_vacuum_threshold = 200)")
-
     def sizes(self):
         tables = self.query(
             "SELECT oid::regclass::text, pg_total_relation_size(oid) FROM pg_class"

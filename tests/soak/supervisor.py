@@ -24,9 +24,9 @@ from paths import HERE, ROOT
 from application import processes_of, send
 from servers import HOST, start_process, unused_port, wait_for
 from sizes import HISTORY, STORES
-from workload import Workload
+from workload import STEADY_CHILDREN, Workload
 
-SAMPLE_SECONDS = 20
+REQUEST_SECONDS = 1.5
 FAULT_SECONDS = 30
 FAULTS = ["child", "dispatcher", "worker", "restart"]
 FINISH_SECONDS = 600
@@ -36,12 +36,12 @@ PHP_QUEUES = "single,paused,other,parts"
 PYTHON_QUEUES = PHP_QUEUES + ",groups,capped,orders"
 # Name: the program, the number of children and the queues.
 WORKERS = {
-    "php-steady": (PHP, 1, PHP_QUEUES),
-    "python-steady": (PYTHON, 2, PYTHON_QUEUES),
+    "php-steady": (PHP, STEADY_CHILDREN["php"], PHP_QUEUES + ",load"),
+    "python-steady": (PYTHON, STEADY_CHILDREN["python"], PYTHON_QUEUES + ",load"),
 }
 # The victim changes its language whenever it exits.
 VICTIMS = itertools.cycle(
-    [(PYTHON, 2, PYTHON_QUEUES + ",victim"), (PHP, 2, PHP_QUEUES + ",victim")]
+    [(PYTHON, 2, PYTHON_QUEUES + ",victim,load"), (PHP, 2, PHP_QUEUES + ",victim,load")]
 )
 PAGES = """api/overview api/queues api/queues/groups api/newest api/names api/workers api/schedules
     api/flows api/dead/groups api/jobs?queue=single&state=done api/doctor metrics health""".split()
@@ -133,8 +133,8 @@ class Supervisor:
             self.log("restart", worker=name)
             self.workload.queue.restart_workers(name=name)
             return
-        # Give it a job to lose, in case it is idle.
-        self.workload.single.push(self.workload.queue, "slow", queue=name)
+        # Give it a long job to lose.
+        self.workload.single.push(self.workload.queue, "slow", seconds=3, queue=name)
         time.sleep(random.uniform(0.2, 2))
         pids = descendants(worker) if fault == "worker" else roles[fault]
         self.cpu_of_orphans += cpu_seconds(pids[1:]) if fault == "worker" else 0
@@ -210,15 +210,16 @@ class Supervisor:
         self.start("producer", *PYTHON, self.patient_dsn, self.directory, "produce")
 
         pages = itertools.cycle(PAGES)
+        self.log("began")
         started = time.monotonic()
-        next_sample = next_fault = SAMPLE_SECONDS
+        next_fault = FAULT_SECONDS / 2
         while (elapsed := time.monotonic() - started) < seconds:
-            time.sleep(3)
+            time.sleep(REQUEST_SECONDS)
             self.restart_victim()
-            self.browse(next(pages))
+            self.browse(page := next(pages))
             try:
-                if elapsed >= next_sample:
-                    next_sample = elapsed + SAMPLE_SECONDS - 1.5
+                # The dashboard's memory depends on the last request, so that is always the same.
+                if page == PAGES[-1]:
                     self.sample(elapsed)
                 if elapsed >= next_fault:
                     next_fault = elapsed + FAULT_SECONDS * random.uniform(0.5, 1.5)

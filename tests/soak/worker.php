@@ -22,7 +22,7 @@ function attempt(Job $job): array
 
 $single = function (Job $job, array $payload) use ($name): array {
     record('single', 'start', attempt($job) + ['name' => $job->name, 'worker' => $name] + $payload);
-    sleep($job->name === 'slow' ? 3 : 0);
+    usleep((int) (1e6 * $payload['seconds']));
     match (true) {
         $job->name === 'timeout' => sleep(600),
         $job->name === 'dead' => $job->fail('dies on purpose'),
@@ -75,11 +75,20 @@ $worker->on('child.started', fn() => file_put_contents('/proc/self/comm', 'soak-
 if ($name === 'victim') {
     $worker->middleware(function (Job $job, mixed $payload, callable $next): mixed {
         $result = $next();
-        sleep(in_array($job->name, ['work', 'part'], true) ? 2 : 0);
+        usleep(in_array($job->name, ['work', 'part'], true) ? 500_000 : 0);
         return $result;
     });
+} else {
+    $worker->middleware(function (Job $job, mixed $payload, callable $next): mixed {
+        $started = hrtime(true) / 1e9;
+        try {
+            return $next();
+        } finally {
+            record('single', 'busy', ['since' => $started]);
+        }
+    });
 }
-foreach (['plain', 'delayed', 'unique', 'retried', 'dead', 'cancelled', 'paused', 'slow'] as $job) {
+foreach (['load', 'plain', 'delayed', 'unique', 'retried', 'dead', 'cancelled', 'paused', 'slow'] as $job) {
     $worker->handle($job, $single, failed: $failed);
 }
 $worker->handle('kept', $single, failed: $failed, keepDone: 30);

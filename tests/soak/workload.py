@@ -27,15 +27,21 @@ LEASE_SECONDS = 15
 TICK_SECONDS = 15
 DELAY_SECONDS = 3
 PAUSE_SECONDS = 5
+# The producer refills the queue "load" to this size. Workers serve it last, so its jobs use all the
+# time that the other jobs leave, however fast the machine is.
+BACKLOG = 200
+MAX_LOAD_SECONDS = 0.15
+STEADY_CHILDREN = {"php": 1, "python": 2}
 # Job name: the seconds between two pushes.
 SINGLE_JOBS = {
-    "plain": 2,
-    "delayed": 15,
-    "unique": 15,
-    "kept": 15,
-    "retried": 15,
-    "dead": 30,
-    "cancelled": 30,
+    "load": 1,
+    "plain": 1,
+    "delayed": 5,
+    "unique": 5,
+    "kept": 5,
+    "retried": 5,
+    "dead": 10,
+    "cancelled": 10,
     "timeout": 60,
     "paused": 60,
 }
@@ -53,23 +59,35 @@ class SingleJobs(Application):
         elif job.name == "retried" and job.failures == 0:
             raise RuntimeError("fails on purpose")
         else:
-            time.sleep(3 if job.name == "slow" else 0)
+            time.sleep(payload["seconds"])
             self.log("end", id=job.id, fence=job.fence)
         return payload
 
     def failed(self, info, error):
         self.log("dead", id=info.id, reason=info.reason)
 
-    def push(self, queue, name, /, **options):
-        payload = {"pushed": time.monotonic()}
+    def push(self, queue, name, /, seconds=0, **options):
+        payload = {"pushed": time.monotonic(), "seconds": seconds}
         tags = [name, f"user:{random.randrange(10**6)}"]
         job_id = queue.push(name, payload, **{"queue": "single", "tags": tags, **options})
         self.log("pushed", id=job_id, name=name, key=options.get("unique"), **payload)
         return job_id
 
+    def refill(self, queue):
+        payloads = [
+            {"pushed": time.monotonic(), "seconds": random.uniform(0, MAX_LOAD_SECONDS)}
+            for _ in range(BACKLOG - queue.stats("load", minutes=0).backlog)
+        ]
+        for result in queue.push_many(("load", payload, {"queue": "load"}) for payload in payloads):
+            if isinstance(result, Exception):
+                raise result
+            self.log("pushed", id=result, name="load", key=None)
+
     def produce_one(self, queue, name):
         """Returns what is to be done later, and when."""
-        if name == "delayed":
+        if name == "load":
+            self.refill(queue)
+        elif name == "delayed":
             self.push(queue, name, delay=DELAY_SECONDS)
         elif name == "unique":
             key = str(time.monotonic())
@@ -137,7 +155,7 @@ def delay_outcome(job, payload, call_next):
     try:
         return call_next()
     finally:
-        time.sleep(2 if job.name in ("work", "order", "part") else 0)
+        time.sleep(0.5 if job.name in ("work", "order", "part") else 0)
 
 
 class Workload:
@@ -148,6 +166,13 @@ class Workload:
         self.orchestration = Orchestration(dsn, directory / "orchestration")
         self.steps = Steps(dsn, directory / "steps")
         self.queue = Queue(dsn, keep_dead=KEEP_DEAD_SECONDS)
+
+    def record_run_time(self, job, payload, call_next):
+        started = time.monotonic()
+        try:
+            return call_next()
+        finally:
+            self.single.log("busy", since=started)
 
     def work(self, name, processes, queues):
         self.single.worker = name
@@ -165,8 +190,7 @@ class Workload:
             output="summary",
         )
         worker.on("child.started", lambda event: Path("/proc/self/comm").write_text("soak-child"))
-        if name == "victim":
-            worker.middleware(delay_outcome)
+        worker.middleware(delay_outcome if name == "victim" else self.record_run_time)
         options = {
             "kept": {"keep_done": KEEP_SECONDS},
             "timeout": {"timeout": 2, "fail_on_timeout": True},
@@ -187,13 +211,13 @@ class Workload:
             (seconds, lambda name=name: self.single.produce_one(queue, name))
             for name, seconds in SINGLE_JOBS.items()
         ] + [
-            (20, lambda: orchestration.produce_flow(queue)),
-            (45, lambda: orchestration.produce_burst(queue, random.choice(SHOPS), 4)),
-            (60, lambda: orchestration.produce_burst(queue, "capped", 5)),
-            (60, lambda: orchestration.produce_burst(queue, "ordered", 3)),
-            (120, lambda: orchestration.produce_burst(queue, "api", 2 * RATE + 1)),
+            (7, lambda: orchestration.produce_flow(queue)),
+            (15, lambda: orchestration.produce_burst(queue, random.choice(SHOPS), 4)),
+            (20, lambda: orchestration.produce_burst(queue, "capped", 5)),
+            (20, lambda: orchestration.produce_burst(queue, "ordered", 3)),
+            (40, lambda: orchestration.produce_burst(queue, "api", 2 * RATE + 1)),
             (10, lambda: orchestration.retry_dead_members(queue) and None),
-            (30, lambda: self.steps.push_order(queue)),
+            (10, lambda: self.steps.push_order(queue)),
         ]
         order = itertools.count()  # breaks ties, because functions cannot be compared
         agenda = [(0, next(order), action, seconds) for seconds, action in activities]
@@ -212,7 +236,7 @@ class Workload:
         """Waits for all work to end and for its retention to expire, and audits the store."""
         queue = self.queue
         self.orchestration.finish()
-        names = ("single", "paused", "victim", "orders", "parts")
+        names = ("single", "paused", "victim", "orders", "parts", "load")
         wait_until(lambda: not any(queue.stats(n).backlog for n in names), "the queues to drain")
         self.audit()
         self.steps.finish()
