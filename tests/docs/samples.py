@@ -16,7 +16,8 @@ Options follow the language of a code fence:
     sh exit=3            Must exit with this status.
     sh install           Installs a release package. Pages with such samples are run by
                          tests/package/install_guides.bats.
-    sh not-run: REASON   Reported as skipped.
+    sh not-run: REASON   Reported as skipped. "see follow-page" marks the blocks that other tests
+                         run with tests/package/follow-page.
     text output          The complete output of the preceding sample. Ids, times, durations and
                          `…` match any value.
     text among           Lines that the output must contain, in any order.
@@ -150,7 +151,8 @@ class PageRun:
     def prepare_new_account(self):
         for package in Path(PACKAGES).iterdir():
             (self.directory / package.name).symlink_to(package)
-        # doc/getting-started/c.md installs into ~/.local.
+        self.env["DIST"] = PACKAGES
+        # doc/installation.md installs into ~/.local.
         self.env["LD_LIBRARY_PATH"] = f"{self.directory}/.local/lib"
         self.env["PKG_CONFIG_PATH"] = f"{self.directory}/.local/lib/pkgconfig"
 

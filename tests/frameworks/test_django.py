@@ -5,7 +5,6 @@ Django's ImmediateBackend is the reference for the task API.
 """
 import json
 import os
-import re
 import subprocess
 import sys
 import textwrap
@@ -752,18 +751,9 @@ def test_importing_jobqueue_does_not_import_django():
 
 
 def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
-    guide = (HERE.parents[1] / "doc/guides/django.md").read_text()
-    section = guide.split("\n## ")[1]
     environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-    output = ""
-    for language, code in re.findall(r"^```(\w+).*?\n(.*?)^```", section, re.DOTALL | re.MULTILINE):
-        if language == "python":  # its first line is a comment that names the file
-            with open(tmp_path / code.split()[1], "a") as file:
-                file.write(code)
-        else:
-            command = ["bash", "-ec", code]
-            output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
-    assert output.splitlines()[-1] == "SUCCESSFUL Hello, Ada"
+    command = [sys.executable, HERE.parent / "package/follow-page", "django"]
+    output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
     assert "add db.sqlite3* to .gitignore" in output
 
 

@@ -17,22 +17,18 @@ setup_file() {
 
 teardown_file() { rm -rf "$ACCOUNT"; }
 
-as_user() {
-    local unprivileged=()
-    [ "$(id -u)" != 0 ] || unprivileged=(setpriv --reuid=nobody --regid=nogroup --clear-groups)
-    "${unprivileged[@]}" env -u XDG_CACHE_HOME -u XDG_CONFIG_HOME HOME="$ACCOUNT" COMPOSER_HOME="$ACCOUNT/composer" \
-        COMPOSER_NO_INTERACTION=1 PHP_INI_SCAN_DIR=":$ACCOUNT/ini" LD_LIBRARY_PATH="$ACCOUNT/lib" "$@"
-}
+AS_USER=(env -u XDG_CACHE_HOME -u XDG_CONFIG_HOME HOME="${ACCOUNT:-}" COMPOSER_HOME="${ACCOUNT:-}/composer"
+    COMPOSER_NO_INTERACTION=1 COMPOSER_NO_AUDIT=1 COMPOSER_NO_DEV=1 DIST="${ACCOUNT:-}/archives"
+    PHP_INI_SCAN_DIR=":${ACCOUNT:-}/ini" LD_LIBRARY_PATH="${ACCOUNT:-}/lib")
+[ "$(id -u)" != 0 ] || AS_USER=(setpriv --reuid=nobody --regid=nogroup --clear-groups "${AS_USER[@]}")
 
-# require_archive NAME: installs jobqueue/NAME into the application in the working directory.
-require_archive() {
-    as_user composer config repositories.jobqueue artifact "$ACCOUNT/archives"
-    as_user composer require --update-no-dev --no-progress --no-audit "jobqueue/$1"
+as_user() { "${AS_USER[@]}" "$@"; }
+
+# follow_page NAME: follows the five-minute page in the application in the working directory.
+follow_page() {
+    "$ROOT/tests/package/follow-page" "$1" "${AS_USER[@]}"
     [ "$(ls vendor/jobqueue)" = "$1" ]
 }
-
-# readme_block FILE FIRST_LINE: prints the code block that starts with this line.
-readme_block() { sed -n "\\,^$2\$,,/^\`\`\`\$/p" "$1" | sed '/^```$/,$d'; }
 
 @test "the archives are reproducible" {
     TZ=Asia/Tokyo "$ROOT/tools/package-composer" "$BATS_TEST_TMPDIR/again"
@@ -46,7 +42,7 @@ readme_block() { sed -n "\\,^$2\$,,/^\`\`\`\$/p" "$1" | sed '/^```$/,$d'; }
         composer --no-interaction --quiet validate --strict --no-check-version
         cmp LICENSE "$ROOT/LICENSE"
         [ ! -e tests ]
-        grep -qF "/blob/v$VERSION/php-ext/README.md" README.md
+        grep -qF "/blob/v$VERSION/doc/installation.md" README.md
         run -1 grep -P '\]\((?!#|https://)' README.md
     done
 }
@@ -63,7 +59,9 @@ readme_block() { sed -n "\\,^$2\$,,/^\`\`\`\$/p" "$1" | sed '/^```$/,$d'; }
     as_user mkdir "$ACCOUNT/plain"
     cd "$ACCOUNT/plain"
     as_user tee composer.json <<<'{}'
-    require_archive jobqueue
+    as_user composer config repositories.jobqueue artifact "$ACCOUNT/archives"
+    as_user composer require jobqueue/jobqueue
+    [ "$(ls vendor/jobqueue)" = jobqueue ]
     cat >jobqueue.php <<'END'
 <?php
 return (new JobQueue\Worker(new JobQueue\Queue('sqlite:queue.db')))
@@ -74,56 +72,18 @@ END
     output_matches '^hello Ada$'
 }
 
-@test "jobqueue/laravel finishes a job in a new Laravel application" {
+@test "the Laravel page leads from a new application to a finished job in the dashboard" {
     cd "$ACCOUNT"
-    as_user composer create-project --no-install --no-scripts laravel/laravel laravel '^12.0'
+    as_user composer create-project laravel/laravel laravel '^12.0'
     cd laravel
-    as_user cp .env.example .env
-    as_user touch database/database.sqlite
-    require_archive laravel
-    as_user php artisan key:generate
-    as_user php artisan migrate --force
-    as_user php artisan jobqueue:install
-    cat >>routes/console.php <<'END'
-Artisan::command('greet', function () {
-    dispatch(function () { echo "hello Ada\n"; });
-});
-END
-    as_user php artisan greet
-    run -0 as_user php artisan jobqueue:work --stop-when-empty
-    output_matches 'hello Ada'
+    follow_page laravel
 }
 
-@test "jobqueue/symfony finishes the job of its README in a new Symfony application" {
-    as_user mkdir -p "$ACCOUNT"/symfony/{config/packages,src}
+@test "the Symfony page leads from a new application to a finished job in the dashboard" {
+    as_user mkdir "$ACCOUNT/symfony"
     cd "$ACCOUNT/symfony"
-    as_user tee composer.json <<<'{"require": {"symfony/yaml": "*"}, "autoload": {"psr-4": {"App\\": "src/"}}}'
-    require_archive symfony
-    # Symfony Flex would create these three files, from recipes that are not on Packagist.
-    cat >console.php <<'END'
-<?php
-require __DIR__ . '/vendor/autoload.php';
-class Kernel extends Symfony\Component\HttpKernel\Kernel
-{
-    use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
-}
-exit((new Symfony\Bundle\FrameworkBundle\Console\Application(new Kernel('prod', false)))->run());
-END
-    cat >config/bundles.php <<'END'
-<?php
-return [
-    Symfony\Bundle\FrameworkBundle\FrameworkBundle::class => ['all' => true],
-    JobQueue\Symfony\JobQueueSymfonyBundle::class => ['all' => true],
-];
-END
-    echo 'services: {App\: {resource: ../src/, autowire: true, autoconfigure: true}}' >config/services.yaml
-    readme=vendor/jobqueue/symfony/README.md
-    readme_block $readme '# config/packages/messenger.yaml' >config/packages/messenger.yaml
-    readme_block $readme '<?php // src/SendInvoice.php' >src/SendInvoice.php
-    readme_block $readme '<?php // src/Invoices.php' >src/Invoices.php
-    as_user php console.php app:invoice
-    run -0 as_user php console.php jobqueue:work async --stop-when-empty
-    output_matches 'sending invoice 7'
+    as_user sh <"$ROOT/tests/package/symfony-skeleton"
+    follow_page symfony
 }
 
 @test "a split replaces the repository's files, can be repeated, and never moves a tag" {

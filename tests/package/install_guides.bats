@@ -5,8 +5,9 @@
 load helpers
 
 @test "the getting-started guides work with the release packages" {
-    mkdir "$SHARED/packages"
-    cp "$(release_dir source)"/* "$(release_dir php)"/* "$(release_dir python)"/*.whl "$SHARED/packages/"
+    mkdir -p "$SHARED/packages/python"
+    cp "$(release_dir source)"/* "$(release_dir php)"/* "$SHARED/packages/"
+    cp "$(release_dir python)"/*.whl "$SHARED/packages/python/"
     private_pecl "$SHARED"
     # This PHP has no jobqueue extension until the guide has installed it.
     write_script "$SHARED/bin/php" \

@@ -16,6 +16,7 @@ from symfony_app import DEADLINE_SECONDS, PHP, wait_until
 
 README = Path(__file__).resolve().parents[1] / "README.md"
 SWITCHING = README.parents[2] / "doc/switching/messenger.md"
+START = README.parents[2] / "doc/getting-started/symfony.md"
 
 # These stand in for the files that Symfony Flex generates.
 KERNEL = r"""<?php
@@ -83,13 +84,22 @@ SHOP = {
 }
 
 
-def blocks(language, page=README):
+def blocks(language, page):
     return re.findall(rf"^```{language}\b[^\n]*\n(.*?)^```", page.read_text(), re.S | re.M)
 
 
 def files_of(page):
     samples = blocks("php", page) + blocks("yaml", page)
     return {re.match(r"(?:<\?php //|#) (\S+)", text)[1]: text for text in samples}
+
+
+def documented_files():
+    return {**files_of(START), **files_of(README)}
+
+
+def dispatch_and_work():
+    *_, dispatch, work, _ = blocks("sh", START)
+    return dispatch + work
 
 
 class Site:
@@ -163,13 +173,13 @@ def site(project, tmp_path):
 
 
 def first_example():
-    return {name: text for name, text in files_of(README).items() if "jobqueue.yaml" not in name}
+    return {name: text for name, text in documented_files().items() if "jobqueue.yaml" not in name}
 
 
 @pytest.mark.smoke
 def test_the_example_runs(site):
     site.write(first_example())
-    assert site.shell(blocks("sh")[1]) == "sending invoice 7\n"
+    assert site.shell(dispatch_and_work()) == "sending invoice 7\n"
 
 
 def test_the_example_with_steps_runs_in_a_test(site):
@@ -195,7 +205,7 @@ def test_without_a_failure_transport_the_last_failure_is_a_dead_job(site):
         .replace('echo "sending', throw + '"sending')
         .replace('number\\n";', 'number");'),
     )
-    site.shell(blocks("sh")[1])
+    site.shell(dispatch_and_work())
     dead = 'echo (new JobQueue\\Queue("sqlite:var/queue.db"))->dead()[0]->lastError["message"];'
     assert site.shell(f"php -r '{dead}'") == "sending invoice 7"
 
@@ -203,7 +213,7 @@ def test_without_a_failure_transport_the_last_failure_is_a_dead_job(site):
 def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site):
     site.env["APP_ENV"] = "prod"
     site.write(
-        {**files_of(README), **SHOP},
+        {**documented_files(), **SHOP},
         lambda text: re.sub(r"jobqueue:sqlite:[^']*", "jobqueue:doctrine://default", text),
     )
     site.shell("php bin/console app:shop")
@@ -230,7 +240,7 @@ def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site)
 @pytest.mark.parametrize("environment, status", [("dev", 200), ("prod", 403)])
 def test_without_a_role_the_dashboard_is_open_only_in_development(site, environment, status):
     site.env["APP_ENV"] = environment
-    site.write({**files_of(README), "config/packages/jobqueue.yaml": ""})
+    site.write({**documented_files(), "config/packages/jobqueue.yaml": ""})
     with site.serve() as (port, _):
         assert Visitor(port).request("api/info")[0] == status
 
