@@ -55,4 +55,35 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
                         x->running_count * sizeof(*x->running)};
 }
 
+/* The operations of jobq_driver that every driver defines as jobq__DRIVER_OPERATION, for example
+ * jobq__redis_push. They are documented in interface.h. */
+#define JOBQ__OPERATION_LIST(X, driver)                                              \
+    X(driver, schema, void *store)                                                   \
+    X(driver, now, void *store, int64_t *now_ms_out)                                 \
+    X(driver, push, void *store, jobq_push *items, size_t count)                     \
+    X(driver, exchange, void *store, jobq_exchange *exchange)                        \
+    X(driver, renew, void *store, jobq_renewal *renewal)                             \
+    X(driver, deregister, void *store, jobq_slice worker)                            \
+    X(driver, list_reserved, void *store, jobq_slice worker, jobq_batch *out)        \
+    X(driver, workers, void *store, jobq_batch *out)                                 \
+    X(driver, wait, void *store, const jobq_wait *params)                            \
+    X(driver, maintain, void *store, jobq_maintenance *params)                       \
+    X(driver, find, void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)   \
+    X(driver, list, void *store, jobq_list_params *params)                           \
+    X(driver, counts, void *store, jobq_slice queue, jobq_counts *counts_out)        \
+    X(driver, queues, void *store, jobq_batch *out)                                  \
+    X(driver, update_dead, void *store, jobq_update_dead_params *params)             \
+    X(driver, control, void *store, jobq_control *control)                           \
+    X(driver, cancel, void *store, jobq_cancel_params *params)                       \
+    X(driver, clear, void *store, jobq_clear_params *params)                         \
+    X(driver, capacity, void *store, jobq_capacity_params *params)                   \
+    X(driver, add_activity, void *store, const jobq_activity *entries, size_t count) \
+    X(driver, read_activity, void *store, jobq_activity_range *range)                \
+    X(driver, trim_activity, void *store, const jobq_activity_range *range)          \
+    X(driver, kv_read, void *store, jobq_kv_read *read)                              \
+    X(driver, kv_commit, void *store, jobq_kv_commit *commit)                        \
+    X(driver, attachments, void *store, jobq_attachments *params)
+#define JOBQ__OPERATION_PROTOTYPE(driver, name, ...) int jobq__##driver##_##name(__VA_ARGS__);
+#define JOBQ__OPERATION_MEMBER(driver, name, ...) .name = jobq__##driver##_##name,
+
 #endif

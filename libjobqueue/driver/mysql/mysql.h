@@ -326,34 +326,11 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
 
 extern const jobq_driver jobq__mysql_driver;
 
-int jobq__mysql_schema(void *handle);
-int jobq__mysql_push(void *handle, jobq_push *items, size_t count);
-int jobq__mysql_exchange(void *handle, jobq_exchange *x);
-int jobq__mysql_renew(void *handle, jobq_renewal *renewal);
-int jobq__mysql_deregister(void *handle, jobq_slice worker);
-int jobq__mysql_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
-int jobq__mysql_workers(void *handle, jobq_batch *out);
-int jobq__mysql_wait(void *handle, const jobq_wait *w);
-int jobq__mysql_maintain(void *handle, jobq_maintenance *m);
-int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__mysql_list(void *handle, jobq_list_params *params);
-int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
-int jobq__mysql_queues(void *handle, jobq_batch *out);
-int jobq__mysql_update_dead(void *handle, jobq_update_dead_params *params);
-int jobq__mysql_control(void *handle, jobq_control *control);
-int jobq__mysql_cancel(void *handle, jobq_cancel_params *params);
-int jobq__mysql_clear(void *handle, jobq_clear_params *params);
-int jobq__mysql_capacity(void *handle, jobq_capacity_params *params);
-int jobq__mysql_add_activity(void *handle, const jobq_activity *entries, size_t count);
-int jobq__mysql_read_activity(void *handle, jobq_activity_range *range);
-int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range);
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report);
-int jobq__mysql_kv_read(void *handle, jobq_kv_read *r);
-int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c);
-int jobq__mysql_attachments(void *handle, jobq_attachments *a);
 int jobq__mysql_deferred_queues(void *handle, jobq_batch *out);
 extern const jobq_tx_dialect jobq__mysql_tx_dialect;
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params);
-int jobq__mysql_now(void *handle, int64_t *now_ms_out);
+
+JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, mysql)
 
 #endif

@@ -339,34 +339,11 @@ void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
-int jobq__pgsql_schema(void *store);
-int jobq__pgsql_now(void *store, int64_t *now_ms_out);
-int jobq__pgsql_push(void *store, jobq_push *items, size_t count);
-int jobq__pgsql_exchange(void *store, jobq_exchange *exchange);
-int jobq__pgsql_renew(void *store, jobq_renewal *renewal);
-int jobq__pgsql_deregister(void *store, jobq_slice worker);
-int jobq__pgsql_list_reserved(void *store, jobq_slice worker, jobq_batch *out);
-int jobq__pgsql_workers(void *store, jobq_batch *out);
-int jobq__pgsql_wait(void *store, const jobq_wait *params);
-int jobq__pgsql_maintain(void *store, jobq_maintenance *params);
-int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__pgsql_list(void *store, jobq_list_params *params);
-int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out);
-int jobq__pgsql_queues(void *store, jobq_batch *out);
-int jobq__pgsql_update_dead(void *store, jobq_update_dead_params *params);
-int jobq__pgsql_control(void *store, jobq_control *control);
-int jobq__pgsql_cancel(void *store, jobq_cancel_params *params);
-int jobq__pgsql_clear(void *store, jobq_clear_params *params);
-int jobq__pgsql_capacity(void *store, jobq_capacity_params *params);
-int jobq__pgsql_add_activity(void *store, const jobq_activity *entries, size_t count);
-int jobq__pgsql_read_activity(void *store, jobq_activity_range *range);
-int jobq__pgsql_trim_activity(void *store, const jobq_activity_range *range);
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
-int jobq__pgsql_kv_read(void *store, jobq_kv_read *read);
-int jobq__pgsql_kv_commit(void *store, jobq_kv_commit *commit);
-int jobq__pgsql_attachments(void *store, jobq_attachments *params);
 int jobq__pgsql_deferred_queues(void *store, jobq_batch *out);
 extern const jobq_tx_dialect jobq__pgsql_tx_dialect;
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
+
+JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, pgsql)
 
 #endif

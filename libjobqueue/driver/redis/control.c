@@ -143,7 +143,7 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *params)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-int jobq__redis_clear_queue(void *handle, jobq_clear_params *params)
+int jobq__redis_clear(void *handle, jobq_clear_params *params)
 {
     rds_store *store = handle;
     rds_iter iter;

@@ -34,19 +34,9 @@ static int reject_tx_statement(void *handle, jobq_tx_params *params)
         .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                     \
         .options = "prefix ca cert key verify connect_timeout", .accepts_option = accepts_option, \
         .client_options = client_options, .open = jobq__redis_open, .close = jobq__redis_close,   \
-        .after_fork = jobq__redis_close, .schema = jobq__redis_schema, .push = jobq__redis_push,  \
-        .exchange = jobq__redis_exchange, .renew = jobq__redis_renew,                             \
-        .deregister = jobq__redis_deregister, .list_reserved = jobq__redis_list_reserved,         \
-        .workers = jobq__redis_workers, .wait = jobq__redis_wait,                                 \
-        .capacity = jobq__redis_capacity, .add_activity = jobq__redis_add_activity,               \
-        .read_activity = jobq__redis_read_activity, .trim_activity = jobq__redis_trim_activity,   \
-        .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,           \
-        .tx_statement = reject_tx_statement, .maintain = jobq__redis_maintain,                    \
-        .find = jobq__redis_find, .list = jobq__redis_list, .counts = jobq__redis_counts,         \
-        .queues = jobq__redis_queues, .update_dead = jobq__redis_update_dead,                     \
-        .control = jobq__redis_control, .cancel = jobq__redis_cancel,                             \
-        .clear = jobq__redis_clear_queue, .now = jobq__redis_now, .kv_read = jobq__redis_kv_read, \
-        .kv_commit = jobq__redis_kv_commit, .attachments = jobq__redis_attachments,               \
+        .after_fork = jobq__redis_close, .diagnose = jobq__redis_diagnose,                        \
+        .execute_fenced = jobq__redis_execute_fenced, .tx_statement = reject_tx_statement,        \
+        JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, redis)                                       \
     }
 
 const jobq_driver jobq__redis_driver = TABLE(

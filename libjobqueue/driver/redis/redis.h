@@ -377,32 +377,9 @@ int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait
 
 int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
-int jobq__redis_schema(void *handle);
-int jobq__redis_push(void *handle, jobq_push *items, size_t n);
-int jobq__redis_exchange(void *handle, jobq_exchange *x);
-int jobq__redis_renew(void *handle, jobq_renewal *params);
-int jobq__redis_deregister(void *handle, jobq_slice worker);
-int jobq__redis_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
-int jobq__redis_workers(void *handle, jobq_batch *out);
-int jobq__redis_wait(void *handle, const jobq_wait *params);
-int jobq__redis_maintain(void *handle, jobq_maintenance *params);
-int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__redis_list(void *handle, jobq_list_params *params);
-int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
-int jobq__redis_queues(void *handle, jobq_batch *out);
-int jobq__redis_update_dead(void *handle, jobq_update_dead_params *params);
-int jobq__redis_control(void *handle, jobq_control *params);
-int jobq__redis_cancel(void *handle, jobq_cancel_params *params);
-int jobq__redis_clear_queue(void *handle, jobq_clear_params *params);
-int jobq__redis_capacity(void *handle, jobq_capacity_params *params);
-int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t count);
-int jobq__redis_read_activity(void *handle, jobq_activity_range *range);
-int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
-int jobq__redis_kv_read(void *handle, jobq_kv_read *params);
-int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit);
-int jobq__redis_attachments(void *handle, jobq_attachments *params);
-int jobq__redis_now(void *handle, int64_t *now_ms_out);
+
+JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)
 
 #endif

@@ -150,31 +150,7 @@ static int advance_time(void *handle, int64_t ms)
     .max_body = MAX_BODY, \
     .close = close_store, \
     .after_fork = close_store, \
-    .schema = jobq__sqlite_schema, \
-    .push = jobq__sqlite_push, \
-    .exchange = jobq__sqlite_exchange, \
-    .renew = jobq__sqlite_renew, \
-    .deregister = jobq__sqlite_deregister, \
-    .list_reserved = jobq__sqlite_list_reserved, \
-    .workers = jobq__sqlite_workers, \
-    .wait = jobq__sqlite_wait, \
-    .maintain = jobq__sqlite_maintain, \
-    .find = jobq__sqlite_find, \
-    .list = jobq__sqlite_list, \
-    .counts = jobq__sqlite_counts, \
-    .queues = jobq__sqlite_queues, \
-    .update_dead = jobq__sqlite_update_dead, \
-    .control = jobq__sqlite_control, \
-    .cancel = jobq__sqlite_cancel, \
-    .clear = jobq__sqlite_clear, \
-    .capacity = jobq__sqlite_capacity, \
-    .add_activity = jobq__sqlite_add_activity, \
-    .read_activity = jobq__sqlite_read_activity, \
-    .trim_activity = jobq__sqlite_trim_activity, \
-    .kv_read = jobq__sqlite_kv_read, \
-    .kv_commit = jobq__sqlite_kv_commit, \
-    .attachments = jobq__sqlite_attachments, \
-    .now = jobq__sqlite_now
+    JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, sqlite)
 /* clang-format on */
 
 const jobq_driver jobq__sqlite_driver = {
@@ -189,7 +165,7 @@ const jobq_driver jobq__sqlite_driver = {
     .deferred_queues = jobq__sqlite_deferred_queues,
     .tx_dialect = &jobq__sqlite_tx_dialect,
     .can_persist = jobq__sqlite_can_persist,
-    COMMON_MEMBERS,
+    COMMON_MEMBERS /* ends with a comma */
 };
 
 const jobq_driver jobq__sqlite_memory_driver = {
@@ -200,5 +176,5 @@ const jobq_driver jobq__sqlite_memory_driver = {
     .open = open_memory_store,
     .diagnose = diagnose_memory_store,
     .advance_time = advance_time,
-    COMMON_MEMBERS,
+    COMMON_MEMBERS /* ends with a comma */
 };

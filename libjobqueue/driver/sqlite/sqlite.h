@@ -320,35 +320,12 @@ int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t coun
 
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
-int jobq__sqlite_schema(void *store);
 bool jobq__sqlite_can_persist(void *store);
-int jobq__sqlite_now(void *store, int64_t *now_ms_out);
-int jobq__sqlite_push(void *store, jobq_push *items, size_t count);
-int jobq__sqlite_exchange(void *store, jobq_exchange *exchange);
-int jobq__sqlite_renew(void *store, jobq_renewal *renewal);
-int jobq__sqlite_deregister(void *store, jobq_slice worker);
-int jobq__sqlite_list_reserved(void *store, jobq_slice worker, jobq_batch *out);
-int jobq__sqlite_workers(void *store, jobq_batch *out);
-int jobq__sqlite_wait(void *store, const jobq_wait *params);
-int jobq__sqlite_maintain(void *store, jobq_maintenance *params);
-int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__sqlite_list(void *store, jobq_list_params *params);
-int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out);
-int jobq__sqlite_queues(void *store, jobq_batch *out);
 int jobq__sqlite_deferred_queues(void *store, jobq_batch *out);
-int jobq__sqlite_update_dead(void *store, jobq_update_dead_params *params);
-int jobq__sqlite_control(void *store, jobq_control *control);
-int jobq__sqlite_cancel(void *store, jobq_cancel_params *params);
-int jobq__sqlite_clear(void *store, jobq_clear_params *params);
-int jobq__sqlite_capacity(void *store, jobq_capacity_params *params);
-int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t count);
-int jobq__sqlite_read_activity(void *store, jobq_activity_range *range);
-int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range);
 int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report);
-int jobq__sqlite_kv_read(void *store, jobq_kv_read *params);
-int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit);
-int jobq__sqlite_attachments(void *store, jobq_attachments *a);
 extern const jobq_tx_dialect jobq__sqlite_tx_dialect;
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params);
+
+JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, sqlite)
 
 #endif
