@@ -164,13 +164,6 @@ static jobq_slice strip_context(jobq__activity *activity, jobq_slice bytes)
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-static int compare_bytes(jobq_slice a, jobq_slice b)
-{
-    const int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
-
-    return order ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 static jobq_slice queue_name_at(const void *queues, size_t i)
 {
     return ((jobq__queue_activity *const *)queues)[i]->name;
@@ -189,7 +182,7 @@ static bool search(const void *array, size_t count, jobq_slice (*name_at)(const 
 
     while (low < high) {
         const size_t middle = (low + high) / 2;
-        const int order = compare_bytes(name, name_at(array, middle));
+        const int order = jobq__slice_compare(name, name_at(array, middle));
 
         *index_out = middle;
         if (order == 0)
@@ -307,9 +300,9 @@ static int compare_entries(const void *left, const void *right)
     const jobq_activity *a = left, *b = right;
     int order = a->kind - b->kind;
 
-    order = order ? order : compare_bytes(a->queue, b->queue);
+    order = order ? order : jobq__slice_compare(a->queue, b->queue);
     order = order ? order : (a->at_ms > b->at_ms) - (a->at_ms < b->at_ms);
-    return order ? order : compare_bytes(a->label, b->label);
+    return order ? order : jobq__slice_compare(a->label, b->label);
 }
 
 void jobq__activity_sort(jobq_activity *entries, size_t count)

@@ -16,6 +16,7 @@
 #include "util/error.h"
 #include "util/fork.h"
 #include "util/platform.h"
+#include "util/process.h"
 
 enum { RENEWALS_PER_LEASE = 3, RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
@@ -115,7 +116,6 @@ static void *renew_until_stopped(void *argument)
 static int start_thread(jobq__heartbeat_list *list, const jobq_queue *queue)
 {
     renewal_thread *thread = jobq__zalloc(sizeof(*thread));
-    sigset_t all, previous;
     int rc;
 
     if (!thread)
@@ -125,10 +125,7 @@ static int start_thread(jobq__heartbeat_list *list, const jobq_queue *queue)
         jobq__free(thread);
         return rc;
     }
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &previous);
-    rc = pthread_create(&thread->id, NULL, renew_until_stopped, thread);
-    pthread_sigmask(SIG_SETMASK, &previous, NULL);
+    rc = jobq__thread_start(&thread->id, renew_until_stopped, thread);
     if (rc == 0) {
         list->thread = thread;
         return 0;

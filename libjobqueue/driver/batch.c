@@ -90,3 +90,21 @@ bool jobq__slice_equal(jobq_slice a, jobq_slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
+
+int jobq__slice_compare(jobq_slice a, jobq_slice b)
+{
+    const size_t common = a.n < b.n ? a.n : b.n;
+    const int order = common > 0 ? memcmp(a.p, b.p, common) : 0;
+
+    return order ? order : (a.n > b.n) - (a.n < b.n);
+}
+
+int jobq__compare_slices(const void *a, const void *b)
+{
+    return jobq__slice_compare(*(const jobq_slice *)a, *(const jobq_slice *)b);
+}
+
+int jobq__compare_kv_keys(const void *a, const void *b)
+{
+    return jobq__slice_compare(((const jobq_kv *)a)->key, ((const jobq_kv *)b)->key);
+}

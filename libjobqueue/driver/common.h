@@ -86,4 +86,10 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
 #define JOBQ__OPERATION_PROTOTYPE(driver, name, ...) int jobq__##driver##_##name(__VA_ARGS__);
 #define JOBQ__OPERATION_MEMBER(driver, name, ...) .name = jobq__##driver##_##name,
 
+/* The earlier of two times, where 0 means never. */
+static inline int64_t jobq__earliest(int64_t a, int64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
 #endif

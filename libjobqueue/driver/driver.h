@@ -129,4 +129,21 @@ static inline bool jobq__exchange_is_overdue(const jobq_exchange *x)
     return x->next_due_ms > 0 && x->now_ms - x->next_due_ms >= 100;
 }
 
+/* Compares unsigned bytes, as the stores compare keys. Returns a value like that of memcmp. */
+int jobq__slice_compare(jobq_slice a, jobq_slice b);
+
+/* For qsort and bsearch on an array of jobq_slice. */
+int jobq__compare_slices(const void *a, const void *b);
+
+/* For qsort and bsearch on an array of jobq_kv. */
+int jobq__compare_kv_keys(const void *a, const void *b);
+
+/* Returns the value of an option in config->extra, or NULL. */
+const char *jobq__dsn_option(const jobq_driver_config *config, const char *name);
+
+static inline int64_t jobq__min(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
 #endif

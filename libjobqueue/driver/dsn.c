@@ -286,3 +286,11 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
         *config = parsed;
     return rc;
 }
+
+const char *jobq__dsn_option(const jobq_driver_config *config, const char *name)
+{
+    for (size_t i = 0; i < config->extra_count; i++)
+        if (strcmp(config->extra[i].name, name) == 0)
+            return config->extra[i].value;
+    return NULL;
+}

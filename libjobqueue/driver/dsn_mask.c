@@ -11,14 +11,7 @@
 #include "driver/dsn.h"
 #include "util/platform.h"
 #include "util/process.h"
-
-static bool contains(const char *p, size_t n, const char *fragment)
-{
-    for (size_t i = 0; i + strlen(fragment) <= n; i++)
-        if (strncasecmp(p + i, fragment, strlen(fragment)) == 0)
-            return true;
-    return false;
-}
+#include "util/str.h"
 
 /* A name that contains "%" counts as secret, because it could be an encoded form of any name. */
 static bool is_secret_name(const char *p, size_t n)
@@ -26,7 +19,7 @@ static bool is_secret_name(const char *p, size_t n)
     static const char *const fragments[] = {"pass", "pwd", "secret", "auth", "token", "%"};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fragments); i++)
-        if (contains(p, n, fragments[i]))
+        if (jobq__str_icontains(p, n, fragments[i]))
             return true;
     return false;
 }
@@ -41,7 +34,7 @@ bool jobq__dsn_is_password_name(const char *p, size_t n)
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(suffixes); i++) {
         const size_t length = strlen(suffixes[i]);
 
-        if (n >= length && contains(p + n - length, length, suffixes[i]))
+        if (n >= length && jobq__str_icontains(p + n - length, length, suffixes[i]))
             return true;
     }
     return false;
@@ -84,8 +77,9 @@ static const char *find_credentials_end(const char *start)
 static void mark_credentials(const char *dsn, bool *is_secret)
 {
     const size_t scheme_n = jobq__dsn_scheme_length(dsn);
-    const bool is_sql = contains(dsn, scheme_n, "sql") || contains(dsn, scheme_n, "postg") ||
-                        contains(dsn, scheme_n, "mariadb");
+    const bool is_sql = jobq__str_icontains(dsn, scheme_n, "sql") ||
+                        jobq__str_icontains(dsn, scheme_n, "postg") ||
+                        jobq__str_icontains(dsn, scheme_n, "mariadb");
     const char *start = dsn + scheme_n + (scheme_n > 0), *end, *colon;
 
     if (strncmp(start, "//", 2) == 0)

@@ -33,14 +33,6 @@ int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, 
     return 0;
 }
 
-static bool sorts_before(jobq_slice a, jobq_slice b)
-{
-    const size_t n = a.n < b.n ? a.n : b.n;
-    const int order = n ? memcmp(a.p, b.p, n) : 0;
-
-    return order < 0 || (order == 0 && a.n < b.n);
-}
-
 /* Callers remove the range's prefix from a key without checking that it is there. */
 static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
 {
@@ -49,7 +41,8 @@ static int check_range(const jobq_driver *driver, const jobq_kv_range *range)
     for (size_t i = 0; i < range->count; i++) {
         const jobq_slice key = range->items[i].key;
 
-        if (key.n == 0 || sorts_before(key, range->from) || !sorts_before(key, range->to))
+        if (key.n == 0 || jobq__slice_compare(key, range->from) < 0 ||
+            jobq__slice_compare(key, range->to) >= 0)
             return reply_error(driver, "it has a key outside the requested range");
     }
     return 0;
@@ -78,7 +71,7 @@ int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachme
 
         if (item->key.n == 0 || item->key.n > JOBQ_ATTACHMENT_KEY_MAX || !item->value.p)
             return reply_error(driver, "it has an attachment without a valid key or value");
-        if (i > 0 && !sorts_before(a->items[i - 1].key, item->key))
+        if (i > 0 && jobq__slice_compare(a->items[i - 1].key, item->key) >= 0)
             return reply_error(driver, "its attachments are not sorted by key");
     }
     return jobq__reply_check_clock(driver, a->now_ms);

@@ -10,7 +10,7 @@
 
 #include "server/api.h"
 #include "server/sampler.h"
-#include "server/thread.h"
+#include "util/process.h"
 
 enum {
     POLL_NS = 2000000,
@@ -63,7 +63,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
     run->started_at_ms = jobq__sampler_now_ms();
     run->handle = kinds[kind].handle;
     rc = jobq_queue_clone(server->queue, &run->request.queue);
-    if (rc == 0 && jobq__server_start_thread(&run->thread, run_handler, run) != 0) {
+    if (rc == 0 && jobq__thread_start(&run->thread, run_handler, run) != 0) {
         jobq_queue_free(run->request.queue);
         rc = JOBQ_ENOMEM;
     }

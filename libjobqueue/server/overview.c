@@ -10,6 +10,7 @@
 #include "server/api.h"
 #include "server/background.h"
 #include "server/sampler.h"
+#include "util/str.h"
 
 enum { MAX_POINTS = 120 };
 
@@ -230,14 +231,6 @@ static void write_queue(jobq__json *json, const jobq__queue_sample *queue)
     jobq__json_close(json, '}');
 }
 
-static bool contains_ignoring_case(const char *text, const char *part)
-{
-    for (const size_t n = strlen(part); *text; text++)
-        if (strncasecmp(text, part, n) == 0)
-            return true;
-    return false;
-}
-
 static int list_queues(jobq__request *request)
 {
     const char *search = jobq__request_string(request, "search");
@@ -256,7 +249,8 @@ static int list_queues(jobq__request *request)
     for (size_t i = 0; i < snapshot->count; i++) {
         const jobq__queue_sample *queue = snapshot->queues[i];
 
-        if (!queue->has_stats || (search && !contains_ignoring_case(queue->name, search)))
+        if (!queue->has_stats ||
+            (search && !jobq__str_icontains(queue->name, strlen(queue->name), search)))
             continue;
         total++;
         if ((after && strcmp(queue->name, after) <= 0) || ++remaining > limit)

@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/str.h"
+
 int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
 {
     va_list args;
@@ -112,24 +114,13 @@ int jobq__request_parse_query(jobq__request *request, char *query)
     return 0;
 }
 
-static bool list_contains(const char *list, const char *name)
-{
-    while (*list) {
-        const size_t n = strcspn(list, ",");
-
-        if (strlen(name) == n && strncmp(list, name, n) == 0)
-            return true;
-        list += n + strspn(list + n, ", ");
-    }
-    return false;
-}
-
 int jobq__request_check_change(jobq__request *request, const jobq__route *route)
 {
     const char *allowed = route->parameters;
 
     for (size_t i = 0; i < request->param_count; i++)
-        if (!allowed || !list_contains(allowed, request->params[i].name))
+        if (!allowed || !jobq__str_list_contains(allowed, request->params[i].name,
+                                                 strlen(request->params[i].name)))
             return jobq__request_fail(request, 400, "invalid_argument",
                                       "unknown parameter \"%.100s\"; this action accepts %s",
                                       request->params[i].name, allowed ? allowed : "none");

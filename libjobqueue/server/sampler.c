@@ -21,7 +21,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "server/thread.h"
+#include "util/process.h"
 
 enum {
     ROUND_INTERVAL_MS = 2000,
@@ -516,7 +516,7 @@ int jobq__sampler_start(jobq__server *server)
     if (rc < 0)
         rc = jobq__server_fail(server, rc, "cannot open a second connection to the store: %s",
                                jobq_error_message(jobq_error_last()));
-    else if (jobq__server_start_thread(&sampler->thread, run_sampler, sampler) != 0)
+    else if (jobq__thread_start(&sampler->thread, run_sampler, sampler) != 0)
         rc = jobq__server_fail(server, JOBQ_ENOMEM,
                                "cannot start the sampler: no more threads can be created");
     if (rc < 0)

@@ -35,4 +35,14 @@ jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n);
 void jobq__arena_reset(jobq__arena *a); /* keeps one chunk for reuse */
 void jobq__arena_free(jobq__arena *a);
 
+/* Reads a big-endian integer of up to 8 bytes. It is signed unless it has only one byte. */
+static inline int64_t jobq__read_int_be(const unsigned char *bytes, size_t size)
+{
+    uint64_t value = size > 1 && (bytes[0] & 0x80) ? UINT64_MAX : 0;
+
+    for (size_t i = 0; i < size; i++)
+        value = value << 8 | bytes[i];
+    return (int64_t)value;
+}
+
 #endif

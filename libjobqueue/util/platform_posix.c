@@ -54,19 +54,6 @@ static bool sleep_us(long us)
     return nanosleep(&(struct timespec){.tv_nsec = us * 1000}, NULL) == 0;
 }
 
-/* The thread blocks all signals, so that they reach the application's threads. */
-static bool start_helper(pthread_t *thread_out, void *(*run)(void *), void *argument)
-{
-    sigset_t all, previous;
-    int rc;
-
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &previous);
-    rc = pthread_create(thread_out, NULL, run, argument);
-    pthread_sigmask(SIG_SETMASK, &previous, NULL);
-    return rc == 0;
-}
-
 /* ---- descriptors ----------------------------------------------------------------------------- */
 
 /* Returns `fd`, which may be -1. */
@@ -228,7 +215,7 @@ bool jobq__os_timer_create(jobq__os_timer *timer, int signal_number)
     timer->signal_number = signal_number;
     atomic_store(&timer->due_ms, INT64_MAX);
     atomic_store(&timer->stopping, false);
-    return start_helper(&timer->helper, run_timer, timer);
+    return jobq__thread_start(&timer->helper, run_timer, timer) == 0;
 }
 
 void jobq__os_timer_set(jobq__os_timer *timer, int64_t delay_ms, int64_t repeat_ms)
@@ -306,7 +293,7 @@ void jobq__os_kill_on_parent_exit(void)
     pthread_t helper;
 
     watched_parent = getppid();
-    if (start_helper(&helper, watch_parent, NULL))
+    if (jobq__thread_start(&helper, watch_parent, NULL) == 0)
         pthread_detach(helper);
     else
         raise(SIGKILL);

@@ -130,3 +130,15 @@ const char *jobq__process_executable(char *path, size_t size)
 }
 
 #endif
+
+int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument)
+{
+    sigset_t all, previous;
+    int error;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &previous);
+    error = pthread_create(thread_out, NULL, run, argument);
+    pthread_sigmask(SIG_SETMASK, &previous, NULL);
+    return error;
+}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Information about the current process, read from /proc/self.
+ * Information about the current process, read from /proc/self, and its helper threads.
  *
  * The fallback for other systems (platform.h) finds descriptors below 65536 only. It finds no
  * threads and no title, and it cannot separate file positions. It reports the
@@ -9,6 +9,7 @@
 #ifndef JOBQ_UTIL_PROCESS_H
 #define JOBQ_UTIL_PROCESS_H
 
+#include <pthread.h>
 #include <stddef.h>
 
 /* Called with a descriptor or a thread id. A result other than 0 ends the iteration. */
@@ -28,5 +29,8 @@ void jobq__process_unshare_file_positions(void);
 char *jobq__process_title(size_t *size_out);
 /* The executable's path (stored in `path`), or "/proc/self/exe" if the file has been replaced. */
 const char *jobq__process_executable(char *path, size_t size);
+
+/* Like pthread_create. The thread blocks all Unix signals, so that they reach the application's threads. */
+int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument);
 
 #endif

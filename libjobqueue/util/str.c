@@ -340,12 +340,20 @@ void jobq__str_list(char *out, size_t size, const char *(*next)(void *user_data,
 bool jobq__str_list_contains(const char *list, const char *name, size_t n)
 {
     while (*list) {
-        size_t len = strcspn(list, " ");
+        size_t len = strcspn(list, ", ");
 
         if (len == n && memcmp(list, name, n) == 0)
             return true;
         list += len;
-        list += strspn(list, " ");
+        list += strspn(list, ", ");
     }
+    return false;
+}
+
+bool jobq__str_icontains(const char *p, size_t n, const char *fragment)
+{
+    for (size_t i = 0; i + strlen(fragment) <= n; i++)
+        if (strncasecmp(p + i, fragment, strlen(fragment)) == 0)
+            return true;
     return false;
 }

@@ -23,7 +23,7 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n);
  * fit. */
 size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out);
 
-/* Whether a space-separated list contains the n-byte name. */
+/* Whether a list, separated by spaces or commas, contains the n-byte name. */
 bool jobq__str_list_contains(const char *list, const char *name, size_t n);
 int jobq__hex_digit(char c); /* 0 to 15, or -1 if `c` is not a hexadecimal digit */
 /* Parse the entire string as a number. Return false for whitespace, a leading '+', hexadecimal,
@@ -48,5 +48,8 @@ const char *jobq__str_nearest(const char *name, const char *(*next)(void *user_d
 /* Joins the candidates as "a, b, c", stopping at the first that does not fit. */
 void jobq__str_list(char *out, size_t size, const char *(*next)(void *user_data, size_t i),
                     void *user_data);
+
+/* Whether the n bytes contain the fragment, compared with strncasecmp. */
+bool jobq__str_icontains(const char *p, size_t n, const char *fragment);
 
 #endif

@@ -14,10 +14,9 @@
 
 static const char *option_or(const jobq__store *store, const char *name, jobq_slice otherwise)
 {
-    for (size_t i = 0; i < store->config.extra_count; i++)
-        if (strcmp(store->config.extra[i].name, name) == 0)
-            return store->config.extra[i].value;
-    return otherwise.n ? otherwise.p : "";
+    const char *value = jobq__dsn_option(&store->config, name);
+
+    return value ? value : otherwise.n ? otherwise.p : "";
 }
 
 static const char *host_of(const jobq__store *store)

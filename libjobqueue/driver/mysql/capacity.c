@@ -35,7 +35,7 @@ static int compare_with_cached(const void *name, const void *cached)
 {
     const mysql_queue *queue = cached;
 
-    return compare_bytes(*(const jobq_slice *)name, jobq__slice(queue->name, queue->length));
+    return jobq__slice_compare(*(const jobq_slice *)name, jobq__slice(queue->name, queue->length));
 }
 
 /* Internal queues, which hold the jobs that run `failed` callbacks, are never limited. */

@@ -203,8 +203,8 @@ static int compare_pending(const void *a, const void *b)
         return order;
     if (!is_arrival(&left->entry))
         return (left->number > right->number) - (left->number < right->number);
-    order = compare_bytes(left->queue, right->queue);
-    return order ? order : compare_bytes(left->entry.group, right->entry.group);
+    order = jobq__slice_compare(left->queue, right->queue);
+    return order ? order : jobq__slice_compare(left->entry.group, right->entry.group);
 }
 
 /* Returns the new number of entries. */

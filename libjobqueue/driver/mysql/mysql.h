@@ -92,14 +92,6 @@ struct mysql_store {
     int64_t compact_at_ms;  /* monotonic; see jobq__mysql_add_activity */
 };
 
-/* Compares like the server sorts VARBINARY values. */
-static inline int compare_bytes(jobq_slice a, jobq_slice b)
-{
-    const int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
-
-    return order ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 /* Matches the `increment` fragment in SQL. */
 static inline int64_t saturating_increment(int64_t value)
 {

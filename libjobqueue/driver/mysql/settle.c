@@ -246,14 +246,6 @@ static int run_shared_statement(mysql_store *store, settle_batch *batch)
     return rc;
 }
 
-static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
-{
-    return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
-           a->stalls == b->stalls && a->snoozes == b->snoozes &&
-           a->snoozed_since_ms == b->snoozed_since_ms && a->snoozed_for_ms == b->snoozed_for_ms &&
-           a->suspensions == b->suspensions;
-}
-
 /* Compares the values that a statement has only once. */
 static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
 {
@@ -263,7 +255,7 @@ static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
         return a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group);
     return a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
            a->reason == b->reason && a->awaits == b->awaits &&
-           (a->op == JOBQ_OP_DONE || have_same_counters(&a->counters, &b->counters));
+           (a->op == JOBQ_OP_DONE || jobq__sql_same_counters(&a->counters, &b->counters));
 }
 
 /* Adds the settlement to the shared statement. A settlement of another kind ends that statement,

@@ -52,21 +52,6 @@ static int poll_once(mysql_store *store, void *context)
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-/* Internal queues (for `failed` callbacks) are left out, because skipping their first poll is
- * harmless. */
-static uint64_t hash_queues(const jobq_slice *queues, size_t count)
-{
-    uint64_t hash = JOBQ__HASH64_START;
-
-    for (size_t i = 0; i < count; i++) {
-        if (jobq__queue_is_internal(queues[i]))
-            continue;
-        hash = jobq__hash64(hash, queues[i].p, queues[i].n);
-        hash = jobq__hash64(hash, "\xff", 1); /* no name has this byte */
-    }
-    return hash;
-}
-
 static bool reported_pending_round(const jobq_exchange *x)
 {
     for (size_t i = 0; x->status && i < x->queue_count; i++)
@@ -89,7 +74,8 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
         (x->next_due_ms && x->next_due_ms <= x->now_ms) || reported_pending_round(x))
         return;
     store->found_empty.at_us = now_us;
-    store->found_empty.queues_hash = hash_queues(x->queues, x->queue_count);
+    store->found_empty.queues_hash =
+        (uint64_t)jobq__sql_hash_queues(x->queues, x->queue_count, /* include_internal */ false);
     store->found_empty.due_in_ms = x->next_due_ms ? x->next_due_ms - x->now_ms : -1;
     store->found_empty.control_version = x->control_version;
 }
@@ -99,7 +85,9 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *w)
     const int64_t age_us = jobq__clock_mono_us() - store->found_empty.at_us;
 
     return !w->job.p && store->found_empty.at_us != 0 && age_us <= EMPTY_RESULT_VALID_US &&
-           store->found_empty.queues_hash == hash_queues(w->queues, w->queue_count) &&
+           store->found_empty.queues_hash ==
+               (uint64_t)jobq__sql_hash_queues(w->queues, w->queue_count,
+                                               /* include_internal */ false) &&
            (!w->control_version || *w->control_version == store->found_empty.control_version);
 }
 

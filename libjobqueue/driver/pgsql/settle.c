@@ -118,19 +118,6 @@ static void add_short_results(pgsql_params *args, const settlement_list *list)
             jobq__pgsql_append_slice(args, list->items[i].stored_result);
 }
 
-static bool has_details(const jobq_settlement *settlement)
-{
-    return settlement->error.p || settlement->history.p || settlement->stored_result.p;
-}
-
-static bool have_same_counters(const jobq_counters *a, const jobq_counters *b)
-{
-    return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
-           a->stalls == b->stalls && a->snoozes == b->snoozes &&
-           a->snoozed_since_ms == b->snoozed_since_ms && a->snoozed_for_ms == b->snoozed_for_ms &&
-           a->suspensions == b->suspensions;
-}
-
 static bool may_share_series(const jobq_settlement *settlement)
 {
     const int op = settlement->op;
@@ -146,8 +133,8 @@ static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
            jobq__sql_token_nonce(a->token) == jobq__sql_token_nonce(b->token) &&
            jobq__slice_equal(a->queue, b->queue) && a->reason == b->reason &&
            a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
-           a->awaits == b->awaits && has_details(a) == has_details(b) &&
-           (!has_counters || have_same_counters(&a->counters, &b->counters));
+           a->awaits == b->awaits && jobq__sql_has_details(a) == jobq__sql_has_details(b) &&
+           (!has_counters || jobq__sql_same_counters(&a->counters, &b->counters));
 }
 
 static bool ends_series(const settlement_list *list, size_t index)

@@ -58,22 +58,6 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
-/* Hashes a list of queue names. To compare the queues of a wait with those of an exchange, omit the
- * internal queues (those for `failed` callbacks). Every wait includes them but only some exchanges
- * do, so the hashes would otherwise differ. */
-static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_internal)
-{
-    uint64_t hash = JOBQ__HASH64_START;
-
-    for (size_t i = 0; i < n; i++) {
-        if (!include_internal && jobq__queue_is_internal(queues[i]))
-            continue;
-        hash = jobq__hash64(hash, queues[i].p, queues[i].n);
-        hash = jobq__hash64(hash, "\xff", 1); /* no name has this byte */
-    }
-    return (int64_t)hash;
-}
-
 void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
                                  int64_t next_delayed_ms)
 {
@@ -85,8 +69,8 @@ void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchan
     if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
     store->empty_us = jobq__clock_mono_us();
-    store->empty_hash =
-        hash_queues(exchange->queues, exchange->queue_count, /* include_internal */ false);
+    store->empty_hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
+                                              /* include_internal */ false);
     store->empty_due_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
 }
 
@@ -331,8 +315,9 @@ static bool can_skip_first_check(pgsql_store *store, wait_state *state)
 
     if (state->job[0] || must_register(store, state) || !store->listening || store->empty_us == 0 ||
         has_control_changed(store, state->params) ||
-        store->empty_hash != hash_queues(state->params->queues, state->params->queue_count,
-                                         /* include_internal */ false) ||
+        store->empty_hash != jobq__sql_hash_queues(state->params->queues,
+                                                   state->params->queue_count,
+                                                   /* include_internal */ false) ||
         now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1] ||
         now_us - store->empty_us > EMPTY_VALID_US || now_us >= store->empty_due_us)
         return false;
@@ -408,8 +393,9 @@ int jobq__pgsql_wait(void *handle, const jobq_wait *params)
     if (rc < 0)
         return rc;
     set_awaited_job(&state);
-    state.hash = hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
-                 (int64_t)jobq__hash64(0, state.job, strlen(state.job));
+    state.hash =
+        jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
+        (int64_t)jobq__hash64(0, state.job, strlen(state.job));
     if (params->timeout_ms >= 0)
         state.end_us = jobq__clock_mono_us() +
                        (params->timeout_ms < MAX_WAIT_MS ? params->timeout_ms : MAX_WAIT_MS) * 1000;

@@ -38,11 +38,6 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
     }
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return jobq__redis_compare_names(&((const jobq_kv *)a)->key, &((const jobq_kv *)b)->key);
-}
-
 /* The keys are sorted here, because Lua compares strings by the server's locale. */
 static int read_items(const rds_reply *fields, jobq_attachments *params)
 {
@@ -64,7 +59,7 @@ static int read_items(const rds_reply *fields, jobq_attachments *params)
             return jobq__error_nomem();
         params->item_count++;
     }
-    qsort(params->items, params->item_count, sizeof(jobq_kv), compare_keys);
+    qsort(params->items, params->item_count, sizeof(jobq_kv), jobq__compare_kv_keys);
     return 0;
 }
 

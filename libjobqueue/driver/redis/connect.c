@@ -17,14 +17,6 @@ enum { CONNECT_TIMEOUT_MS = 5000 };
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-static const char *dsn_option(const jobq_driver_config *config, const char *name)
-{
-    for (size_t i = 0; i < config->extra_count; i++)
-        if (strcmp(config->extra[i].name, name) == 0)
-            return config->extra[i].value;
-    return NULL;
-}
-
 static bool is_cluster(const jobq_driver_config *config)
 {
     return strstr(config->scheme, "-cluster") != NULL;
@@ -40,7 +32,7 @@ static bool is_sentinel(const jobq_driver_config *config)
 static int read_database(const jobq_driver_config *config, int *database_out)
 {
     bool is_unix = strcmp(config->scheme, "redis+unix") == 0;
-    jobq_slice value = jobq__slice_text(dsn_option(config, "db"));
+    jobq_slice value = jobq__slice_text(jobq__dsn_option(config, "db"));
     int64_t database = 0;
 
     if (is_unix && config->path.n == 0)
@@ -65,7 +57,7 @@ static int read_database(const jobq_driver_config *config, int *database_out)
 
 static int read_wait_replicas(rds_store *store)
 {
-    const char *value = dsn_option(store->config, "wait_replicas");
+    const char *value = jobq__dsn_option(store->config, "wait_replicas");
     int64_t *count = &store->wait_replicas;
 
     if (!value || (jobq__str_int(value, strlen(value), count) && *count >= 0 && *count <= 100))

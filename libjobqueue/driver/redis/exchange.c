@@ -393,8 +393,8 @@ static int64_t next_due(const rds_fetch *fetch)
 
     if (fetch->x->queue_count > 0)
         store->next_due_ms = fetch->due_ms;
-    return jobq__redis_earliest(jobq__redis_earliest(fetch->due_ms, store->next_due_ms),
-                                store->schedule_overdue ? fetch->now_ms : 0);
+    return jobq__earliest(jobq__earliest(fetch->due_ms, store->next_due_ms),
+                          store->schedule_overdue ? fetch->now_ms : 0);
 }
 
 int jobq__redis_exchange(void *handle, jobq_exchange *x)

@@ -230,12 +230,10 @@ static bool sorts_before(jobq_slice a, jobq_slice b)
     const char *dot_a = memchr(a.p, '.', a.n), *dot_b = memchr(b.p, '.', b.n);
     size_t time_a = dot_a ? (size_t)(dot_a - (const char *)a.p) : a.n;
     size_t time_b = dot_b ? (size_t)(dot_b - (const char *)b.p) : b.n;
-    int order;
 
     if (time_a != time_b)
         return time_a > time_b;
-    order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
-    return order ? order > 0 : a.n > b.n;
+    return jobq__slice_compare(a, b) > 0;
 }
 
 /* Returns the page whose next job sorts first, or -1 if all are consumed. */

@@ -187,8 +187,7 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
         rc = rc ? rc : find_due_work(store, queues, due);
     }
     if (rc == 0 && due->due_in_ms >= 0)
-        params->next_due_ms =
-            jobq__redis_earliest(params->next_due_ms, params->now_ms + due->due_in_ms);
+        params->next_due_ms = jobq__earliest(params->next_due_ms, params->now_ms + due->due_in_ms);
     return rc;
 }
 
@@ -286,8 +285,7 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
     claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
-    params->next_due_ms =
-        jobq__redis_earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
+    params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[3 + i], &claimed->members[i]);
         params->more |= claimed->members[i].count == MEMBERS_PER_CALL;

@@ -35,12 +35,6 @@ enum {
     "+@read +@write +@scripting +@connection +@pubsub -@dangerous +select +info +time " \
     "~{PREFIX* &{PREFIX*"
 
-/* The earlier of two times, where 0 means never. */
-static inline int64_t jobq__redis_earliest(int64_t a, int64_t b)
-{
-    return a == 0 || (b != 0 && b < a) ? b : a;
-}
-
 /* ---- the store ------------------------------------------------------------------------------- */
 
 typedef struct {
@@ -358,9 +352,6 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit);
 /* kv.c: reads the three values that scripts/includes/queue_status.lua returns. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
-
-/* stats.c: compares two slices as unsigned bytes, for qsort. */
-int jobq__redis_compare_names(const void *a, const void *b);
 
 /* schema.c: parses the schema marker. The version is 0 if there is none. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply);

@@ -31,14 +31,6 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-int jobq__redis_compare_names(const void *a, const void *b)
-{
-    const jobq_slice *first = a, *second = b;
-    int order = memcmp(first->p, second->p, first->n < second->n ? first->n : second->n);
-
-    return order ? order : first->n < second->n ? -1 : first->n > second->n;
-}
-
 int jobq__redis_queues(void *handle, jobq_batch *out)
 {
     rds_store *store = handle;
@@ -48,7 +40,7 @@ int jobq__redis_queues(void *handle, jobq_batch *out)
     rc = rc ? rc : jobq__redis_read_queue_set(store, ":queues", &queues);
     if (rc != 0 || queues.count == 0)
         return rc;
-    qsort(queues.names, queues.count, sizeof(jobq_slice), jobq__redis_compare_names);
+    qsort(queues.names, queues.count, sizeof(jobq_slice), jobq__compare_slices);
     for (size_t i = 0; i < queues.count; i++) {
         jobq_record *r = jobq_batch_add(out);
 

@@ -281,7 +281,7 @@ static int poll_queues(rds_store *store)
     waiter->due_ms = 0;
     for (size_t i = 0; i < scripts; i++)
         if (replies[i]->integer >= 0 && replies[i]->integer <= POLL_MS)
-            waiter->due_ms = jobq__redis_earliest(waiter->due_ms, now_ms + replies[i]->integer);
+            waiter->due_ms = jobq__earliest(waiter->due_ms, now_ms + replies[i]->integer);
     return 0;
 }
 
@@ -292,8 +292,8 @@ static int poll_queues(rds_store *store)
 static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
 {
     struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
-    const int64_t until_ms = jobq__redis_earliest(
-        waiter->due_ms, waiter->poll_at_ms < end_ms ? waiter->poll_at_ms : end_ms);
+    const int64_t until_ms =
+        jobq__earliest(waiter->due_ms, waiter->poll_at_ms < end_ms ? waiter->poll_at_ms : end_ms);
     const int64_t remaining_ms = until_ms - jobq__clock_mono_ms();
     int n;
 

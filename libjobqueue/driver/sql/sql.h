@@ -13,6 +13,7 @@
 #define JOBQ_DRIVER_SQL_H
 
 #include "driver/common.h"
+#include "util/hash.h"
 
 /* ---- ranks ----------------------------------------------------------------------------------- */
 
@@ -154,6 +155,39 @@ static inline jobq_param jobq__sql_string(jobq_slice value)
 static inline jobq_param jobq__sql_blob(jobq_slice value)
 {
     return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
+}
+
+/* ---- settlements and waits ------------------------------------------------------------------- */
+
+static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_counters *b)
+{
+    return a->failures == b->failures && a->crashes == b->crashes && a->releases == b->releases &&
+           a->stalls == b->stalls && a->snoozes == b->snoozes &&
+           a->snoozed_since_ms == b->snoozed_since_ms && a->snoozed_for_ms == b->snoozed_for_ms &&
+           a->suspensions == b->suspensions;
+}
+
+/* A job's details are its error, history and result. */
+static inline bool jobq__sql_has_details(const jobq_settlement *settlement)
+{
+    return settlement->error.p || settlement->history.p || settlement->stored_result.p;
+}
+
+/* Hashes a list of queue names. To compare the queues of a wait with those of an exchange, omit the
+ * internal queues (those for `failed` callbacks). Every wait includes them but only some exchanges
+ * do, so the hashes would otherwise differ. */
+static inline int64_t jobq__sql_hash_queues(const jobq_slice *queues, size_t n,
+                                            bool include_internal)
+{
+    uint64_t hash = JOBQ__HASH64_START;
+
+    for (size_t i = 0; i < n; i++) {
+        if (!include_internal && jobq__queue_is_internal(queues[i]))
+            continue;
+        hash = jobq__hash64(hash, queues[i].p, queues[i].n);
+        hash = jobq__hash64(hash, "\xff", 1); /* no name has this byte */
+    }
+    return (int64_t)hash;
 }
 
 #endif

@@ -202,12 +202,6 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
 
 /* ---- scheduling and running maintenance ------------------------------------------------------ */
 
-/* 0 means "never". */
-static int64_t earlier_of(int64_t a_ms, int64_t b_ms)
-{
-    return a_ms == 0 || (b_ms != 0 && b_ms < a_ms) ? b_ms : a_ms;
-}
-
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out)
 {
@@ -221,7 +215,7 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
             ARGS(BOOT_AND_UPTIME(store), INTEGER(now_ms), INTEGER(except_worker)), &lease_expiry);
     if (rc < 0)
         return rc;
-    *due_out = earlier_of(earlier_of(due[DELAYED_JOB], due[EXPIRED_JOB]), lease_expiry);
+    *due_out = jobq__earliest(jobq__earliest(due[DELAYED_JOB], due[EXPIRED_JOB]), lease_expiry);
     return 0;
 }
 
@@ -235,7 +229,7 @@ static int set_next_due(sqlite_store *store, jobq_maintenance *params)
                               /* except_worker */ 0, params->now_ms, &params->next_due_ms);
 
     if (rc == 0 && suspended_ms)
-        params->next_due_ms = earlier_of(params->next_due_ms, params->now_ms + suspended_ms);
+        params->next_due_ms = jobq__earliest(params->next_due_ms, params->now_ms + suspended_ms);
     return rc;
 }
 

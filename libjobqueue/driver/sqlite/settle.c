@@ -15,12 +15,6 @@
         INTEGER((counters).snoozed_since_ms), INTEGER((counters).snoozed_for_ms),            \
         INTEGER((counters).suspensions)
 
-/* A job's details are its error, history and result, which have their own tables. */
-static bool adds_detail(const jobq_settlement *settlement)
-{
-    return settlement->error.p || settlement->history.p || settlement->stored_result.p;
-}
-
 static int store_detail(sqlite_store *store, const char *sql, int64_t seq, jobq_slice value)
 {
     return value.p ? jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq), BLOB(value))) : 0;
@@ -48,7 +42,7 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
     if (rc < 0)
         return rc;
     rc = jobq__sqlite_execute(store, SQL_MARK_DONE,
-                              ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)),
+                              ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)),
                                    INTEGER(now_ms + settlement->keep_ms)));
     if (rc == 0 && settlement->keep_tombstone)
         rc = jobq__sqlite_execute_without_attachments(store, SQL_CLEAR_BODY, seq);
@@ -61,8 +55,9 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
     int64_t is_delayed = false;
     int rc = jobq__sqlite_select_integer(
         store, SQL_RETRY_JOB,
-        ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), COUNTER_ARGS(settlement->counters),
-             INTEGER(now_ms), INTEGER(settlement->delay_ms > 0 ? settlement->delay_ms : 0),
+        ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)),
+             COUNTER_ARGS(settlement->counters), INTEGER(now_ms),
+             INTEGER(settlement->delay_ms > 0 ? settlement->delay_ms : 0),
              INTEGER(settlement->awaits)),
         &is_delayed);
 
@@ -76,7 +71,8 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
 {
     int64_t rescued = false;
     const int rc = jobq__sqlite_select_integer(
-        store, SQL_REQUEUE_JOB, ARGS(INTEGER(seq), INTEGER(adds_detail(settlement))), &rescued);
+        store, SQL_REQUEUE_JOB, ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement))),
+        &rescued);
 
     return rc ? rc : jobq__sqlite_schedule(store, seq, rescued ? ENTRY_RESCUED : ENTRY_READY);
 }
@@ -86,7 +82,7 @@ static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t
     int64_t has_group = false;
     const int rc = jobq__sqlite_select_integer(
         store, SQL_RETURN_TO_GROUP,
-        ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), STRING(settlement->group)),
+        ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)), STRING(settlement->group)),
         &has_group);
 
     if (rc < 0)
@@ -97,10 +93,11 @@ static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t
 
 static int bury(sqlite_store *store, const jobq_settlement *settlement, int64_t seq, int64_t now_ms)
 {
-    const int rc = jobq__sqlite_execute(
-        store, SQL_MARK_DEAD,
-        ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), COUNTER_ARGS(settlement->counters),
-             INTEGER(now_ms), INTEGER(settlement->reason), INTEGER(settlement->keep_ms)));
+    const int rc =
+        jobq__sqlite_execute(store, SQL_MARK_DEAD,
+                             ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)),
+                                  COUNTER_ARGS(settlement->counters), INTEGER(now_ms),
+                                  INTEGER(settlement->reason), INTEGER(settlement->keep_ms)));
 
     return rc ? rc
               : jobq__sqlite_change_job(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});

@@ -97,20 +97,15 @@ static int check_if_changed(sqlite_store *store, wait_state *state, int64_t now_
     return check_store(store, state);
 }
 
-static int64_t min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The store is not held while sleeping, so that another thread can fork. */
 int jobq__sqlite_wait(void *store, const jobq_wait *params)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
     const int64_t timeout_ms = params->timeout_ms < 0 ? INT64_MAX : params->timeout_ms;
-    const int64_t max_ms = min(params->poll_ms > 0 ? params->poll_ms : 1, MAX_INTERVAL_MS);
+    const int64_t max_ms = jobq__min(params->poll_ms > 0 ? params->poll_ms : 1, MAX_INTERVAL_MS);
     wait_state state = {.params = params};
 
-    for (int64_t interval_ms = 1;; interval_ms = min(2 * interval_ms, max_ms)) {
+    for (int64_t interval_ms = 1;; interval_ms = jobq__min(2 * interval_ms, max_ms)) {
         const int64_t now_ms = jobq__clock_mono_ms(), left_ms = timeout_ms - (now_ms - start_ms);
         int64_t due_in_ms;
         int rc = jobq__sqlite_enter(store);
@@ -122,7 +117,7 @@ int jobq__sqlite_wait(void *store, const jobq_wait *params)
         if (due_in_ms <= 0)
             return JOBQ_WAIT_JOBS;
         rc = jobq__fd_wait(params->wake_fd,
-                           left_ms > 0 ? min(interval_ms, min(left_ms, due_in_ms)) : 0);
+                           left_ms > 0 ? jobq__min(interval_ms, jobq__min(left_ms, due_in_ms)) : 0);
         if (rc != 0)
             return rc > 0 ? JOBQ_WAIT_WOKEN : jobq__error_wait_failed("sqlite");
         if (left_ms <= 0)

@@ -86,24 +86,17 @@ static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
     jobq__txn_push(txn, &push);
 }
 
-static const char *decode_text(jobq__decoder *in)
-{
-    const jobq_slice text = jobq__decode_bytes(in);
-
-    in->failed |= text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0';
-    return text.p;
-}
-
 /* The delivery is not part of the round's commit. The token makes a repetition harmless. */
 static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
 {
     const int64_t token = jobq__decode_int(in);
-    const char *id = decode_text(in);
-    const char *name = decode_text(in);
+    const char *id = jobq__decode_text(in);
+    const char *name = jobq__decode_text(in);
     const int format = (int)jobq__decode_int(in);
     const jobq_slice body = jobq__decode_bytes(in);
     int rc;
 
+    in->failed |= !id || !name;
     if (in->failed || jobq__step_check_name("signal", name) < 0) {
         jobq__txn_fail_input(txn);
         return;

@@ -201,14 +201,6 @@ static jobq_slice destination_of(const jobq_kv *item)
     return jobq__outbox_destination_of(item->key);
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    const jobq_slice x = ((const jobq_kv *)a)->key, y = ((const jobq_kv *)b)->key;
-    const int order = memcmp(x.p, y.p, x.n < y.n ? x.n : y.n);
-
-    return order ? order : (x.n > y.n) - (x.n < y.n);
-}
-
 /* Returns the number of messages that were appended to the journal. The result is negative if the
  * sender must keep them, because the append failed or a failover could undo it. */
 static int append_messages(jobq__store *store, jobq__round_params *round, const jobq_kv *items,
@@ -307,7 +299,7 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
         return;
     items = (void *)all->p;
     count = all->n / sizeof(*items);
-    qsort(items, count, sizeof(*items), compare_keys);
+    qsort(items, count, sizeof(*items), jobq__compare_kv_keys);
     /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
     cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;

@@ -23,27 +23,14 @@ jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow
     return jobq__step_key_make(out, letter, name, generation);
 }
 
-static void encode_text(jobq__buf *out, const char *text)
-{
-    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
-}
-
-static const char *decode_text(jobq__decoder *in)
-{
-    const jobq_slice text = jobq__decode_bytes(in);
-
-    in->failed |= text.p && (text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0');
-    return in->failed ? NULL : text.p;
-}
-
 void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome)
 {
     jobq__buf_addc(out, (char)outcome->state);
     jobq__buf_addc(out, (char)outcome->value.format);
     jobq__encode_bytes(out, jobq__slice(outcome->value.body, outcome->value.n));
-    encode_text(out, outcome->child_id);
-    encode_text(out, outcome->error_class);
-    encode_text(out, outcome->error_message);
+    jobq__encode_text(out, outcome->child_id);
+    jobq__encode_text(out, outcome->error_class);
+    jobq__encode_text(out, outcome->error_message);
 }
 
 jobq_step jobq__child_outcome_decode(jobq__decoder *in)
@@ -53,9 +40,9 @@ jobq_step jobq__child_outcome_decode(jobq__decoder *in)
     const jobq_slice value = jobq__decode_bytes(in);
 
     outcome.value = (jobq_step_value){value.p, value.n, format};
-    outcome.child_id = decode_text(in);
-    outcome.error_class = decode_text(in);
-    outcome.error_message = decode_text(in);
+    outcome.child_id = jobq__decode_text(in);
+    outcome.error_class = jobq__decode_text(in);
+    outcome.error_message = jobq__decode_text(in);
     in->failed |=
         outcome.state > JOBQ_STEP_FAILED || format > JOBQ_FORMAT_JSON ||
         (outcome.state == JOBQ_STEP_FAILED && (!outcome.error_class || !outcome.error_message));

@@ -92,11 +92,6 @@ static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-static int compare_names(const void *a, const void *b)
-{
-    return jobq__name_compare(*(const jobq_slice *)a, *(const jobq_slice *)b);
-}
-
 /* Lists the groups that the round needs, with duplicates and empty names. Returns their number. */
 static size_t list_group_names(const jobq__round *round, const jobq_kv_range *next_groups,
                                const jobq_kv_range *scanned, jobq_slice *names)
@@ -131,7 +126,7 @@ static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_
     if (!names)
         return;
     count = list_group_names(round, next_groups, &scanned, names);
-    qsort(names, count, sizeof(*names), compare_names);
+    qsort(names, count, sizeof(*names), jobq__compare_slices);
     for (size_t i = 0; i < count; i++) {
         if (names[i].n == 0 || (distinct > 0 && jobq__slice_equal(names[i], names[distinct - 1])))
             continue;
@@ -146,7 +141,7 @@ static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_
 
 static int compare_name_with_group(const void *name, const void *group)
 {
-    return compare_names(name, &((const loaded_group *)group)->state.name);
+    return jobq__compare_slices(name, &((const loaded_group *)group)->state.name);
 }
 
 static loaded_group *find_loaded(const admitter *self, jobq_slice name)
@@ -310,7 +305,7 @@ static void catch_up_with_clock(jobq__group_state *group, int64_t clock)
 /* This is the order of the runnable groups' keys. */
 static bool goes_before(const jobq__group_state *a, const jobq__group_state *b)
 {
-    return a->turn != b->turn ? a->turn < b->turn : jobq__name_compare(a->name, b->name) < 0;
+    return a->turn != b->turn ? a->turn < b->turn : jobq__slice_compare(a->name, b->name) < 0;
 }
 
 /* Moves element `i` down to its place in a binary heap whose root has the earliest turn. */

@@ -11,14 +11,6 @@
 
 enum { MAX_WEIGHT = 1000 }; /* as for the option */
 
-int jobq__name_compare(jobq_slice a, jobq_slice b)
-{
-    const size_t common = a.n < b.n ? a.n : b.n;
-    const int order = common > 0 ? memcmp(a.p, b.p, common) : 0;
-
-    return order ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 bool jobq__rule_is_empty(const jobq__rule *rule)
 {
     return !rule->concurrency && !rule->rate && !rule->weight && !rule->ordered;
@@ -141,7 +133,7 @@ bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq
     for (size_t i = 0; i < shared->prefix_count; i++) {
         const jobq_slice prefix = shared->prefixes[i].prefix;
 
-        if (prefix.n <= group.n && jobq__name_compare(prefix, jobq__slice(group.p, prefix.n)) == 0)
+        if (prefix.n <= group.n && jobq__slice_compare(prefix, jobq__slice(group.p, prefix.n)) == 0)
             override_options(out, &shared->prefixes[i].rule);
     }
     if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))

@@ -52,7 +52,4 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
                           jobq__rule *out);
 
-/* Compares names as the store compares keys. Returns a value like that of memcmp. */
-int jobq__name_compare(jobq_slice a, jobq_slice b);
-
 #endif

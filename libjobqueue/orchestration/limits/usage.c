@@ -15,11 +15,6 @@ enum {
     PAIR_SIZE = 16
 };
 
-static int64_t min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms)
 {
     jobq__usage usage = {.rule = *rule};
@@ -101,7 +96,7 @@ static void store_starts(jobq__txn *txn, jobq__usage *usage)
     int64_t ended = usage->started - (usage->admitted - usage->unstarted);
 
     while (in.n >= PAIR_SIZE || usage->new_starts > 0) {
-        int64_t at_ms = now_ms + min(margin_ms, MAX_MARGIN_MS), count = usage->new_starts;
+        int64_t at_ms = now_ms + jobq__min(margin_ms, MAX_MARGIN_MS), count = usage->new_starts;
         int64_t early;
 
         if (in.n >= PAIR_SIZE) {
@@ -110,9 +105,9 @@ static void store_starts(jobq__txn *txn, jobq__usage *usage)
         } else {
             usage->new_starts = 0;
         }
-        early = ended > 0 ? min(ended, count) : 0;
+        early = ended > 0 ? jobq__min(ended, count) : 0;
         ended -= early;
-        write_starts(&writer, min(at_ms, soonest_ms), early);
+        write_starts(&writer, jobq__min(at_ms, soonest_ms), early);
         write_starts(&writer, at_ms, count - early);
     }
     flush_pair(&writer);
@@ -136,9 +131,9 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
     count_jobs(usage, old_flags, -count);
     count_jobs(usage, new_flags, count);
     if (usage->is_rebuilt) {
-        usage->admitted -= min(usage->admitted, 0);
-        usage->retrying -= min(usage->retrying, 0);
-        usage->unstarted -= min(usage->unstarted, 0);
+        usage->admitted -= jobq__min(usage->admitted, 0);
+        usage->retrying -= jobq__min(usage->retrying, 0);
+        usage->unstarted -= jobq__min(usage->unstarted, 0);
     }
     if (usage->rule.rate && new_flags & ~old_flags & JOBQ_ADMISSION_STARTED) {
         usage->started += count;

@@ -22,24 +22,14 @@ enum { HEADER_SIZE = 44, VERSION_OFFSET = 4, COUNTS_OFFSET = 20, TYPE_SIZE = 6 }
 enum { UT_COUNT, STD_COUNT, LEAP_COUNT, TIME_COUNT, TYPE_COUNT, CHAR_COUNT, COUNTS };
 enum { MAX_FILE_SIZE = 65536, MAX_OFFSET = 26 * 3600 };
 
-/* Reads a big-endian, signed integer of 4 or 8 bytes. */
-static int64_t read_integer(const unsigned char *p, size_t size)
-{
-    uint64_t value = p[0] & 0x80 ? UINT64_MAX : 0;
-
-    for (size_t i = 0; i < size; i++)
-        value = value << 8 | p[i];
-    return (int64_t)value;
-}
-
 static int64_t transition_time(const jobq__zone *zone, size_t i)
 {
-    return read_integer(zone->times + i * zone->time_size, zone->time_size);
+    return jobq__read_int_be(zone->times + i * zone->time_size, zone->time_size);
 }
 
 static int64_t type_offset(const jobq__zone *zone, size_t type)
 {
-    return zone->types ? read_integer(zone->types + type * TYPE_SIZE, 4) : 0;
+    return zone->types ? jobq__read_int_be(zone->types + type * TYPE_SIZE, 4) : 0;
 }
 
 /* ---- parsing --------------------------------------------------------------------------------- */
@@ -65,7 +55,7 @@ static bool read_block(jobq_slice *rest, size_t time_size, jobq__zone *zone)
     if (rest->n < HEADER_SIZE || memcmp(header, "TZif", 4) != 0)
         return false;
     for (size_t i = 0; i < COUNTS; i++)
-        counts[i] = (uint32_t)read_integer(header + COUNTS_OFFSET + 4 * i, 4);
+        counts[i] = (uint32_t)jobq__read_int_be(header + COUNTS_OFFSET + 4 * i, 4);
     size = HEADER_SIZE + counts[TIME_COUNT] * (time_size + 1) + counts[TYPE_COUNT] * TYPE_SIZE +
            counts[CHAR_COUNT] + counts[STD_COUNT] + counts[UT_COUNT];
     /* The zones below "right/" count leap seconds, which the store's clock does not. */

@@ -53,21 +53,6 @@ int64_t jobq__signal_count(const jobq_kv *items, size_t count)
     return signals;
 }
 
-/* A text is stored with its NUL, so that it can be used without a copy. */
-static void encode_text(jobq__buf *out, const char *text)
-{
-    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
-}
-
-static const char *decode_text(jobq__decoder *in)
-{
-    const jobq_slice bytes = jobq__decode_bytes(in);
-    const char *text = bytes.p;
-
-    in->failed |= text && (bytes.n == 0 || text[bytes.n - 1] != '\0');
-    return text;
-}
-
 static void encode_value(jobq__buf *out, jobq_step_value value)
 {
     jobq__buf_addc(out, (char)value.format);
@@ -93,15 +78,15 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
     jobq__encode_int(out, record->ended_at_ms);
     jobq__encode_int(out, record->due_at_ms);
     encode_value(out, record->value);
-    encode_text(out, record->error_class);
-    encode_text(out, record->error_message);
-    encode_text(out, record->kind == JOBQ_STEP_KIND_WAIT ? record->signals : record->flow_id);
+    jobq__encode_text(out, record->error_class);
+    jobq__encode_text(out, record->error_message);
+    jobq__encode_text(out, record->kind == JOBQ_STEP_KIND_WAIT ? record->signals : record->flow_id);
     jobq__encode_bytes(out, record->children);
     jobq__encode_int(out, record->failed_in_fence);
     jobq__encode_int(out, record->failures);
     if (record->failures > 0) {
-        encode_text(out, record->error_where);
-        encode_text(out, record->error_trace);
+        jobq__encode_text(out, record->error_where);
+        jobq__encode_text(out, record->error_trace);
         encode_value(out, record->error_code);
     }
     jobq__record_seal(out, start);
@@ -123,18 +108,18 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     out->ended_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     out->due_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     out->value = decode_value(&in);
-    out->error_class = decode_text(&in);
-    out->error_message = decode_text(&in);
+    out->error_class = jobq__decode_text(&in);
+    out->error_message = jobq__decode_text(&in);
     if (kind == JOBQ_STEP_KIND_WAIT)
-        out->signals = decode_text(&in);
+        out->signals = jobq__decode_text(&in);
     else
-        out->flow_id = decode_text(&in);
+        out->flow_id = jobq__decode_text(&in);
     out->children = jobq__decode_bytes(&in);
     out->failed_in_fence = jobq__decode_int(&in);
     out->failures = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
     if (out->failures > 0) {
-        out->error_where = decode_text(&in);
-        out->error_trace = decode_text(&in);
+        out->error_where = jobq__decode_text(&in);
+        out->error_trace = jobq__decode_text(&in);
         out->error_code = decode_value(&in);
     }
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;

@@ -18,6 +18,7 @@
 
 #include "util/platform.h"
 #include "util/process.h"
+#include "util/str.h"
 
 typedef struct {
     union {
@@ -52,14 +53,7 @@ static bool format_address(connection_info *info)
 
 static bool contains(const char *list, const char *item)
 {
-    while (list && *list) {
-        const size_t n = strcspn(list, ", ");
-
-        if (n == strlen(item) && memcmp(list, item, n) == 0)
-            return true;
-        list += n + strspn(list + n, ", ");
-    }
-    return false;
+    return list && jobq__str_list_contains(list, item, strlen(item));
 }
 
 static bool is_worker_output(const jobq_worker *worker, int fd)

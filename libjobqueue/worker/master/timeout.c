@@ -37,11 +37,6 @@ void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__time
         out->running_delivery = 0;
 }
 
-static int64_t min_ms(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now_ms, bool must_stop,
                                    jobq__timeout_decision *out)
 {
@@ -50,7 +45,7 @@ static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now
     if (overdue || must_stop) {
         out->action = JOBQ__TIMEOUT_INTERRUPT;
         out->kind = overdue ? JOBQ_INTERRUPT_TIMEOUT : JOBQ_INTERRUPT_STOP;
-        out->next_ms = now_ms + min_ms(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+        out->next_ms = now_ms + jobq__min(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
     } else if (input->deadline_ms) {
         out->next_ms = input->deadline_ms;
     }
@@ -70,9 +65,9 @@ void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool
         decide_first_interrupt(input, now_ms, hard_stop || input->hard_cancelled, out);
         return;
     }
-    kill_at_ms = received
-                     ? input->interrupt_received_ms + input->grace_ms
-                     : input->interrupt_sent_ms + min_ms(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+    kill_at_ms =
+        received ? input->interrupt_received_ms + input->grace_ms
+                 : input->interrupt_sent_ms + jobq__min(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
     if (now_ms >= kill_at_ms) {
         out->action = JOBQ__TIMEOUT_KILL;
         out->kind =

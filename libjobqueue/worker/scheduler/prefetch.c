@@ -5,6 +5,7 @@
  * demand.c turns this allowance into the size of a fetch, and assign.c enforces the timeout.
  */
 #include "worker/scheduler/prefetch.h"
+#include "driver/driver.h"
 
 enum {
     WINDOW_MS = 30,
@@ -15,17 +16,12 @@ enum {
     FIXED_COUNT_TIMEOUT_MS = 1000
 };
 
-static int64_t min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns the duration of two store round trips, which is added to the window and the timeout. It
  * uses the faster of the last two measurements, so that a single slow call does not lengthen
  * them. */
 static int64_t pipeline_ms(const jobq__prefetch *prefetch)
 {
-    return 2 * min(prefetch->round_trips_ms[0], prefetch->round_trips_ms[1]);
+    return 2 * jobq__min(prefetch->round_trips_ms[0], prefetch->round_trips_ms[1]);
 }
 
 int64_t jobq__prefetch_window_ms(const jobq__prefetch *prefetch)
@@ -77,5 +73,5 @@ int64_t jobq__prefetch_count(jobq__prefetch *prefetch, int64_t now_ms, int64_t p
     if (count < 0)
         count = prefetch->finished > prefetch->finished_before ? prefetch->finished
                                                                : prefetch->finished_before;
-    return min(count, processes * JOBQ__PREFETCH_MAX_PER_CHILD);
+    return jobq__min(count, processes * JOBQ__PREFETCH_MAX_PER_CHILD);
 }

@@ -72,18 +72,10 @@ static void add_option(option_list *list, const char *name, const char *value)
     list->values[list->count++] = value;
 }
 
-static const char *find_option(const jobq_driver_config *config, const char *name)
-{
-    for (size_t i = 0; i < config->extra_count; i++)
-        if (strcmp(config->extra[i].name, name) == 0)
-            return config->extra[i].value;
-    return NULL;
-}
-
 /* Returns the sslmode that ca, cert and verify require, or NULL if none of them is set. */
 static const char *required_sslmode(const jobq_driver_config *config)
 {
-    const char *sslmode = find_option(config, "sslmode");
+    const char *sslmode = jobq__dsn_option(config, "sslmode");
 
     if (!config->ca && !config->cert && !config->verify_explicit)
         return NULL;
@@ -97,7 +89,7 @@ static const char *required_sslmode(const jobq_driver_config *config)
 
 static int check_sslmode(const jobq_driver_config *config)
 {
-    const char *sslmode = find_option(config, "sslmode");
+    const char *sslmode = jobq__dsn_option(config, "sslmode");
 
     if (!sslmode || !required_sslmode(config) ||
         jobq__str_list_contains("require verify-ca verify-full", sslmode, strlen(sslmode)))
@@ -152,7 +144,7 @@ typedef struct {
 
 static const char *host_list(const jobq_driver_config *config)
 {
-    const char *option = find_option(config, "host");
+    const char *option = jobq__dsn_option(config, "host");
 
     return option ? option : config->host.n ? config->host.p : "";
 }
@@ -161,7 +153,7 @@ static size_t count_hosts(const jobq_driver_config *config)
 {
     size_t n = 1;
 
-    if (find_option(config, "hostaddr")) /* libpq pairs this list with the hosts itself */
+    if (jobq__dsn_option(config, "hostaddr")) /* libpq pairs this list with the hosts itself */
         return 1;
     for (const char *p = host_list(config); *p; p++)
         n += *p == ',';
@@ -192,7 +184,7 @@ static void parse_endpoint(const char *p, size_t n, endpoint *out)
 
 static void get_endpoint(const jobq_driver_config *config, size_t index, endpoint *out)
 {
-    const char *ports = find_option(config, "port");
+    const char *ports = jobq__dsn_option(config, "port");
     const jobq_slice host = list_item(host_list(config), index);
 
     memset(out, 0, sizeof(*out));
@@ -202,7 +194,7 @@ static void get_endpoint(const jobq_driver_config *config, size_t index, endpoin
         snprintf(out->host, sizeof(out->host), "%s", host_list(config));
         return;
     }
-    if (find_option(config, "host"))
+    if (jobq__dsn_option(config, "host"))
         snprintf(out->host, sizeof(out->host), "%.*s", (int)host.n, (const char *)host.p);
     else
         parse_endpoint(host.p, host.n, out);

@@ -7,19 +7,10 @@
 /* Five 32-bit fields precede the elements of a one-dimensional array. The fourth is their count. */
 enum { ARRAY_HEADER_SIZE = 20, ARRAY_COUNT_OFFSET = 12 };
 
-static int64_t decode_integer(const unsigned char *bytes, size_t size)
-{
-    uint64_t value = size > 1 && (bytes[0] & 0x80) ? UINT64_MAX : 0;
-
-    for (size_t i = 0; i < size; i++)
-        value = value << 8 | bytes[i];
-    return (int64_t)value;
-}
-
 int64_t jobq__pgsql_integer(const PGresult *res, int row, int column)
 {
-    return decode_integer((const unsigned char *)PQgetvalue(res, row, column),
-                          (size_t)PQgetlength(res, row, column));
+    return jobq__read_int_be((const unsigned char *)PQgetvalue(res, row, column),
+                             (size_t)PQgetlength(res, row, column));
 }
 
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to)
@@ -39,7 +30,7 @@ pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column)
     if (size < ARRAY_HEADER_SIZE) /* NULL or empty */
         return (pgsql_array){0};
     return (pgsql_array){bytes + ARRAY_HEADER_SIZE, size - ARRAY_HEADER_SIZE,
-                         (size_t)decode_integer(bytes + ARRAY_COUNT_OFFSET, 4)};
+                         (size_t)jobq__read_int_be(bytes + ARRAY_COUNT_OFFSET, 4)};
 }
 
 /* Returns false at the end. A NULL element becomes an absent slice. */
@@ -49,7 +40,7 @@ static bool next_element(pgsql_array *array, jobq_slice *element_out)
 
     if (array->count == 0 || array->bytes_left < 4)
         return false;
-    size = decode_integer(array->next, 4);
+    size = jobq__read_int_be(array->next, 4);
     array->next += 4;
     array->bytes_left -= 4;
     array->count--;
@@ -65,7 +56,7 @@ int64_t jobq__pgsql_array_int(pgsql_array *array)
 {
     jobq_slice element;
 
-    return next_element(array, &element) ? decode_integer(element.p, element.n) : 0;
+    return next_element(array, &element) ? jobq__read_int_be(element.p, element.n) : 0;
 }
 
 static int rows_next(jobq__sql_rows *base)

@@ -207,7 +207,7 @@ static int load_table(rds_store *store)
         int64_t node_deadline = jobq__clock_mono_ms() + NODE_TIMEOUT_MS;
 
         rc = query_slot_table(store, cluster->nodes[cluster->preferred],
-                              jobq__redis_earliest(node_deadline, deadline));
+                              jobq__earliest(node_deadline, deadline));
         if (rc < 0)
             cluster->preferred = (cluster->preferred + 1) % cluster->count;
         if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)

@@ -155,7 +155,7 @@ static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t dead
             jobq__clock_mono_ms() + (has_reply ? SHORT_TIMEOUT_MS : TIMEOUT_MS);
         master_view view = {0};
 
-        rc = query_one(sentinels, index, &view, jobq__redis_earliest(limit_ms, deadline_ms));
+        rc = query_one(sentinels, index, &view, jobq__earliest(limit_ms, deadline_ms));
         if (rc < 0)
             continue;
         if (!has_reply || view.epoch > newest->epoch ||
@@ -195,7 +195,7 @@ static bool wait_for_event(rds_sentinels *sentinels, int64_t deadline_ms)
 int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms)
 {
     const int64_t give_up_ms =
-        jobq__redis_earliest(jobq__clock_mono_ms() + PROMOTION_WAIT_MS, deadline_ms);
+        jobq__earliest(jobq__clock_mono_ms() + PROMOTION_WAIT_MS, deadline_ms);
     master_view view = {0};
     int rc;
 
@@ -223,8 +223,7 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
     rds_quorum quorum = {.total = sentinels->count, .message = "no sentinel is reachable"};
 
     for (size_t i = 0; i < sentinels->count; i++) {
-        const int64_t limit_ms =
-            jobq__redis_earliest(jobq__clock_mono_ms() + TIMEOUT_MS, deadline_ms);
+        const int64_t limit_ms = jobq__earliest(jobq__clock_mono_ms() + TIMEOUT_MS, deadline_ms);
         rds_conn conn = {.fd = -1};
         rds_reply *reply;
         int rc =

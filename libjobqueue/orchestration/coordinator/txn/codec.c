@@ -4,6 +4,8 @@
  */
 #include "orchestration/coordinator/txn/codec.h"
 
+#include <string.h>
+
 #include <jobqueue/sys/array.h>
 
 #include "util/hash.h"
@@ -204,4 +206,17 @@ jobq__record_state jobq__record_close(const jobq__decoder *in)
     if (in->is_absent)
         return JOBQ__RECORD_ABSENT;
     return in->failed || in->n > 0 ? JOBQ__RECORD_UNREADABLE : JOBQ__RECORD_READABLE;
+}
+
+void jobq__encode_text(jobq__buf *out, const char *text)
+{
+    jobq__encode_bytes(out, jobq__slice(text, text ? strlen(text) + 1 : 0));
+}
+
+const char *jobq__decode_text(jobq__decoder *in)
+{
+    const jobq_slice text = jobq__decode_bytes(in);
+
+    in->failed |= text.p && (text.n == 0 || ((const char *)text.p)[text.n - 1] != '\0');
+    return in->failed ? NULL : text.p;
 }

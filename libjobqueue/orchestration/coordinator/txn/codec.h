@@ -72,4 +72,10 @@ jobq__decoder jobq__record_open(jobq_slice stored);
 /* Call after the last field. A record is also unreadable if a read has failed or bytes remain. */
 jobq__record_state jobq__record_close(const jobq__decoder *in);
 
+/* A text is stored with its NUL, so that it can be used without a copy. */
+void jobq__encode_text(jobq__buf *out, const char *text);
+
+/* Returns NULL if the text is absent or the decoder has failed. */
+const char *jobq__decode_text(jobq__decoder *in);
+
 #endif

@@ -86,9 +86,9 @@ static bool replace_prefix_rule(jobq__shared_rules *rules, jobq__prefix_rule rep
 {
     jobq__prefix_rule *at = rules->prefixes, *end = at + rules->prefix_count;
 
-    while (at < end && jobq__name_compare(at->prefix, replacement.prefix) < 0)
+    while (at < end && jobq__slice_compare(at->prefix, replacement.prefix) < 0)
         at++;
-    if (at < end && jobq__name_compare(at->prefix, replacement.prefix) == 0) {
+    if (at < end && jobq__slice_compare(at->prefix, replacement.prefix) == 0) {
         end--;
         memmove(at, at + 1, (size_t)(end - at) * sizeof(*at));
         rules->prefix_count--;
