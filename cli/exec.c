@@ -5,7 +5,6 @@
  */
 #include "exec.h"
 
-#include <errno.h>
 #include <jobqueue/sys/console.h>
 #include <jobqueue/sys/worker.h>
 #include <limits.h>

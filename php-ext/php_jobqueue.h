@@ -448,7 +448,6 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
 /* These return 0 or a negative library error code, and never throw. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);
-void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds);
 void php_jobq_time_from_ms(zval *out, int64_t ms);
 /* Creates a BigInt or Bytes object and takes ownership of `string`. */
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string);

@@ -8,8 +8,6 @@
 #ifndef JOBQ_CORE_ACTIVITY_H
 #define JOBQ_CORE_ACTIVITY_H
 
-#include <jobqueue/inspect.h>
-
 #include "driver/common.h"
 
 /* The kinds of entries. */

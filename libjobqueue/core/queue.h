@@ -7,7 +7,6 @@
 
 #include <jobqueue/queue.h>
 
-#include "core/config/validate.h"
 #include "core/heartbeat_thread.h"
 #include "core/job/id.h"
 #include "core/metrics.h"

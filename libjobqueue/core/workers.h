@@ -7,8 +7,6 @@
 
 #include <jobqueue/inspect.h>
 
-#include "driver/driver.h"
-
 /* Returns true if a live worker serves the queue. Callers of jobq_queue_reserve list no queues, so
  * they count only if this queue has reserved jobs. */
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved);

@@ -6,7 +6,6 @@
 #include <jobqueue/sys/array.h>
 #include <jobqueue/worker.h>
 #include <string.h>
-#include <strings.h>
 
 #include "driver/dsn.h"
 #include "util/platform.h"

@@ -99,7 +99,8 @@ void jobq__json_int(jobq__json *j, const char *key, int64_t value)
     fprintf(j->out, "%lld", (long long)value);
 }
 
-void jobq__json_print_real(FILE *out, double value)
+/* Prints a number in any locale. Prints 0 if it is not finite. */
+static void print_real(FILE *out, double value)
 {
     static const char number[] = "0123456789+-e";
     char string[48];
@@ -115,7 +116,7 @@ void jobq__json_print_real(FILE *out, double value)
 void jobq__json_real(jobq__json *j, const char *key, double value)
 {
     begin_value(j, key);
-    jobq__json_print_real(j->out, value);
+    print_real(j->out, value);
 }
 
 void jobq__json_bool(jobq__json *j, const char *key, bool value)

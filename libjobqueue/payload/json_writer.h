@@ -35,8 +35,6 @@ void jobq__json_limit(jobq__json *j, const char *key, int64_t value); /* null fo
 void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms);
 /* Writes a value that is already encoded as JSON, escaping control characters. */
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n);
-/* Prints a number in any locale. Prints 0 if it is not finite. */
-void jobq__json_print_real(FILE *out, double value);
 /* Prints JSON with control characters replaced, so that it is safe on a terminal. */
 void jobq__json_print_safe(FILE *out, const char *p, size_t n);
 

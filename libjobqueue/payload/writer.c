@@ -3,7 +3,6 @@
  * The streaming payload writer. It validates structure and size, and uses msgpack-c to produce the
  * shortest encoding.
  */
-#include <jobqueue/payload.h>
 
 #include <msgpack.h>
 

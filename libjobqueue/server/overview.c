@@ -5,7 +5,6 @@
  */
 #include <jobqueue/error.h>
 #include <string.h>
-#include <strings.h>
 
 #include "server/api.h"
 #include "server/background.h"

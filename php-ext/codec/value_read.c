@@ -37,7 +37,7 @@ static size_t format_time(char *out, size_t size, int64_t seconds, uint32_t micr
     return (size_t)snprintf(out, size, "@" ZEND_LONG_FMT ".%06u", (zend_long)seconds, microseconds);
 }
 
-void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds)
+static void make_time(zval *out, int64_t seconds, uint32_t microseconds)
 {
     char date[64];
     size_t n = format_time(date, sizeof(date), seconds, microseconds);
@@ -48,7 +48,7 @@ void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds)
 void php_jobq_time_from_ms(zval *out, int64_t ms)
 {
     int64_t seconds = ms / 1000 - (ms % 1000 < 0);
-    php_jobq_time_make(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
+    make_time(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */
@@ -187,7 +187,7 @@ static int read_value(decoder *d, const jobq_token *token, zval *out)
         ZVAL_STRINGL_FAST(out, token->as.text.n ? token->as.text.p : "", token->as.text.n);
         return 0;
     case JOBQ_TIME:
-        php_jobq_time_make(out, token->as.time.seconds, token->as.time.nanoseconds / 1000);
+        make_time(out, token->as.time.seconds, token->as.time.nanoseconds / 1000);
         return 0;
     case JOBQ_LIST:
         return read_list(d, token->as.count, out);

@@ -5,8 +5,6 @@
 #ifndef JOBQ_CONSOLE_CMD_FLOWS_H
 #define JOBQ_CONSOLE_CMD_FLOWS_H
 
-#include <jobqueue/flow.h>
-
 #include "console/cli.h"
 
 /* The store must be open. Both return the exit code. */

@@ -4,14 +4,12 @@
  * program that embeds this command line (jobqueue, PHP or Python). `ready_worker` is set if the
  * application has already created its worker.
  */
-#include <jobqueue/control.h>
 #include <string.h>
 
 #include "console/format/print.h"
 #include "console/options.h"
 #include "core/config/settings.h"
 #include "worker/pools/supervisor.h"
-#include "worker/worker.h"
 
 static bool reloads; /* a supervisor watches the files that this process loads */
 

@@ -11,11 +11,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/admin/blocked.h"
 #include "core/admin/list.h"
 #include "core/workers.h"
 #include "orchestration/coordinator/health.h"
-#include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
 #include "util/clock.h"
 #include "util/error.h"

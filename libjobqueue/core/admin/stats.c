@@ -5,7 +5,6 @@
 #include <jobqueue/control.h>
 
 #include "core/admin/blocked.h"
-#include "core/admin/list.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"

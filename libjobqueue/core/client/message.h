@@ -5,7 +5,6 @@
 #ifndef JOBQ_CORE_CLIENT_MESSAGE_H
 #define JOBQ_CORE_CLIENT_MESSAGE_H
 
-#include "core/job/id.h"
 #include "core/queue.h"
 #include "payload/header.h"
 #include "util/clock.h"

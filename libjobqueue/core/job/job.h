@@ -10,7 +10,6 @@
 
 #include <jobqueue/job.h>
 
-#include "core/job/id.h"
 #include "core/job/job_error.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"

@@ -6,7 +6,6 @@
 #ifndef JOBQ_CORE_JOB_STATEMENT_H
 #define JOBQ_CORE_JOB_STATEMENT_H
 
-#include <jobqueue/payload.h>
 #include <jobqueue/statement.h>
 
 #include "driver/driver.h"

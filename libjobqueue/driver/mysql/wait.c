@@ -11,7 +11,6 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 #include "util/clock.h"
-#include "util/hash.h"
 #include "util/platform.h"
 
 enum {

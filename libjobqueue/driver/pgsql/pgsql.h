@@ -307,8 +307,6 @@ void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t cost
 /* push.c. Encodes a due time: 0 is now, a positive value is a time and a negative one is a
  * delay. */
 int64_t jobq__pgsql_encode_due(const jobq_push *item);
-/* push.c. Returns -1 if the push does not replace, and otherwise its max_wait_ms (0 = no limit). */
-int64_t jobq__pgsql_max_wait(const jobq_push *item);
 /* push.c. Adds the parameters of the stored function push_items(). `count` may be 0. */
 void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count);
 /* push.c. Sets the result of each item from the rows of push_items(). */

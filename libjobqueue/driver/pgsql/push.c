@@ -19,7 +19,7 @@ int64_t jobq__pgsql_encode_due(const jobq_push *item)
 
 /* Returns -1 unless the push replaces a job with the same unique key. Otherwise returns how long
  * replacements may postpone that job, or 0 for no limit. */
-int64_t jobq__pgsql_max_wait(const jobq_push *item)
+static int64_t max_wait_of(const jobq_push *item)
 {
     if (!item->unique.p || item->on_duplicate != JOBQ_DUPLICATE_REPLACE)
         return -1;
@@ -49,7 +49,7 @@ static void add_leading_params(pgsql_params *args, const jobq_push *item)
 /* Pushes one job with the checks for a duplicate id and a key conflict. */
 static int push_checked(pgsql_store *store, jobq_push *item)
 {
-    const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
+    const int64_t max_wait_ms = max_wait_of(item);
     pgsql_params args = {0};
     PGresult *res;
     int rc;
@@ -159,15 +159,15 @@ static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t cou
     bool any_replaces = false;
 
     for (size_t i = 0; i < count; i++)
-        any_replaces |= jobq__pgsql_max_wait(&items[i]) >= 0;
+        any_replaces |= max_wait_of(&items[i]) >= 0;
     if (!any_replaces) {
         jobq__pgsql_add_null(args, PG_INT8_ARRAY);
         return;
     }
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
-        if (jobq__pgsql_max_wait(&items[i]) >= 0)
-            jobq__pgsql_append_int(args, jobq__pgsql_max_wait(&items[i]));
+        if (max_wait_of(&items[i]) >= 0)
+            jobq__pgsql_append_int(args, max_wait_of(&items[i]));
         else
             jobq__pgsql_append_slice(args, jobq__slice(NULL, 0));
 }

@@ -154,8 +154,6 @@ typedef enum { RDS_IDEMPOTENT, RDS_NOT_IDEMPOTENT } rds_idempotency;
  * not cached are loaded and retried. The replies are valid until the next round trip. */
 int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
                            rds_idempotency idempotency);
-/* Returns the first error among the replies, or 0. */
-int jobq__redis_check_replies(rds_store *store, rds_reply **replies, size_t n);
 /* Sends all pipelined commands. Any error reply is an error. replies_out may be NULL. */
 int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotency idempotency);
 /* These send a single command. An error reply is returned as an error. */

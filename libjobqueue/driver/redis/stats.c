@@ -3,7 +3,6 @@
  * Reads a queue's job counts, the list of queue names and the server's clock.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"

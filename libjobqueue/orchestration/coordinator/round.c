@@ -20,7 +20,6 @@
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/flows/advance.h"
 #include "orchestration/limits/admission.h"
-#include "orchestration/schedules/fire.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"

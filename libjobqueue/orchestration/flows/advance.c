@@ -6,8 +6,6 @@
  */
 #include "orchestration/flows/advance.h"
 
-#include <string.h>
-
 #include "core/job/result.h"
 #include "orchestration/flows/failure.h"
 #include "orchestration/flows/parent.h"

@@ -5,7 +5,6 @@
 #include "orchestration/flows/parent.h"
 
 #include <jobqueue/inspect.h>
-#include <string.h>
 
 #include "core/job/retry.h"
 #include "orchestration/flows/failure.h"

@@ -4,8 +4,6 @@
  */
 #include "orchestration/limits/rules.h"
 
-#include <string.h>
-
 #include "core/config/settings.h"
 #include "orchestration/coordinator/txn/round.h"
 

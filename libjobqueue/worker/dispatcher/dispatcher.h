@@ -6,8 +6,6 @@
 #ifndef JOBQ_WORKER_DISPATCHER_DISPATCHER_H
 #define JOBQ_WORKER_DISPATCHER_DISPATCHER_H
 
-#include <jobqueue/sys/worker.h>
-
 #include "worker/log/logger.h"
 
 /* Runs the dispatcher until the worker stops and all outcomes are stored. With `restarted` it

@@ -7,7 +7,6 @@
 #define JOBQ_WORKER_INLINE_INLINE_H
 
 #include <pthread.h>
-#include <time.h>
 
 #include "core/heartbeat_thread.h"
 #include "util/platform.h"

@@ -7,7 +7,6 @@
 #ifndef JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 #define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 
-#include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
 
 #include "core/queue.h"

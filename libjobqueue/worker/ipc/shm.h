@@ -243,8 +243,6 @@ static inline char *jobq__slot_result_buffer(const jobq__shared *shared, size_t 
 
 /* Returns run entry i. All but the first are located after the rings. */
 jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i);
-/* Returns the progress report of run entry i. */
-jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i);
 /* Returns the run entry of a delivery, or NULL. */
 jobq__run *jobq__slot_find(const jobq__slot *slot, uint64_t number);
 uint32_t jobq__slot_running(const jobq__slot *slot); /* number of running jobs */

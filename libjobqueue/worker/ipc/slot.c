@@ -43,7 +43,8 @@ jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
     return i == 0 ? &writable->run : (jobq__run *)(void *)after_rings + (i - 1);
 }
 
-jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
+/* Returns the progress report of run entry i. */
+static jobq__progress_report *slot_progress(const jobq__slot *slot, uint32_t i)
 {
     return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
@@ -180,7 +181,7 @@ void jobq__slot_release_result(jobq__slot *slot, char *out)
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n)
 {
-    jobq__progress_report *progress = jobq__slot_progress(slot, i);
+    jobq__progress_report *progress = slot_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence) | 1;
 
     atomic_store(&progress->sequence, sequence);
@@ -194,7 +195,7 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
 
 size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
-    const jobq__progress_report *progress = jobq__slot_progress(slot, i);
+    const jobq__progress_report *progress = slot_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence);
     const size_t n = atomic_load(&progress->n);
 

@@ -5,7 +5,6 @@
 #include "worker/scheduler/outage.h"
 
 #include "util/clock.h"
-#include "util/error.h"
 #include "util/rng.h"
 #include "worker/scheduler/event_queue.h"
 

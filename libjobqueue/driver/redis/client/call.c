@@ -117,7 +117,8 @@ int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
     return 0;
 }
 
-int jobq__redis_check_replies(rds_store *store, rds_reply **replies, size_t n)
+/* Returns the first error among the replies, or 0. */
+static int check_replies(rds_store *store, rds_reply **replies, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (replies[i]->type == RDS_ERROR)
@@ -136,14 +137,14 @@ int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotenc
     if (replies_out)
         *replies_out = replies;
     rc = n ? jobq__redis_round_trip(store, replies, n, idempotency) : 0;
-    return rc ? rc : jobq__redis_check_replies(store, replies, n);
+    return rc ? rc : check_replies(store, replies, n);
 }
 
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency)
 {
     int rc = jobq__redis_round_trip(store, reply_out, 1, idempotency);
 
-    return rc ? rc : jobq__redis_check_replies(store, reply_out, 1);
+    return rc ? rc : check_replies(store, reply_out, 1);
 }
 
 int jobq__redis_call_array(rds_store *store, rds_iter *iter_out, rds_idempotency idempotency)

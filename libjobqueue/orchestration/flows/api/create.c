@@ -20,7 +20,6 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
-#include "orchestration/flows/api/api.h"
 #include "orchestration/flows/graph.h"
 #include "util/alloc.h"
 #include "util/str.h"

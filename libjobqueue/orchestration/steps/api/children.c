@@ -13,7 +13,6 @@
 #include "orchestration/flows/api/create.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/limits/rules.h"
-#include "util/str.h"
 
 enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
 

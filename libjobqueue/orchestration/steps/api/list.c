@@ -4,7 +4,6 @@
  */
 #include <jobqueue/steps.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"

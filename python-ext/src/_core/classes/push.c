@@ -5,7 +5,6 @@
  * caches one message for reuse.
  */
 #include "classes/queue.h"
-#include "codec/codec.h"
 
 #include <jobqueue/sys/bulk.h>
 

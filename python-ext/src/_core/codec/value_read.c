@@ -24,7 +24,7 @@ bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
     return ok;
 }
 
-PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microseconds)
+static PyObject *make_time(core_state *state, int64_t seconds, uint32_t microseconds)
 {
     const int64_t days = seconds / 86400 - (seconds % 86400 < 0);
     PyObject *since_epoch =
@@ -39,7 +39,7 @@ PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microsecon
 PyObject *core_time_from_ms(core_state *state, int64_t ms)
 {
     const int64_t seconds = ms / 1000 - (ms % 1000 < 0);
-    return core_time_make(state, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
+    return make_time(state, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }
 
 /* ---- values ---------------------------------------------------------------------------------- */
@@ -92,7 +92,7 @@ static PyObject *read_map(decoder *d, size_t count)
 /* A payload can hold timestamps outside the range of datetime. */
 static PyObject *read_time(decoder *d, int64_t seconds, uint32_t nanoseconds)
 {
-    PyObject *time = core_time_make(d->state, seconds, nanoseconds / 1000);
+    PyObject *time = make_time(d->state, seconds, nanoseconds / 1000);
     if (!time && PyErr_ExceptionMatches(PyExc_OverflowError)) {
         PyErr_Clear();
         core_raise(PyObject_CallFunction(

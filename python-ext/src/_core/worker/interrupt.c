@@ -9,7 +9,6 @@
  */
 #include "classes/worker.h"
 
-#include <signal.h>
 #include <unistd.h>
 
 /* Returns JOBQ_INTERRUPT_*, or -1 after raising. With processes=0 this may query the store. */
