@@ -35,6 +35,8 @@
 #define JOBQ__COUNTER_ENUM(constant, name) JOBQ__COUNT_##constant,
 enum { JOBQ__COUNTER_LIST(JOBQ__COUNTER_ENUM) JOBQ__COUNTERS };
 extern const char *const jobq__counter_names[JOBQ__COUNTERS];
+/* The counter that an outcome always increments, or -1. */
+extern const int jobq__outcome_counter[JOBQ_OUTCOMES];
 
 enum { JOBQ__QUEUE_SIZE = 129, JOBQ__CHECKED_CONNECTIONS = 32 };
 

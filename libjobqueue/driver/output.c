@@ -7,11 +7,10 @@
 #include <string.h>
 
 #include "util/error.h"
+#include "util/str.h"
 
 jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
 {
-    static const char digits[] = "0123456789abcdef";
-    const unsigned char *from = bytes.p;
     char *to = bytes.p ? jobq_batch_alloc(out, bytes.n * 2 + sizeof("\\x")) : NULL;
 
     *out_of_memory |= bytes.p && !to;
@@ -19,10 +18,7 @@ jobq_param jobq__tx_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
         return (jobq_param){.type = JOBQ_PARAM_NULL};
     to[0] = '\\';
     to[1] = 'x';
-    for (size_t i = 0; i < bytes.n; i++) {
-        to[i * 2 + 2] = digits[from[i] >> 4];
-        to[i * 2 + 3] = digits[from[i] & 15];
-    }
+    jobq__put_hex(to + 2, bytes.p, bytes.n);
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {to, bytes.n * 2 + 2}};
 }
 

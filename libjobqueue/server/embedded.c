@@ -21,7 +21,7 @@ static jobq__sampler *find_sampler(jobq_queue *queue)
 {
     jobq__sampler *sampler = jobq_queue_attachment(queue);
 
-    if (!sampler && (sampler = jobq__sampler_new_inline()) != NULL)
+    if (!sampler && (sampler = jobq__sampler_new(/* is_inline */ true)) != NULL)
         jobq_queue_attach(queue, sampler, free_sampler);
     if (sampler)
         jobq__sampler_use_queue(sampler, queue);

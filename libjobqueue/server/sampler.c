@@ -480,7 +480,7 @@ static void free_sampler(jobq__sampler *sampler)
     free(sampler);
 }
 
-static jobq__sampler *create_sampler(bool is_inline)
+jobq__sampler *jobq__sampler_new(bool is_inline)
 {
     jobq__sampler *sampler = calloc(1, sizeof(*sampler));
 
@@ -494,11 +494,6 @@ static jobq__sampler *create_sampler(bool is_inline)
     return sampler;
 }
 
-jobq__sampler *jobq__sampler_new_inline(void)
-{
-    return create_sampler(/* is_inline */ true);
-}
-
 void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue)
 {
     sampler->queue = queue;
@@ -506,7 +501,7 @@ void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue)
 
 int jobq__sampler_start(jobq__server *server)
 {
-    jobq__sampler *sampler = create_sampler(/* is_inline */ false);
+    jobq__sampler *sampler = jobq__sampler_new(/* is_inline */ false);
     int rc;
 
     if (!sampler)

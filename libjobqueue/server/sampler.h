@@ -13,9 +13,10 @@
 /* Starts the thread and sets server->sampler. It succeeds even if the store is down. Returns 0, or
  * reports the error and returns its code. */
 int jobq__sampler_start(jobq__server *server);
-/* Returns a sampler without a thread, or NULL if out of memory. jobq__sampler_lock then does the
- * work for up to a second, with the queue that was last passed to jobq__sampler_use_queue. */
-jobq__sampler *jobq__sampler_new_inline(void);
+/* Returns a sampler without a thread, or NULL if out of memory. If it is inline, jobq__sampler_lock
+ * does the work for up to a second, with the queue that was last passed to
+ * jobq__sampler_use_queue. */
+jobq__sampler *jobq__sampler_new(bool is_inline);
 void jobq__sampler_use_queue(jobq__sampler *sampler, jobq_queue *queue);
 /* Waits for the thread's current store operation and frees the sampler. Accepts NULL. */
 void jobq__sampler_stop(jobq__sampler *sampler);

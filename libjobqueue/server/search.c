@@ -11,32 +11,13 @@
 #include <string.h>
 
 #include "util/hash.h"
-
-static unsigned char to_lower(char c)
-{
-    return (unsigned char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-}
+#include "util/str.h"
 
 /* ---- text search ----------------------------------------------------------------------------- */
 
-static bool bytes_contain(const char *p, size_t n, const char *text)
-{
-    const size_t length = strlen(text);
-
-    for (size_t start = 0; start + length <= n; start++) {
-        size_t i = 0;
-
-        while (i < length && to_lower(p[start + i]) == to_lower(text[i]))
-            i++;
-        if (i == length)
-            return true;
-    }
-    return false;
-}
-
 static bool string_contains(const char *string, const char *text)
 {
-    return string && bytes_contain(string, strlen(string), text);
+    return string && jobq__str_icontains(string, strlen(string), text);
 }
 
 static bool token_contains(const jobq_token *token, const char *text)
@@ -44,7 +25,7 @@ static bool token_contains(const jobq_token *token, const char *text)
     char digits[24] = "";
 
     if (token->kind == JOBQ_STR || token->kind == JOBQ_BYTES)
-        return bytes_contain(token->as.text.p, token->as.text.n, text);
+        return jobq__str_icontains(token->as.text.p, token->as.text.n, text);
     if (token->kind == JOBQ_INT)
         snprintf(digits, sizeof(digits), "%" PRId64, token->as.integer);
     else if (token->kind == JOBQ_UINT)
@@ -79,7 +60,7 @@ bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *r
         if (string_contains(jobq_info_text(job, fields[i], NULL), text))
             return true;
     for (size_t i = 0; (body = jobq_info_tag(job, i, &n)) != NULL; i++)
-        if (bytes_contain(body, n, text))
+        if (jobq__str_icontains(body, n, text))
             return true;
     if (jobq_info_error(job, &class_name, &message, NULL, NULL) &&
         (string_contains(class_name, text) || string_contains(message, text)))
@@ -101,15 +82,10 @@ static uint64_t hash_string(uint64_t hash, const char *string)
     return string ? jobq__hash64(hash, string, strlen(string) + 1) : jobq__hash64(hash, "", 1);
 }
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 /* The hyphen keeps a UUID in one word. */
 static bool is_word_character(char c)
 {
-    return is_digit(c) || c == '-' || (to_lower(c) >= 'a' && to_lower(c) <= 'z');
+    return jobq__is_digit(c) || c == '-' || (jobq__to_lower(c) >= 'a' && jobq__to_lower(c) <= 'z');
 }
 
 static bool introduces_status(const char *word, size_t n)
@@ -117,7 +93,7 @@ static bool introduces_status(const char *word, size_t n)
     static const char *const words[] = {"http", "status", "code", "error"};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(words); i++)
-        if (strlen(words[i]) == n && bytes_contain(word, n, words[i]))
+        if (strlen(words[i]) == n && jobq__str_icontains(word, n, words[i]))
             return true;
     return false;
 }
@@ -137,7 +113,7 @@ static uint64_t hash_message(uint64_t hash, const char *message)
         size_t n = 0;
 
         for (; is_word_character(message[n]); n++)
-            has_digit |= is_digit(message[n]);
+            has_digit |= jobq__is_digit(message[n]);
         if (expects_status && looks_like_status(message, n))
             has_digit = false;
         if (n > 0 && !has_digit)

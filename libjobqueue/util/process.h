@@ -30,7 +30,8 @@ char *jobq__process_title(size_t *size_out);
 /* The executable's path (stored in `path`), or "/proc/self/exe" if the file has been replaced. */
 const char *jobq__process_executable(char *path, size_t size);
 
-/* Like pthread_create. The thread blocks all Unix signals, so that they reach the application's threads. */
+/* Like pthread_create. The thread blocks all Unix signals, so that they reach the application's
+ * threads. */
 int jobq__thread_start(pthread_t *thread_out, void *(*run)(void *), void *argument);
 
 #endif

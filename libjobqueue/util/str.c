@@ -350,10 +350,17 @@ bool jobq__str_list_contains(const char *list, const char *name, size_t n)
     return false;
 }
 
-bool jobq__str_icontains(const char *p, size_t n, const char *fragment)
+bool jobq__str_icontains(const char *p, size_t n, const char *text)
 {
-    for (size_t i = 0; i + strlen(fragment) <= n; i++)
-        if (strncasecmp(p + i, fragment, strlen(fragment)) == 0)
+    const size_t length = strlen(text);
+
+    for (size_t start = 0; start + length <= n; start++) {
+        size_t i = 0;
+
+        while (i < length && jobq__to_lower(p[start + i]) == jobq__to_lower(text[i]))
+            i++;
+        if (i == length)
             return true;
+    }
     return false;
 }

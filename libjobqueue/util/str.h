@@ -49,7 +49,28 @@ const char *jobq__str_nearest(const char *name, const char *(*next)(void *user_d
 void jobq__str_list(char *out, size_t size, const char *(*next)(void *user_data, size_t i),
                     void *user_data);
 
-/* Whether the n bytes contain the fragment, compared with strncasecmp. */
-bool jobq__str_icontains(const char *p, size_t n, const char *fragment);
+static inline unsigned char jobq__to_lower(char c)
+{
+    return (unsigned char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+}
+
+static inline bool jobq__is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+/* Whether the n bytes contain the text, ignoring the case of ASCII letters. */
+bool jobq__str_icontains(const char *p, size_t n, const char *text);
+
+/* Writes 2 * n lowercase digits, without a NUL. */
+static inline void jobq__put_hex(char *out, const unsigned char *bytes, size_t n)
+{
+    static const char digits[] = "0123456789abcdef";
+
+    for (size_t i = 0; i < n; i++) {
+        out[2 * i] = digits[bytes[i] >> 4];
+        out[2 * i + 1] = digits[bytes[i] & 15];
+    }
+}
 
 #endif

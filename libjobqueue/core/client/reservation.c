@@ -45,25 +45,6 @@ int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_sett
     return jobq__store_exchange(res->queue->store, &exchange);
 }
 
-static const int8_t counter_of[JOBQ_OUTCOMES] = {
-    [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
-    [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_EXITED] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
-    [JOBQ_OUTCOME_CRASHED] = JOBQ__COUNT_CRASHED,
-    [JOBQ_OUTCOME_LEASE_LOST] = JOBQ__COUNT_LEASE_REJECTED,
-    [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
-    [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_OUTCOME_STOPPED] = JOBQ__COUNT_REQUEUED,
-    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_UNKNOWN_NAME] = JOBQ__COUNT_REQUEUED,
-    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = JOBQ__COUNT_REQUEUED,
-    [JOBQ_OUTCOME_UNSTARTED] = JOBQ__COUNT_REQUEUED,
-    [JOBQ_OUTCOME_SUSPENDED] = -1,
-};
-
 static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
                           const jobq__disposition *disposition)
 {
@@ -87,8 +68,12 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
 
     jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, disposition);
     jobq__queue_flush_due_metrics(queue);
-    if (counter_of[outcome] >= 0)
-        queue->counters[counter_of[outcome]]++;
+    if (jobq__outcome_counter[outcome] >= 0)
+        queue->counters[jobq__outcome_counter[outcome]]++;
+    else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
+        queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
+    else if (outcome != JOBQ_OUTCOME_SUSPENDED)
+        queue->counters[JOBQ__COUNT_REQUEUED]++;
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
     else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&

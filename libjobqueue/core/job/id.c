@@ -15,6 +15,7 @@
 #include "util/clock.h"
 #include "util/fork.h"
 #include "util/rng.h"
+#include "util/str.h"
 
 enum { COUNTER_BITS = 26 };
 
@@ -39,16 +40,6 @@ static void advance_counter(void)
     }
 }
 
-static void put_hex(char *out, const unsigned char *bytes, size_t n)
-{
-    static const char digits[] = "0123456789abcdef";
-
-    for (size_t i = 0; i < n; i++) {
-        out[2 * i] = digits[bytes[i] >> 4];
-        out[2 * i + 1] = digits[bytes[i] & 15];
-    }
-}
-
 void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
 {
     unsigned char b[16];
@@ -64,11 +55,11 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     b[8] = (unsigned char)(0x80 | low >> 8); /* the RFC variant */
     b[9] = (unsigned char)low;
     jobq__rng_bytes(b + 10, 6);
-    put_hex(out, b, 4);
-    put_hex(out + 9, b + 4, 2);
-    put_hex(out + 14, b + 6, 2);
-    put_hex(out + 19, b + 8, 2);
-    put_hex(out + 24, b + 10, 6);
+    jobq__put_hex(out, b, 4);
+    jobq__put_hex(out + 9, b + 4, 2);
+    jobq__put_hex(out + 14, b + 6, 2);
+    jobq__put_hex(out + 19, b + 8, 2);
+    jobq__put_hex(out + 24, b + 10, 6);
     out[8] = out[13] = out[18] = out[23] = '-';
     out[36] = '\0';
 }
@@ -92,7 +83,7 @@ void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE])
         strcpy(host, "localhost");
     sanitize_host(host);
     jobq__rng_bytes(random_bytes, sizeof(random_bytes));
-    put_hex(hex, random_bytes, sizeof(random_bytes));
+    jobq__put_hex(hex, random_bytes, sizeof(random_bytes));
     snprintf(out, JOBQ__WORKER_ID_SIZE, "%.36s:%ld:%s", host, (long)getpid(), hex);
 }
 

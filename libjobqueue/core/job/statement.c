@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "util/error.h"
+#include "util/str.h"
 
 enum { STATEMENT_MAX = 65536, PARAMS_MAX = 100 };
 
@@ -144,11 +145,6 @@ int jobq__placeholders_check(int placeholders)
         "placeholders", "placeholders must be one of JOBQ_PLACEHOLDER_*, got %d", placeholders);
 }
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 /* Returns the length of the quoted string at `p`, including its quotes, or 1 for any other byte. A
  * doubled quote is treated as two adjacent strings. */
 static size_t literal_length(const char *p, size_t n)
@@ -166,9 +162,9 @@ static size_t placeholder_length(const char *p, size_t n)
 {
     size_t length = 1;
 
-    if (*p != '?' && !(*p == '$' && n > 1 && is_digit(p[1])))
+    if (*p != '?' && !(*p == '$' && n > 1 && jobq__is_digit(p[1])))
         return 0;
-    while (length < n && is_digit(p[length]))
+    while (length < n && jobq__is_digit(p[length]))
         length++;
     return length;
 }

@@ -104,17 +104,9 @@ static int identify(void *store, jobq_database *database)
 }
 
 const jobq_tx_dialect jobq__pgsql_tx_dialect = {
+    JOBQ__SQL_TX_QUERIES,
     .default_port = 5432,
     .sends_hex = true,
-    .database_get = SQL_TX_DATABASE_GET,
     .identify = identify,
-    .capacity_get = SQL_TX_CAPACITY_GET,
-    .size_get = SQL_TX_SIZE_GET,
-    .key_get = SQL_TX_KEY_GET,
     .key_get_latest = SQL_TX_KEY_GET,
-    .keys_add = SQL_TX_KEYS_ADD,
-    .keys_add_row = SQL_TX_KEYS_ADD_ROW,
-    .key_swap = SQL_TX_KEY_SWAP,
-    .message_add = SQL_TX_MESSAGE_ADD,
-    .job_queue_get = SQL_TX_JOB_QUEUE_GET,
 };

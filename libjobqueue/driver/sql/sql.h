@@ -157,6 +157,20 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
     return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
 }
 
+/* The members of jobq_tx_dialect whose queries have the same name in every driver. */
+/* clang-format off */
+#define JOBQ__SQL_TX_QUERIES \
+    .database_get = SQL_TX_DATABASE_GET, \
+    .capacity_get = SQL_TX_CAPACITY_GET, \
+    .size_get = SQL_TX_SIZE_GET, \
+    .key_get = SQL_TX_KEY_GET, \
+    .keys_add = SQL_TX_KEYS_ADD, \
+    .keys_add_row = SQL_TX_KEYS_ADD_ROW, \
+    .key_swap = SQL_TX_KEY_SWAP, \
+    .message_add = SQL_TX_MESSAGE_ADD, \
+    .job_queue_get = SQL_TX_JOB_QUEUE_GET
+/* clang-format on */
+
 /* ---- settlements and waits ------------------------------------------------------------------- */
 
 static inline bool jobq__sql_same_counters(const jobq_counters *a, const jobq_counters *b)

@@ -115,16 +115,8 @@ static size_t statement_length(const char *sql)
 _Static_assert(JOBQ__MIGRATION_COUNT == 1, "jobq_tx_dialect.schema must include every migration");
 
 const jobq_tx_dialect jobq__sqlite_tx_dialect = {
-    .database_get = SQL_TX_DATABASE_GET,
-    .capacity_get = SQL_TX_CAPACITY_GET,
-    .size_get = SQL_TX_SIZE_GET,
-    .key_get = SQL_TX_KEY_GET,
+    JOBQ__SQL_TX_QUERIES,
     .key_get_latest = SQL_TX_KEY_GET,
-    .keys_add = SQL_TX_KEYS_ADD,
-    .keys_add_row = SQL_TX_KEYS_ADD_ROW,
-    .key_swap = SQL_TX_KEY_SWAP,
-    .message_add = SQL_TX_MESSAGE_ADD,
-    .job_queue_get = SQL_TX_JOB_QUEUE_GET,
     .has_single_writer = true,
     .savepoint = SQL_TX_SAVEPOINT,
     .undo = SQL_TX_UNDO,

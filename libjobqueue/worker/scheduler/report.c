@@ -9,26 +9,6 @@
 
 #include "worker/scheduler/event_queue.h"
 
-/* The counter that each outcome increments; -1 = none. */
-static const int counter_of[JOBQ_OUTCOMES] = {
-    [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
-    [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_EXITED] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
-    [JOBQ_OUTCOME_CRASHED] = JOBQ__COUNT_CRASHED,
-    [JOBQ_OUTCOME_LEASE_LOST] = -1,
-    [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
-    [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_OUTCOME_STOPPED] = -1, /* the master counts drain timeouts */
-    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_UNKNOWN_NAME] = -1,
-    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = -1,
-    [JOBQ_OUTCOME_UNSTARTED] = -1,
-    [JOBQ_OUTCOME_SUSPENDED] = -1,
-};
-
 static bool is_failure(jobq_outcome outcome)
 {
     return outcome <= JOBQ_OUTCOME_CRASHED ? outcome != JOBQ_OUTCOME_DONE
@@ -54,7 +34,7 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .wait_ms = delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0),
         .has_error = inflight->job_error.n > 0,
         .run_us = inflight->ran_us};
-    int counter = counter_of[inflight->outcome];
+    int counter = jobq__outcome_counter[inflight->outcome];
 
     jobq__metrics_count_outcome(scheduler->metrics, &attempt, inflight->outcome,
                                 &inflight->disposition);

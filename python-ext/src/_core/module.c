@@ -137,8 +137,7 @@ static const struct {
     const char *name;
     int value;
 } constants[] = {
-    JOBQ_OUTCOME_LIST(OUTCOME){"ROLE_MASTER", JOBQ_ROLE_MASTER},
-    {"ROLE_CHILD", JOBQ_ROLE_CHILD},
+    JOBQ_OUTCOME_LIST(OUTCOME){"ROLE_CHILD", JOBQ_ROLE_CHILD},
     {"ROLE_INLINE", JOBQ_ROLE_INLINE},
     {"STEP_STOP", JOBQ_STEP_STOP},
     {"STEP_JOB", JOBQ_STEP_JOB},

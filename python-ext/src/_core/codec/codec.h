@@ -17,7 +17,7 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
 bool core_is_datetime(core_state *state, PyObject *value);
 /* Reads a datetime as a JOBQ_TIME. Raises ValueError if it has no time zone. */
 bool core_time_read(core_state *state, PyObject *value, jobq_token *out);
-/* Create a datetime in UTC from Unix time. */
+/* Creates a datetime in UTC from Unix time. */
 PyObject *core_time_from_ms(core_state *state, int64_t ms);
 
 /* Converts a document and frees it. NULL raises MemoryError. */
