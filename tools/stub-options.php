@@ -16,7 +16,7 @@ const METHODS = [
     'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'the failure hook, called when a job of this handler becomes dead']]],
     'Queue::schedule' => ['Schedule', ['context' => ['array', 'array<string, string>', 'string metadata stored with each job', '[]']]],
     'Queue::push' => ['Push', ['guard' => GUARD]],
-    'Job::call' => ['Push', ['context' => ['array', 'array<string, string>', 'string metadata stored with the child', '[]']], ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor']],
+    'Job::call' => ['Push', ['context' => ['array', 'array<string, string>', 'string metadata stored with the child job', '[]']], ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor']],
     'Queue::limit' => ['Limit', []],
 ];
 /* Options that accept additional types in PHP. */

@@ -319,15 +319,15 @@ final class StepFailed extends QueueException implements NotRetryable
     public function __construct(string $step, \Throwable $original) {}
 }
 
-/** A child of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child. */
+/** A child job of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child job. */
 final class ChildFailed extends QueueException implements NotRetryable
 {
     public string $id = "";
     /** attempts_exhausted, cancelled, expired, call_timed_out, ... */
     public string $reason = "";
-    /** @var array<array-key, mixed> the results of the children that succeeded, by key */
+    /** @var array<array-key, mixed> the results of the child jobs that succeeded, by key */
     public array $results = [];
-    /** @var array<array-key, string> the error messages of the other children, by key */
+    /** @var array<array-key, string> the error messages of the other child jobs, by key */
     public array $errors = [];
 }
 
@@ -566,11 +566,11 @@ final class Job
     public function waitForAny(array $names, int|float|null $timeout = null): array {}
 
     /**
-     * Pushes a child job once, suspends this job until the child has ended, and returns the child's result. The
+     * Pushes a child job once, suspends this job until the child job has ended, and returns the child job's result. The
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
-     * @param string|object $job the child's name, or an object of a class with #[AsJob]
-     * @param int|float|null $within seconds after which the child is cancelled and ChildFailed is thrown; null is no limit
+     * @param string|object $job the child job's name, or an object of a class with #[AsJob]
+     * @param int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
      * @param ?string $queue default queue for pushing and processing jobs (default default)
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
      * @param int|float|null $timeout maximum run time of one attempt (default 60)
@@ -589,14 +589,14 @@ final class Job
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
-     * @param array $context string metadata stored with the child
+     * @param array $context string metadata stored with the child job
      * @phpstan-param array<string, string> $context
      * @throws ChildFailed
      */
     public function call(string $name, string|object $job, mixed $payload = null, int|float|null $within = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
 
     /**
-     * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
+     * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
      * keys of $jobs.
      * The items are as in Queue::batch(). They are pushed in the order of their keys, which must be the same in every run.
      *
@@ -873,7 +873,7 @@ final class Pools
  * A client for a job store, the database that holds the queues.
  *
  * It connects on first use, and then creates or migrates the schema unless the migrate option is
- * false. A forked child can keep using the object and gets its own connection. Any method that
+ * false. A forked process can keep using the object and gets its own connection. Any method that
  * accesses the store can throw StoreException. Invalid arguments throw \ValueError or \TypeError
  * before anything is sent.
  *

@@ -27,7 +27,7 @@ JOBQ_BEGIN_DECLS
     X(JOBQ_ECONNECT, -5, "connect", "the store could not be reached")                            \
     X(JOBQ_EIO, -6, "io", "the store operation failed; nothing was changed")                     \
     X(JOBQ_ETIMEOUT, -7, "timeout", "the store operation timed out; nothing was changed")        \
-    X(JOBQ_EINTR, -8, "interrupted", "a signal interrupted the wait")                            \
+    X(JOBQ_EINTR, -8, "interrupted", "a Unix signal interrupted the wait")                       \
     X(JOBQ_EPROTO, -9, "protocol", "the store sent an invalid reply")                            \
     X(JOBQ_EBUSY, -10, "busy", "timed out waiting for a lock in the store; nothing was changed") \
     X(JOBQ_EEXISTS, -11, "duplicate", "a job with the same id or unique key already exists")     \

@@ -113,7 +113,7 @@ typedef struct {
      * the next failure. The name is also "" if the job was gone when the flow noticed the failure.
      * The callback `catch` has these fields in its context. */
     char failed_job_id[37], failed_key[256], failed_name[256], failed_error[1024];
-    char parent_id[129]; /* the job that called the members as its children, or "" */
+    char parent_id[129]; /* the job that called the members as its child jobs, or "" */
 } jobq_flow_status;
 
 /* These return a static string, such as "batch" or "running". */

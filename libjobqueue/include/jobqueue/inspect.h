@@ -127,7 +127,7 @@ JOBQ_API int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_i
  *     JOBQ_EDEAD      the job is dead; *info_out is set as well
  *     JOBQ_EPENDING   the timeout has expired
  *     JOBQ_ENOTFOUND  the job does not exist, or finished and was not retained (see `track`)
- *     JOBQ_EINTR      a signal interrupted the wait
+ *     JOBQ_EINTR      a Unix signal interrupted the wait
  *
  * Free *info_out with jobq_info_free. @since 0.1 */
 JOBQ_API int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,

@@ -100,8 +100,8 @@ JOBQ_API int jobq_job_fail(jobq_job *job);
 JOBQ_API int jobq_job_extend(jobq_job *job);
 /* Renews the lease of a job from jobq_queue_reserve in the background, until the first attempt to
  * settle it or until it is freed. The lease then only determines how soon the end of this process
- * is noticed. All such jobs of a queue handle share one thread, which blocks all signals, and one
- * extra connection. A forked process renews nothing. Has no effect on a worker's job, or on the
+ * is noticed. All such jobs of a queue handle share one thread, which blocks all Unix signals, and
+ * one extra connection. A forked process renews nothing. Has no effect on a worker's job, or on the
  * memory store. Returns 0, JOBQ_ELEASE or another error code. @since 0.1 */
 JOBQ_API int jobq_job_keep_alive(jobq_job *job);
 /* Returns true if the job's lease was lost, so that its outcome will be rejected. @since 0.1 */
@@ -158,9 +158,9 @@ JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
  * SHA-256 of the name, a NUL, the version in decimal, a NUL and the body. @since 0.1 */
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
-/* Interruptions. The worker interrupts a handler with a signal after a timeout (TIMEOUT), or after
- * a hard cancellation or a hard stop (STOP). A hard stop follows a second TERM or INT, or the end
- * of the `drain` period. jobq_job_interrupted returns the reason once, and NONE otherwise; a
+/* Interruptions. The worker interrupts a handler with a Unix signal after a timeout (TIMEOUT), or
+ * after a hard cancellation or a hard stop (STOP). A hard stop follows a second TERM or INT, or the
+ * end of the `drain` period. jobq_job_interrupted returns the reason once, and NONE otherwise; a
  * binding turns it into an exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the

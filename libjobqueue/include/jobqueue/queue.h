@@ -3,7 +3,7 @@
  * Queue handles and the messages pushed through them.
  *
  * A handle has one connection to a store, which it opens on first use. It is not thread-safe. A
- * forked child may keep using the handle: it opens its own connection and leaves the parent's
+ * forked process may keep using the handle: it opens its own connection and leaves the parent's
  * undisturbed.
  */
 #ifndef JOBQUEUE_QUEUE_H
@@ -113,7 +113,7 @@ JOBQ_API int jobq_queue_push(jobq_queue *queue, jobq_message *m);
  * JOBQ_PUSH_CHUNK accepted messages are stored in a single operation.
  *
  * Returns the number of stored jobs, or an error code if the operation failed. Earlier chunks of a
- * larger batch may then have been stored, so check each message's result. */
+ * larger bulk push may then have been stored, so check each message's result. */
 JOBQ_API int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n);
 /* Recommended maximum count and total size for one call of jobq_queue_push_many. */
 #define JOBQ_PUSH_CHUNK 500

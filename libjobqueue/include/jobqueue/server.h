@@ -39,7 +39,7 @@ typedef struct {
 } jobq_server_options;
 
 /* Serves `queue` until the process receives SIGINT, SIGTERM or SIGHUP, then restores the previous
- * signal handlers. The store may be unavailable at any time, including at the start. Only one
+ * Unix signal handlers. The store may be unavailable at any time, including at the start. Only one
  * server may run in a process.
  *
  * Returns 0, JOBQ_ECONF for an invalid option, JOBQ_EUNSUPPORTED if libevent is not available,

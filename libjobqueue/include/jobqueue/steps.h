@@ -80,19 +80,20 @@ JOBQ_API int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms
 JOBQ_API int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
                                    int64_t timeout_ms, jobq_step *step_out, size_t *index_out);
 
-/* The children of a call. Their queue, priority and context default to those of their parent. */
+/* The child jobs of a call. Their queue, priority and context default to those of their parent. */
 typedef struct {
     jobq_message *const *messages;
     size_t count;
-    const void *keys; /* any bytes that identify the children; may be NULL */
+    const void *keys; /* any bytes that identify the child jobs; may be NULL */
     size_t keys_size;
     int64_t timeout_ms; /* from when the first run reached the step; -1 = none */
 } jobq_call;
 
 /* Pushes child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or FAILED
- * with the error of the first child that failed. Unless it is SUSPENDED, children_out[i] is the
- * outcome of the i-th child. After the timeout, the unfinished children are cancelled and fail with
- * "call_timed_out". Returns JOBQ_EINVAL if an earlier run had another count or keys. @since 0.1 */
+ * with the error of the first child job that failed. Unless it is SUSPENDED, children_out[i] is the
+ * outcome of the i-th child job. After the timeout, the unfinished child jobs are cancelled and
+ * fail with "call_timed_out". Returns JOBQ_EINVAL if an earlier run had another count or keys.
+ * @since 0.1 */
 JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call,
                            jobq_step *step_out, jobq_step *children_out);
 /* Reports that the sleep, wait or call `name` is concurrent with the one that suspended the job.
@@ -126,7 +127,7 @@ typedef struct {
     jobq_step step; /* SUSPENDED while the job waits for it. A call's value lists the results */
     int64_t started_at_ms, ended_at_ms;
     int64_t due_at_ms;   /* when a sleep ends, a wait times out or a function is retried */
-    const char *flow_id; /* the flow whose members are a call's children, or NULL */
+    const char *flow_id; /* the flow whose members are a call's child jobs, or NULL */
     const char *signals; /* of a wait: the names it awaits, joined by ", ", or the one it took */
 } jobq_step_info;
 

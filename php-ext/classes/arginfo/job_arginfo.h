@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c5f84fce82f783a7f253ec4e006ff6973d5a1e6c */
+ * Stub hash: 114e4f8a9024097ac1bcb6d80166e48b9b591a77 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

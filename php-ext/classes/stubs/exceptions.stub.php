@@ -156,14 +156,14 @@ final class StepFailed extends QueueException implements NotRetryable
     public function __construct(string $step, \Throwable $original) {}
 }
 
-/** A child of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child. */
+/** A child job of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child job. */
 final class ChildFailed extends QueueException implements NotRetryable
 {
     public string $id = "";
     /** attempts_exhausted, cancelled, expired, call_timed_out, ... */
     public string $reason = "";
-    /** @var array<array-key, mixed> the results of the children that succeeded, by key */
+    /** @var array<array-key, mixed> the results of the child jobs that succeeded, by key */
     public array $results = [];
-    /** @var array<array-key, string> the error messages of the other children, by key */
+    /** @var array<array-key, string> the error messages of the other child jobs, by key */
     public array $errors = [];
 }

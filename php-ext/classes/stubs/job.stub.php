@@ -195,18 +195,18 @@ final class Job
     public function waitForAny(array $names, int|float|null $timeout = null): array {}
 
     /**
-     * Pushes a child job once, suspends this job until the child has ended, and returns the child's result. The
+     * Pushes a child job once, suspends this job until the child job has ended, and returns the child job's result. The
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
-     * @param string|object $job the child's name, or an object of a class with #[AsJob]
-     * @param int|float|null $within seconds after which the child is cancelled and ChildFailed is thrown; null is no limit
+     * @param string|object $job the child job's name, or an object of a class with #[AsJob]
+     * @param int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
      * @param mixed $options push options by name
      * @throws ChildFailed
      */
     public function call(string $name, string|object $job, mixed $payload = null, int|float|null $within = null, mixed ...$options): mixed {}
 
     /**
-     * Like call(), for children that run at the same time. Waits until all have ended, and returns their results under the
+     * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
      * keys of $jobs.
      * The items are as in Queue::batch(). They are pushed in the order of their keys, which must be the same in every run.
      *

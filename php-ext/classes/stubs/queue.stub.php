@@ -8,7 +8,7 @@ namespace JobQueue;
  * A client for a job store, the database that holds the queues.
  *
  * It connects on first use, and then creates or migrates the schema unless the migrate option is
- * false. A forked child can keep using the object and gets its own connection. Any method that
+ * false. A forked process can keep using the object and gets its own connection. Any method that
  * accesses the store can throw StoreException. Invalid arguments throw \ValueError or \TypeError
  * before anything is sent.
  *

@@ -103,7 +103,7 @@ class View:
         return self
 
     async def call(self, function: Callable[[], R], undo: None = None) -> R:
-        """Runs the function in a new thread, and its statements in the current task.
+        """Runs the function in a new thread, and its statements in the current asyncio.Task.
 
         No statement can therefore follow a cancellation. A shared thread could be occupied by a
         push that waits for the transaction of this task.

@@ -172,10 +172,11 @@ class StepFailed(QueueError, NotRetryable):
 
 
 class ChildFailed(QueueError, NotRetryable):
-    """A child of Job.call() or call_all() did not succeed. `id` and `reason` are of the first one.
+    """A child job of Job.call() or call_all() did not succeed.
 
-    `results` has the results of the children that succeeded, and `errors` the error messages of the
-    others. Both have the children's keys or positions as their keys.
+    `id` and `reason` are of the first such job. `results` has the results of the child jobs that
+    succeeded, and `errors` the error messages of the others. Both have the child jobs' keys or
+    positions as their keys.
     """
 
     error_code = "child_failed"

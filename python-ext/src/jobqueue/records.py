@@ -130,12 +130,12 @@ class StepInfo:
     kind: str  # function, sleep, wait, call or signal
     state: str  # running, done, failed, timed_out or suspended
     value: Any  # in its stored form: the result, the last checkpoint or a call's list of results
-    error_class: str | None  # for a call, the reason why a child is dead
+    error_class: str | None  # for a call, the reason why a child job is dead
     error_message: str | None
     started_at: datetime | None
     ended_at: datetime | None
     due_at: datetime | None  # when a sleep ends or a wait times out
-    flow_id: str | None  # the flow whose members are a call's children
+    flow_id: str | None  # the flow whose members are a call's child jobs
 
 
 @dataclass(frozen=True, slots=True)

@@ -489,7 +489,7 @@ class StepMethods:
         """Returns the step methods with options: job.using(tries=5).step("charge", charge).
 
         For step(), `tries` and `backoff` replace the job's. For call() and call_all(), `within` is
-        the timeout in seconds, after which the children are cancelled and ChildFailed is raised.
+        the timeout in seconds, after which the child jobs are cancelled and ChildFailed is raised.
         """
         options: dict[str, Any] = {"tries": tries, "backoff": backoff}
         validate_task("step", {}, options)
@@ -633,7 +633,7 @@ class StepMethods:
         followed by the payload and push options: call("label", "label.print", {...}, queue="php").
         The default queue is this job's, and the restrictions of Queue.batch() apply.
 
-        Raises ChildFailed if the child is dead, cancelled or deleted.
+        Raises ChildFailed if the child job is dead, cancelled or deleted.
         """
         return _call(self, name, [_child(task, *args, **kwargs)]).run()[0]
 
@@ -658,11 +658,11 @@ class StepMethods:
         ...
 
     def call_all(self: Any, name: str, children: Any) -> Any:
-        """Like call(), for children that run at the same time. Waits until all have ended.
+        """Like call(), for child jobs that run at the same time. Waits until all have ended.
 
-        The children are as in Queue.batch(), such as task.message(...). Returns a list of their
+        The child jobs are as in Queue.batch(), such as task.message(...). Returns a list of their
         results, or a dict with the same keys. Raises ValueError if an earlier run had another
-        number of children or other keys, which are compared by str().
+        number of child jobs or other keys, which are compared by str().
         """
         return _call(self, name, children).run()
 

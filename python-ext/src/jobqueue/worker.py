@@ -188,8 +188,8 @@ class Worker:
 
         `connection` is a connection of sqlite3, psycopg, psycopg2, PyMySQL or mysqlclient, or a
         Session, scoped_session or AsyncSession of SQLAlchemy; anything else raises TypeError. It
-        must not be used by a thread or task that outlives its job. Call this before run(), in a
-        child.started listener or in a handler. Repeating the call has no effect.
+        must not be used by a thread or coroutine that outlives its job. Call this before run(),
+        in a child.started listener or in a handler. Repeating the call has no effect.
         """
         self._transactions.add(connection)
         return self
@@ -251,7 +251,7 @@ class Worker:
     def run_next(self, queues: str | Iterable[str] = ()) -> bool:
         """Runs at most one job in this process, without output. Returns whether there was one.
 
-        After a termination signal, the job finishes and then KeyboardInterrupt is raised.
+        After a Unix signal to stop, the job finishes and then KeyboardInterrupt is raised.
 
         If the job times out or is stopped, its outcome is stored and QueueError (error_code
         "restart_required") is raised, now and on every later call. StoreError is raised when the

@@ -70,7 +70,8 @@ typedef struct {
     void (*before_fork)(void *user_data); /* in the master: flush buffers */
     void (*after_fork_parent)(void *user_data);
     void (*after_fork_child)(void *user_data); /* in a child, not in the dispatcher */
-    /* Called from a signal handler. It must be async-signal-safe and should only set a flag. */
+    /* Called from a Unix signal handler. It must be async-signal-safe and should only set a
+     * flag. */
     void (*interrupt)(void *user_data);
     /* Called around waits that do not use the queue handle, so that the binding can let other
      * threads run and use the handle. On the memory store, another thread can push only through
@@ -162,8 +163,8 @@ JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n
  * later job runs in this process: a child is replaced, and an inline worker stops as it does after
  * an interrupted job. @since 0.1 */
 JOBQ_API void jobq_worker_abandon_transaction(jobq_worker *worker);
-/* Restores the signal state that this process had at its first step: cancels alarms and interval
- * timers that were started since, and restores the signal mask and the handlers.
+/* Restores the Unix signal state that this process had at its first step: cancels alarms and
+ * interval timers that were started since, and restores the signal mask and the handlers.
  *
  * Each step does this by itself when no job is running, but a child restores the handlers at most
  * every 5 ms. So if a job has changed a handler, call this function, then restore the language's

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import, no-any-return", allow-untyped-calls
-"""Runs steps and children in place on Django's immediate backend. Nothing waits or is retried."""
+"""Runs steps and child jobs in place on Django's immediate backend. Nothing waits or is retried."""
 from __future__ import annotations
 
 import uuid

@@ -231,7 +231,7 @@ class Backend(BaseTaskBackend):
 
 
 def message(task: Any, /, *args: Any, **kwargs: Any) -> Any:
-    """Backend.message() for a task of any backend, as a child for Job.call_all()."""
+    """Backend.message() for a task of any backend, as a child job for Job.call_all()."""
     if not isinstance(backend := task.get_backend(), Backend):
         return message_of(new_result(task, "", args, kwargs, backend.alias))
     name, payload, options = backend.message(task, *args, **kwargs)
