@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""New applications that are set up from ../README.md and from the guide to switching."""
+"""New applications that are set up from the samples in the documentation."""
 import base64
 import http.client
 import json
@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 from symfony_app import DEADLINE_SECONDS, PHP, wait_until
 
-README = Path(__file__).resolve().parents[1] / "README.md"
-SWITCHING = README.parents[2] / "doc/switching/messenger.md"
-START = README.parents[2] / "doc/getting-started/symfony.md"
+DOC = Path(__file__).resolve().parents[3] / "doc"
+SWITCHING = DOC / "switching/messenger.md"
+START = DOC / "getting-started/symfony.md"
 
 # These stand in for the files that Symfony Flex generates.
 KERNEL = r"""<?php
@@ -57,7 +57,7 @@ SHOP = {
             customer: {password: x, roles: ROLE_USER}}}}}
         firewalls: {main: {http_basic: ~}}""",
     "config/packages/mail.yaml": """{
-        framework: {messenger: {transports: {mail: 'jobqueue:doctrine://default'}}},
+        framework: {messenger: {transports: {mail: &dsn 'jobqueue:doctrine://default', geocode: *dsn, sync: *dsn}}},
         jobqueue: {pools: {mail: {transports: [mail, scheduler_default], processes: 2}}}}""",
     "src/Shop.php": r"""<?php namespace App;
         use Symfony\Component\{Console, Messenger};
@@ -90,11 +90,12 @@ def blocks(language, page):
 
 def files_of(page):
     samples = blocks("php", page) + blocks("yaml", page)
-    return {re.match(r"(?:<\?php //|#) (\S+)", text)[1]: text for text in samples}
+    return {m[1]: text for text in samples if (m := re.match(r"(?:<\?php //|#) (\S+)", text))}
 
 
 def documented_files():
-    return {**files_of(START), **files_of(README)}
+    pages = [START, *DOC.glob("guides/*.md")]
+    return {name: text for page in pages for name, text in files_of(page).items()}
 
 
 def dispatch_and_work():
@@ -173,7 +174,9 @@ def site(project, tmp_path):
 
 
 def first_example():
-    return {name: text for name, text in documented_files().items() if "jobqueue.yaml" not in name}
+    return {
+        name: text for name, text in documented_files().items() if "packages/jobqueue" not in name
+    }
 
 
 @pytest.mark.smoke
@@ -221,7 +224,8 @@ def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site)
         wait_until(lambda: all(text in log() for text in ["invoice 2", "syncing", "tick"]))
     assert "invoice 1" not in log()
     limits = 'echo json_encode((new JobQueue\\Queue("sqlite:var/app.db"))->limits());'
-    assert [limit["group"] for limit in json.loads(site.shell(f"php -r '{limits}'"))] == ["shop:*"]
+    stored = {row["queue"]: row["group"] for row in json.loads(site.shell(f"php -r '{limits}'"))}
+    assert stored == {"geocode": None, "sync": "shop:*"}
 
     with site.serve() as (port, log):
         admin, support = Visitor(port, "admin"), Visitor(port, "support")
@@ -240,7 +244,7 @@ def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site)
 @pytest.mark.parametrize("environment, status", [("dev", 200), ("prod", 403)])
 def test_without_a_role_the_dashboard_is_open_only_in_development(site, environment, status):
     site.env["APP_ENV"] = environment
-    site.write({**documented_files(), "config/packages/jobqueue.yaml": ""})
+    site.write(first_example())
     with site.serve() as (port, _):
         assert Visitor(port).request("api/info")[0] == status
 
