@@ -42,39 +42,46 @@ markdown_extensions:
 nav:
   - Overview: index.md
   - Getting started:
-      - PHP in two minutes: getting-started/php.md
-      - Python in two minutes: getting-started/python.md
-      - C in two minutes: getting-started/c.md
+      - Laravel in five minutes: getting-started/laravel.md
+      - Symfony in five minutes: getting-started/symfony.md
+      - Django in five minutes: getting-started/django.md
+      - PHP in five minutes: getting-started/php.md
+      - Python in five minutes: getting-started/python.md
       - Concepts: getting-started/concepts.md
       - Guarantees: getting-started/guarantees.md
-      - Known limitations: limitations.md
-      - Switching from Horizon: getting-started/from-horizon.md
-      - Coming from another queue: getting-started/coming-from.md
-      - Switching from Celery: getting-started/from-celery.md
-      - Switching from Messenger: getting-started/from-messenger.md
-      - Building from source: getting-started/building.md
-      - Building the PHP extension: install-php.md
-      - Building the Python package: install-python.md
-      - All pages: contents.md
-  - Guides:
-      - PHP: guides/php.md
-      - Python: guides/python.md
-      - FastAPI: guides/fastapi.md
-      - Django: guides/django.md
-      - Laravel: laravel.md
-      - Symfony: symfony.md
-      - Composer: composer.md
-      - Command line: guides/command-line.md
-      - Dashboard: guides/dashboard.md
+  - Features:
+      - Defining and pushing jobs: guides/jobs.md
+      - Running workers: guides/workers.md
+      - Retries, timeouts and dead jobs: guides/retries.md
+      - Unique jobs and debouncing: guides/unique-jobs.md
+      - Results and progress: guides/results.md
+      - Transactions: guides/transactions.md
+      - Periodic jobs: guides/schedules.md
       - Limits and fairness: guides/limits.md
       - Chains, batches and graphs: guides/flows.md
       - Durable steps: guides/steps.md
-      - Weighted queues, autoscaling and pools: guides/scaling.md
-      - Periodic jobs: guides/schedules.md
-      - Forking: guides/forking.md
+      - Pools, weights and autoscaling: guides/scaling.md
+      - The dashboard: guides/dashboard.md
+      - The command line: guides/command-line.md
+      - Testing: guides/testing.md
       - Errors and traces: guides/observability.md
       - Making a job take effect once: guides/exactly-once.md
+      - Forking: guides/forking.md
+      - asyncio: guides/asyncio.md
+  - Frameworks:
+      - Laravel: frameworks/laravel.md
+      - Symfony: frameworks/symfony.md
+      - Django: frameworks/django.md
+      - FastAPI: frameworks/fastapi.md
+      - Flask and SQLAlchemy: frameworks/flask.md
+      - C: guides/c.md
+  - Switching:
+      - Switching from Horizon: switching/horizon.md
+      - Switching from Messenger's transports: switching/messenger.md
+      - Switching from Celery: switching/celery.md
+      - Switching from other queues: switching/other.md
   - Operations:
+      - Installation: installation.md
       - Deployment: operations/deployment.md
       - Upgrading: operations/upgrading.md
       - Capacity planning: operations/capacity.md
@@ -88,18 +95,21 @@ nav:
       - MariaDB and MySQL: operations/mariadb.md
       - Security: security.md
   - Reference:
+      - Known limitations: limitations.md
+      - Options: reference/configuration.md
+      - DSNs of frameworks and hosting providers: reference/dsn.md
+      - Error codes: reference/errors.md
+      - Job states: reference/job-states.md
+      - Payload and message format: reference/payload.md
+      - JSON output of commands: reference/json.md
+      - Behaviour: reference/behaviour.md
       - Glossary: reference/glossary.md
       - Commands: reference/commands.md
-      - Options: reference/configuration.md
-      - DSNs: reference/dsn.md
-      - Errors: reference/errors.md
-      - Job states: reference/job-states.md
-      - Payloads: reference/payload.md
-      - Behaviour: reference/behaviour.md
       - PHP API: reference/php.md
       - Python API: reference/python.md
       - C API: reference/c.md
       - Changelog: changelog.md
+      - All pages: contents.md
   - Internals:
       - Architecture: internals/architecture.md
       - Mechanisms: internals/mechanisms.md
@@ -108,6 +118,5 @@ nav:
       - Coordination: internals/coordination.md
       - Flows: internals/flows.md
       - Steps: internals/steps.md
-      - Failure cases: internals/cases.md
       - Performance: internals/performance.md
       - Test evidence: internals/evidence.md

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Rolls back the transactions that user code has left open on the connections that the application
- * has named with Worker::addConnection(). See doc/guides/forking.md.
+ * has named with Worker::addConnection(). See doc/guides/transactions.md.
  *
  * Connections are used only through their PHP methods and functions. A PDO subclass may override
  * the methods, for example to count nested transactions, so every call here may run user code.

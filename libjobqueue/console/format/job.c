@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints a job as text or as JSON (see doc/guides/command-line.md for the fields). If the body
+ * Prints a job as text or as JSON (see doc/reference/json.md for the fields). If the body
  * cannot be decoded, the other fields are still printed.
  */
 #include "console/format/job.h"

@@ -43,7 +43,7 @@ typedef struct {
 } jobq_console;
 
 /* Runs the command in `argv`, where argv[0] is the program name. Writes to stdout and stderr and
- * returns the exit code (see doc/guides/command-line.md). Does not return in a worker's child
+ * returns the exit code (see "jobqueue help COMMAND"). Does not return in a worker's child
  * process. @since 0.1 */
 JOBQ_API int jobq_console_main(const jobq_console *console, int argc, char *const *argv);
 
