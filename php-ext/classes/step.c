@@ -596,7 +596,7 @@ static void collect_item(void *items, zval *key, zval *item)
     const uint32_t count = zend_hash_num_elements(items);
     if (array_set_zval_key(items, key, item) == SUCCESS && zend_hash_num_elements(items) == count) {
         zend_string *text = zval_get_string(key);
-        php_jobq_throw_usage("jobs: the key \"%s\" occurs twice; each child needs its own key",
+        php_jobq_throw_usage("jobs: the key \"%s\" occurs twice; each child job needs its own key",
                              ZSTR_VAL(text));
         zend_string_release(text);
     }

@@ -59,7 +59,7 @@ work($worker);
 ?>
 --EXPECTF--
 Queue job bad %s failed permanently: out of paper
-ValueError: jobs: the key "0" occurs twice; each child needs its own key
+ValueError: jobs: the key "0" occurs twice; each child job needs its own key
 ValueError: option "unique" cannot be used for a job in a flow
 object: 9
 options: "other"

@@ -125,7 +125,7 @@ static void test_show_names_the_flow_of_a_call(void **state)
     jobq_message_free(m);
     settle(jobq_job_done);
     run(0, "show j");
-    assert_output("waiting    for the children of \"print\" (flow");
+    assert_output("waiting    for the child jobs of \"print\" (flow");
     assert_null(strstr(output, "available"));
 }
 

@@ -117,7 +117,7 @@ trait HasSteps
         $children = $isLaravel = [];
         foreach ($jobs as $key => $job) {
             if (isset($children[$key])) {
-                throw new \InvalidArgumentException("Step [$name]: the key [$key] occurs twice. Each child needs its own key.");
+                throw new \InvalidArgumentException("Step [$name]: the key [$key] occurs twice. Each child job needs its own key.");
             }
             [$children[$key], $isLaravel[$key]] = [$parent?->child($name, $job) ?? $job, is_object($job)];
         }

@@ -241,7 +241,7 @@ final class Steps
             }
         }
         if ($errors) {
-            $failure = new ChildFailed("Step \"$name\": a child failed: " . reset($errors));
+            $failure = new ChildFailed("Step \"$name\": a child job failed: " . reset($errors));
             [$failure->reason, $failure->results, $failure->errors] = ['failed_by_handler', $results, $errors];
 
             throw $failure;

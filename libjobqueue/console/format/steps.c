@@ -143,7 +143,7 @@ static void print_waiting(jobq__cli *cli, const jobq_step_info *info)
     const char *due = jobq__cli_time(cli, info->due_at_ms);
 
     if (info->kind == JOBQ_STEP_KIND_CALL)
-        printf("waiting    for the children of \"%s\" (%s)\n", name,
+        printf("waiting    for the child jobs of \"%s\" (%s)\n", name,
                jobq__cli_sanitize(cli, info->flow_id));
     else
         printf("waiting    for the %s \"%s\"%s%s\n",

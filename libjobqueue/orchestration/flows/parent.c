@@ -336,7 +336,7 @@ bool jobq__parent_report(jobq__flow_pass *pass, const jobq__task *task)
         jobq__task_defer(pass, task, pass->txn->now_ms + JOBQ__LOCK_RETRY_MS);
     } else if (!pass->txn->error) {
         jobq__format(pass->warning, pass->warning_size,
-                     "cannot report the end of its children to job \"%.*s\", will try again: %s",
+                     "cannot report the end of its child jobs to job \"%.*s\", will try again: %s",
                      (int)summary->parent.n, (const char *)summary->parent.p,
                      jobq_error_message(jobq_error_last()));
         jobq__error_clear();

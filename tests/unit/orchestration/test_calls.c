@@ -760,7 +760,7 @@ static void test_invalid_call_pushes_nothing(void **state)
     assert_error(jobq_job_call(job, "many",
                                &(jobq_call){.messages = messages, .count = 10001, .timeout_ms = -1},
                                &step, children),
-                 JOBQ_ELIMIT, "at most 10000 children");
+                 JOBQ_ELIMIT, "at most 10000 child jobs");
     assert_int_equal(backlog("a"), 0);
     assert_ok(jobq_job_release(job, 0));
     jobq_job_free(job);
@@ -774,7 +774,7 @@ static void test_invalid_call_pushes_nothing(void **state)
     jobq_job_free(job);
     add("x@a", 1);
     job = reserve("default");
-    assert_error(call(job), JOBQ_EINVAL, "called 1 children in an earlier run, but has 2");
+    assert_error(call(job), JOBQ_EINVAL, "called 1 child jobs in an earlier run, but has 2");
     done(job);
 }
 

@@ -48,13 +48,13 @@ static int load_children(open_call *c)
     if (!in.failed && (size_t)count != c->children.count)
         return jobq__error_set(
             JOBQ_EINVAL,
-            "step \"%s\" of job \"%s\" called %lld children in an earlier run, but has %zu now; "
+            "step \"%s\" of job \"%s\" called %lld child jobs in an earlier run, but has %zu now; "
             "compute the list in a step, or give the call another name",
             c->step->name, c->job->id, (long long)count, c->children.count);
     if (!in.failed && keys_hash != c->keys_hash)
         return jobq__error_set(
             JOBQ_EINVAL,
-            "step \"%s\" of job \"%s\" called children with other keys in an earlier run; "
+            "step \"%s\" of job \"%s\" called child jobs with other keys in an earlier run; "
             "compute the keys in a step, or give the call another name",
             c->step->name, c->job->id);
     for (size_t i = 0; i < c->children.count && !in.failed; i++) {
@@ -343,7 +343,7 @@ static int check_call(const jobq_call *call, const jobq_step *children_out)
                                    (long long)call->timeout_ms);
     if (call->count > JOBQ__CALL_MAX_CHILDREN)
         return jobq__error_set(JOBQ_ELIMIT,
-                               "a call can have at most %d children, got %zu; make several calls",
+                               "a call can have at most %d child jobs, got %zu; make several calls",
                                JOBQ__CALL_MAX_CHILDREN, call->count);
     for (size_t i = 0; i < call->count; i++)
         if (!call->messages || !call->messages[i] || !children_out)

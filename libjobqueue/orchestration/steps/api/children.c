@@ -78,7 +78,7 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
     /* A child that has been asked to stop must be dead before it can be retried. */
     if (summary->is_withdrawn && jobq__flow_has_active_members(summary))
         jobq__txn_fail(txn, jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
-                                                   "the children are still being cancelled"));
+                                                   "the child jobs are still being cancelled"));
     summary->generation = generation;
     summary->state = JOBQ_FLOW_RUNNING;
     summary->retrying = summary->dead;
@@ -117,9 +117,9 @@ static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group
         current->held_group = read_held_group(txn, parent);
     if (!txn->error && jobq__slice_equal(group, current->held_group))
         jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
-                                            "job \"%s\" cannot call a child in its own ordered "
+                                            "job \"%s\" cannot call a child job in its own ordered "
                                             "group \"%.*s\", because each would wait for the "
-                                            "other; give the child another group or none",
+                                            "other; give the child job another group or none",
                                             parent->id, (int)group.n, (const char *)group.p));
 }
 
@@ -183,7 +183,7 @@ static void store_chunk(jobq__txn *txn, void *user_data)
         jobq__txn_fail(
             txn, jobq__error_set(
                      JOBQ_EPAYLOAD,
-                     "flow \"%.*s\", which has the children of job \"%s\", " JOBQ__IS_UNREADABLE
+                     "flow \"%.*s\", which has the child jobs of job \"%s\", " JOBQ__IS_UNREADABLE
                      "; use \"retry --fresh\" to start the job again",
                      (int)flow.n, (const char *)flow.p, self->children->parent->id));
         return;

@@ -210,7 +210,7 @@ int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
         return jobq__error_set(JOBQ_EINVAL, "the job must be suspended, and name must not be NULL");
     jobq__error_invalid(name,
                         "step \"%s\" cannot wait while another step of job %s waits; wait for "
-                        "one after the other, or for several signals or children in one step",
+                        "one after the other, or for several signals or child jobs in one step",
                         name, job->id);
     job->has_concurrent_wait = true;
     job->suspension_error = copy_error(
