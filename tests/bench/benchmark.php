@@ -147,7 +147,6 @@ abstract class Benchmark
     private array $results = [];
     protected string $ledger;
     protected string $trace;
-    protected ?Proxy $peerProxy = null; /* through which runPeer() connects */
     private string $binaries;
 
     public function __construct(protected string $build, protected Store $store, protected bool $quick)
@@ -198,6 +197,13 @@ abstract class Benchmark
     {
         @unlink($this->ledger);
         return $this->store->fresh($name);
+    }
+
+    /* Returns the DSN of a new store with that many ready jobs. */
+    protected function backlog(int $jobs): string
+    {
+        $this->call('push_backlog', $dsn = $this->fresh(), $jobs, '{}');
+        return $dsn;
     }
 
     protected function ledger(): array
@@ -325,6 +331,14 @@ abstract class Benchmark
         return [($count - 1) / $span * 1e9, $cpu];
     }
 
+    /* From the first start in the ledger to the last end. */
+    protected function stepsPerSecond(int $jobs, int $stepsPerJob): float
+    {
+        $this->awaitLedgerLines($jobs, 0);
+        $times = array_map(intval(...), explode(' ', implode(' ', $this->ledger())));
+        return $jobs * $stepsPerJob * 1e9 / (max($times) - min($times));
+    }
+
     /* Returns the seconds that Python takes to push the jobs in bulk, divided equally among the queues. */
     protected function timePush(string $dsn, int $jobs, array $queues, array $options = []): float
     {
@@ -357,31 +371,6 @@ abstract class Benchmark
         foreach ($this->baseline(...$phases) as $name => $value) {
             $this->record("baseline_$name", $value);
         }
-    }
-
-    /* ---- other libraries ------------------------------------------------------------------------- */
-
-    /* Runs a script of peers/ on an empty store, and returns the rate that it prints. */
-    protected function runPeer(string $script, string $peer, int ...$sizes): float
-    {
-        $dsn = strtok($this->fresh('peer'), '?');
-        $rate = $this->execute(['env', "NODE_PATH={$this->installPeers()}", 'timeout', '600', 'node', __DIR__ . "/peers/$script",
-            $peer, $this->peerProxy?->dsn($dsn) ?? $dsn, ...array_map(strval(...), $sizes)]);
-        $this->store->drop('peer');
-        return (float) $rate;
-    }
-
-    /* Installs the packages of peers/package.json unless they are up to date, and returns their directory. */
-    private function installPeers(): string
-    {
-        [$manifest, $directory] = [__DIR__ . '/peers/package.json', "$this->build/bench-peers"];
-        if (@file_get_contents("$directory/installed.json") !== file_get_contents($manifest)) {
-            @mkdir($directory);
-            copy($manifest, "$directory/package.json");
-            $this->execute(['npm', 'install', '--prefix', $directory, '--ignore-scripts', '--no-audit', '--no-fund']);
-            copy($manifest, "$directory/installed.json");
-        }
-        return "$directory/node_modules";
     }
 
     /* ---- strace output --------------------------------------------------------------------------- */

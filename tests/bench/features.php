@@ -2,7 +2,7 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Measures optional features against plain jobs on the same store. doc/internals/performance.md describes the rows.
+ * Measures optional features against plain jobs on the same store.
  */
 final class Features extends Benchmark
 {

@@ -3,7 +3,6 @@
 /* SPDX-License-Identifier: MIT
  *
  * Compares jobqueue:work with queue:work and Laravel's own driver, on the same server and in the same skeleton application.
- * doc/internals/performance.md describes the rows.
  */
 final class Laravel extends Benchmark
 {
@@ -19,9 +18,9 @@ final class Laravel extends Benchmark
             $this->configure();
             $this->drain('stock', 'queue:work');
             $this->drain('bridge', 'jobqueue:work');
+            $this->memory('stock', array_fill(0, self::PROCESSES, ['queue:work']));
+            $this->memory('bridge', [['jobqueue:work', '--processes=' . self::PROCESSES]]);
         }
-        $this->memory('stock', array_fill(0, self::PROCESSES, ['queue:work']));
-        $this->memory('bridge', [['jobqueue:work', '--processes=' . self::PROCESSES]]);
         return $this->results();
     }
 
@@ -48,6 +47,7 @@ final class Laravel extends Benchmark
     {
         $jobs = $this->scaled(5_000);
         $this->pushInBulk($connection, $jobs, 'new Fixtures\EmptyJob');
+        $this->store->vacuum(); /* gives the planner statistics, as in production */
         [$start, $cpu] = [hrtime(true), Proc::exitedCpu()];
         // queue:work sleeps before it stops at an empty queue, and in jobqueue:work --max-jobs only replaces a child.
         $limit = $command === 'queue:work' ? "--max-jobs=$jobs" : '--stop-when-empty';

@@ -18,8 +18,9 @@ trait LaravelApplication
         copy("$this->app/database/database.sqlite", "$this->storage/app.db");
     }
 
-    /* Creates the empty queue connections "stock" and "bridge". By default, Laravel's cache uses the measured store, too. */
-    private function configure(?string $cache = null, ?Proxy $proxy = null): void
+    /* Creates the empty queue connections "stock" and "bridge". Two settings save queue:work round trips:
+     * the cache, which it reads for each job, is in files, and statements are not prepared separately. */
+    private function configure(?Proxy $proxy = null): void
     {
         [$dsn, $bridge] = array_map(fn(string $dsn) => $proxy?->dsn($dsn) ?? $dsn, [$this->fresh('stock'), $this->fresh()]);
         $driver = $this->store->name === 'redis' ? 'redis' : 'database';
@@ -27,13 +28,14 @@ trait LaravelApplication
             touch($file = substr($dsn, strlen('sqlite:')));
         }
         $config = match ($this->store->name) {
-            'redis' => ['database.redis.default.url' => $dsn, 'database.redis.cache.url' => $dsn],
+            'redis' => ['database.redis.default.url' => $dsn],
             'sqlite' => ['database.default' => 'bench', 'database.connections.bench' => ['driver' => 'sqlite', 'database' => $file,
                 'journal_mode' => 'wal', 'synchronous' => 'full']],
-            default => ['database.default' => 'bench', 'database.connections.bench' => ['url' => strtok($dsn, '?')]],
+            default => ['database.default' => 'bench', 'database.connections.bench' => ['url' => strtok($dsn, '?'),
+                'options' => [$this->store->name === 'postgres' ? PDO::PGSQL_ATTR_DISABLE_PREPARES : PDO::ATTR_EMULATE_PREPARES => true]]],
         };
         file_put_contents("$this->storage/config.json", json_encode($config + [
-            'cache.default' => $cache ?? $driver,
+            'cache.default' => 'file',
             'queue.connections.stock' => ['driver' => $driver, 'table' => 'jobs', 'queue' => 'default'],
             'queue.connections.bridge' => ['driver' => 'jobqueue', 'dsn' => $bridge],
         ]));

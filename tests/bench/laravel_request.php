@@ -8,7 +8,7 @@ require getenv('BENCH_APP') . '/vendor/autoload.php';
 $app = require getenv('BENCH_APP') . '/bootstrap/app.php';
 $app->instance('request', Illuminate\Http\Request::capture());
 $app->make(Illuminate\Contracts\Http\Kernel::class)->bootstrap();
-config(['database.connections.bench.options' => [PDO::ATTR_PERSISTENT => true]]);
+config(['database.connections.bench.options.' . PDO::ATTR_PERSISTENT => true]);
 
 $start = hrtime(true);
 Fixtures\EmptyJob::dispatch()->onConnection(getenv('BENCH_CONNECTION'));

@@ -3,7 +3,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The entry point of ./dev bench [GROUP] [STORE...] [OPTION...]. Runs the benchmarks and compares each result with
- * its entry in TARGETS. doc/internals/performance.md describes the workloads.
+ * its entry in TARGETS. doc/internals/performance.md has the results and the method.
  *
  *     --json, --markdown  select the output format
  *     --quick             uses a tenth of the jobs, to check that the benchmarks work
@@ -19,7 +19,9 @@ require __DIR__ . '/throughput.php';
 require __DIR__ . '/scheduling.php';
 require __DIR__ . '/laravel_application.php';
 require __DIR__ . '/laravel.php';
+require __DIR__ . '/application_benchmark.php';
 require __DIR__ . '/applications.php';
+require __DIR__ . '/peers.php';
 require __DIR__ . '/features.php';
 require __DIR__ . '/capacity.php';
 require __DIR__ . '/store_workloads.php';
@@ -31,7 +33,7 @@ require __DIR__ . '/compare_builds.php';
 
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
-const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
+const GROUPS = ['peers' => Peers::class, 'throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
     'applications' => Applications::class, 'features' => Features::class, 'capacity' => Capacity::class,
     'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class, 'steps' => Steps::class, 'dashboard' => Dashboard::class];
 /* name => [class, driver name] */
@@ -40,6 +42,13 @@ const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisSto
 /* measurement => [description, unit, baseline measurement, comparison, target or one per entry of STORES].
  * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are informational. */
 const TARGETS = [
+    'against_laravel' => ['Laravel, 5 ms jobs, against queue:work', '/s', 'peer_laravel', '>= ratio', [null, 2.2, 4, 4]],
+    'against_messenger' => ['Symfony, 5 ms jobs, against messenger:consume', '/s', 'peer_messenger', null, null],
+    'against_celery' => ['Python, 5 ms jobs, against solo Celery workers', '/s', 'peer_celery', null, null],
+    'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
+    'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
+    'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],
+    'against_dbosAsync' => ['steps of 100 async jobs at 1 ms, against DBOS', '/s', 'peer_dbosAsync', '>= ratio', 2],
     'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.70],
     'fresh' => ['single push, new connection each time', '/s', 'baseline_fresh', null, null],
     'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.60],
@@ -94,12 +103,8 @@ const TARGETS = [
     'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', '>= ratio', 2],
     'laravel_bridge_cpu' => ['Laravel against queue:work: CPU per empty job', 'ms', 'laravel_stock_cpu', '<= ratio', 0.6],
     'laravel_bridge_memory' => ['Laravel against queue:work: memory of 16 processes', 'MB', 'laravel_stock_memory', '<= ratio', 0.35],
-    'app_stock' => ['Laravel queue:work, against ideal', '/s', 'app_ideal', null, null],
     'app_laravel' => ['Laravel jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', [null, 0.6, 0.5, 0.5]],
-    'app_against_stock' => ['Laravel jobqueue:work, against queue:work', '/s', 'app_stock', '>= ratio', [null, 2.2, 4, 4]],
-    'app_laravel_quiet' => ['Laravel jobqueue:work --quiet, against ideal', '/s', 'app_ideal', null, null],
     'app_laravel_tries' => ['Laravel jobqueue:work --tries=3, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
-    'app_celery' => ['Celery with late acknowledgement, against ideal', '/s', 'app_ideal', null, null],
     'app_python' => ['Python tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.9],
     'app_symfony' => ['Symfony jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
     'app_django' => ['Django tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
@@ -113,8 +118,6 @@ const TARGETS = [
     'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
     'cluster_imbalance' => ['Redis Cluster: CPU of the busiest node / the mean', '', null, '<=', 1.2],
     'analyzed_drain' => ['drain after ANALYZE, against without', '/s', 'unanalyzed_drain', '>= ratio', 0.9],
-    'against_graphile' => ['drain after ANALYZE, against graphile-worker', '/s', 'graphile_drain', '>= ratio', 1.5],
-    'plain_drain' => ['drain against BullMQ', '/s', 'bullmq_drain', '>= ratio', 5],
     'fpm_bridge' => ['Laravel dispatch in php-fpm, against persistent PDO', 'ms', 'fpm_stock', '<= ratio', 1],
     'commands_with_30' => ['commands per job, 30 idle workers against one', '', 'commands_with_1', '<= ratio', 3],
     'aged_push' => ['aged store against small: push', 'ms', 'small_push', '<= ratio', 2],
@@ -136,8 +139,6 @@ const TARGETS = [
     'step_trips' => ['round trips per step', '', null, '<=', 1.05],
     'step_syncs' => ['disk syncs per step', '', null, '<=', 1.05],
     'step_rate' => ['steps of eight jobs at a time', '/s', null, null, null],
-    'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'dbos_step_rate', '>= ratio', 2],
-    'async_step_rate' => ['Python: steps of 100 async jobs at 1 ms, against DBOS', '/s', 'dbos_async_step_rate', '>= ratio', 2],
     'signal_latency' => ['signal to resumed handler, against push to start', 'ms', 'start_latency', '<= ratio', 3],
     'waiting_drain' => ['drain beside many suspended jobs', '/s', 'none_waiting_drain', '>= ratio', 0.85],
     'calls_for_300' => ['store calls for 300 children, against 30', '', 'calls_for_30', '<= ratio', 12],
@@ -336,7 +337,7 @@ function report(string $build, string $name, array $options, array $groups): arr
         => array_merge(...array_map(fn($group) => (new $group($build, $store, $quick))->run(), $groups)));
     $result['results'] = evaluate($result['raw'], $name);
     $format = array_key_exists('--markdown', $options) ? markdown(...) : table(...);
-    if (!array_key_exists('--json', $options)) {
+    if ($result['raw'] && !array_key_exists('--json', $options)) {
         $tables = array_filter([$result['results'] ? $format($result['results']) : '', Capacity::tables($result['raw'], $name)]);
         printf("%s%s\n\n%s\n", describe_run($result), $quick ? '; --quick results are not representative' : '', implode("\n", $tables));
     }

@@ -2,7 +2,7 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Scheduling workloads: jobs whose duration or size varies. doc/internals/performance.md describes each row.
+ * Scheduling workloads: jobs whose duration or size varies.
  *
  * A workload is a list of phases in push order. A phase is [number of jobs, duration in seconds, payload bytes].
  *

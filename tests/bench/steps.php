@@ -2,18 +2,17 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Measures durable steps, signals and child jobs. steps_subprocess.php has the workers, and
- * doc/internals/performance.md describes each row. The ledger is a file in which the workers record their measurements.
+ * Measures durable steps, signals and child jobs. steps_subprocess.php has the workers.
+ * The ledger is a file in which the workers record their measurements.
  */
 final class Steps extends Benchmark
 {
     private const CONCURRENCY = 8;
-    private const ASYNC_CONCURRENCY = 100;
     private const STEPS_PER_JOB = 10;
 
     public function run(): array
     {
-        foreach (['costPerStep', 'stepRate', 'asyncStepRate', 'signalLatency', 'waitingJobs', 'children'] as $workload) {
+        foreach (['costPerStep', 'stepRate', 'signalLatency', 'waitingJobs', 'children'] as $workload) {
             $this->log("steps: $workload");
             $this->$workload();
         }
@@ -66,37 +65,8 @@ final class Steps extends Benchmark
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
             $this->call('push_backlog', $dsn = $this->fresh(), $jobs, '{}');
             $this->call('run_steps', $dsn, self::STEPS_PER_JOB, $this->ledger, self::CONCURRENCY);
-            $this->record('step_rate', $rate = $this->stepsPerSecond($jobs));
-            if ($this->store->name === 'postgres') {
-                $this->record('against_dbos', $rate);
-                $this->record('dbos_step_rate', $this->runPeer('steps.js', 'dbos', $jobs, self::STEPS_PER_JOB, self::CONCURRENCY));
-            }
+            $this->record('step_rate', $this->stepsPerSecond($jobs, self::STEPS_PER_JOB));
         }
-    }
-
-    private function asyncStepRate(): void
-    {
-        if ($this->store->name !== 'postgres') {
-            return;
-        }
-        $jobs = $this->scaled(400);
-        $proxy = $this->peerProxy = new Proxy($this->build, $this->store, oneWayMicroseconds: 500);
-        for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->call('push_backlog', $dsn = $this->fresh(), $jobs, '{}');
-            $this->call('python_run_async_steps', $proxy->dsn($dsn), self::STEPS_PER_JOB, $this->ledger, self::ASYNC_CONCURRENCY);
-            $this->record('async_step_rate', $this->stepsPerSecond($jobs));
-            $this->record('dbos_async_step_rate', $this->runPeer('steps.js', 'dbos', $jobs, self::STEPS_PER_JOB, self::ASYNC_CONCURRENCY));
-        }
-        $proxy->close();
-        $this->peerProxy = null;
-    }
-
-    /* From the first start in the ledger to the last end. */
-    private function stepsPerSecond(int $jobs): float
-    {
-        $this->awaitLedgerLines($jobs, 0);
-        $times = array_map(intval(...), explode(' ', implode(' ', $this->ledger())));
-        return $jobs * self::STEPS_PER_JOB * 1e9 / (max($times) - min($times));
     }
 
     private function signalLatency(): void
@@ -116,6 +86,7 @@ final class Steps extends Benchmark
         }
     }
 
+    /* Suspending a million jobs takes many minutes on the SQL stores, so JOBQUEUE_BENCH_WAITING can set another number. */
     private function waitingJobs(): void
     {
         $waiting = (int) getenv('JOBQUEUE_BENCH_WAITING') ?: ($this->quick ? 1_000 : 1_000_000);

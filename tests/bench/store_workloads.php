@@ -2,7 +2,7 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Store workloads: planner statistics, old data, many workers and web requests. doc/internals/performance.md describes each row.
+ * Store workloads: planner statistics, old data, many workers and web requests.
  */
 final class StoreWorkloads extends Benchmark
 {
@@ -10,8 +10,7 @@ final class StoreWorkloads extends Benchmark
     {
         $workloads = match ($this->store->name) {
             'postgres' => ['analyzedDrain', 'webDispatch', 'idleWorkers'],
-            'redis' => ['againstBullmq', 'idleWorkers'],
-            'mariadb' => ['idleWorkers'],
+            'redis', 'mariadb' => ['idleWorkers'],
             'sqlite' => [],
         };
         foreach ([...$workloads, 'agedStore'] as $workload) {
@@ -21,8 +20,7 @@ final class StoreWorkloads extends Benchmark
         return $this->results();
     }
 
-    /* PostgreSQL: the time to run all jobs (drain) with and without planner statistics, and with
-     * graphile-worker. */
+    /* PostgreSQL: the time to run all jobs (drain) with and without planner statistics. */
     private function analyzedDrain(): void
     {
         $jobs = $this->scaled(200_000);
@@ -34,19 +32,8 @@ final class StoreWorkloads extends Benchmark
             $this->store->analyze();
             [$rate] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $jobs);
             $this->record('analyzed_drain', $rate);
-            $this->record('against_graphile', $rate);
-            $this->record('graphile_drain', $this->runPeer('drain.js', 'graphile', $jobs));
         }
         $this->store->setAutovacuum(true);
-    }
-
-    private function againstBullmq(): void
-    {
-        $jobs = $this->scaled(100_000);
-        for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->record('plain_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
-            $this->record('bullmq_drain', $this->runPeer('drain.js', 'bullmq', $jobs));
-        }
     }
 
     private function webDispatch(): void
@@ -92,12 +79,5 @@ final class StoreWorkloads extends Benchmark
         }
         $this->store->drop('small');
         $this->store->drop('aged');
-    }
-
-    /* Returns the DSN of a new store with that many ready jobs. */
-    private function backlog(int $jobs): string
-    {
-        $this->call('push_backlog', $dsn = $this->fresh(), $jobs, '{}');
-        return $dsn;
     }
 }

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Usage: celery_app.py push JOBS MICROSECONDS | work PROCESSES"""
+"""Usage: celery_app.py push JOBS MICROSECONDS | work
+
+A worker has one process. Several solo workers are faster than one prefork pool of the same size,
+whose parent process makes all the round trips to Redis.
+"""
 import os
 import sys
 
@@ -14,4 +18,5 @@ if sys.argv[1] == "push":
     for _ in range(int(sys.argv[2])):
         sleep.delay(int(sys.argv[3]))
 else:
-    app.worker_main(["--quiet", "worker", f"--concurrency={sys.argv[2]}"])
+    options = ["--pool=solo", "--without-gossip", "--without-mingle", "--without-heartbeat"]
+    app.worker_main(["--quiet", "worker", f"--hostname={os.getpid()}@%h", *options])

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT
-// drain.js graphile|bullmq DSN JOBS
+// drain.js DSN graphile JOBS LOCAL_QUEUE_SIZE
+// drain.js DSN bullmq JOBS CONCURRENCY
 // Pushes trivial jobs with another library and drains them with one process. Like Benchmark::timeDrain(), it measures
 // jobs per second between the first and the last start of a handler.
-const [peer, dsn] = process.argv.slice(2);
-const jobs = Number(process.argv[4]);
+const [dsn, peer] = process.argv.slice(2);
+const [jobs, setting] = process.argv.slice(4).map(Number);
 const CHUNK = 1000;
 
 function* payloadChunks() {
@@ -23,7 +24,7 @@ async function graphile(handler, finished) {
   }
   await utils.withPgClient((client) => client.query("ANALYZE"));
   await utils.release();
-  const worker = { concurrentJobs: 24, maxPoolSize: 25, localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
+  const worker = { concurrentJobs: 24, maxPoolSize: 25, localQueue: { size: setting }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
   const runner = await run({ ...options, taskList: { noop: handler }, preset: { worker } });
   await finished;
   await runner.stop();
@@ -38,7 +39,7 @@ async function bullmq(handler, finished) {
     await queue.addBulk(chunk.map((data) => ({ name: "noop", data })));
   }
   await queue.close();
-  const worker = new Worker("bench", handler, { connection, concurrency: 50 });
+  const worker = new Worker("bench", handler, { connection, concurrency: setting });
   await finished;
   await worker.close();
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: MIT
-// steps.js dbos DSN JOBS STEPS CONCURRENCY
+// steps.js DSN JOBS STEPS CONCURRENCY POOL_SIZE
 // Runs workflows of trivial steps with DBOS, and prints the steps per second from the first start to the last end.
 // The workflows are called directly, because the polling of a DBOS queue would limit the rate.
 const { DBOS } = require("@dbos-inc/dbos-sdk");
 
-const dsn = process.argv[3];
-const [jobs, steps, concurrency] = process.argv.slice(4).map(Number);
+const dsn = process.argv[2];
+const [jobs, steps, concurrency, poolSize] = process.argv.slice(3).map(Number);
 let firstMs, lastMs;
 
 async function handler() {
@@ -18,7 +18,13 @@ async function handler() {
 
 async function main() {
   const workflow = DBOS.registerWorkflow(handler, { name: "bench" });
-  DBOS.setConfig({ name: "bench", systemDatabaseUrl: dsn, systemDatabaseSchemaName: "bench_peer", logLevel: "error" });
+  DBOS.setConfig({
+    name: "bench",
+    systemDatabaseUrl: dsn,
+    systemDatabaseSchemaName: "bench_peer",
+    systemDatabasePoolSize: poolSize,
+    logLevel: "error",
+  });
   await DBOS.launch();
   let started = 0;
   const loop = async () => {
