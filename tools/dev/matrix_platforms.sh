@@ -150,6 +150,7 @@ arm64_sysroot() {
 
 matrix_arm64() {
     local sysroot=$BUILD/arm64/sysroot
+    . "$ROOT/tools/dev/suites.sh"
     need_packages test servers arm64
     [ -d "$sysroot" ] || step "unpacking the ARM64 libraries" "$BUILD/logs/arm64-libraries.log" arm64_sysroot "$BUILD/arm64"
     BUILD=$BUILD/arm64
