@@ -63,8 +63,8 @@ descendants() {
 
 # Also terminates any suite that is still running.
 remove_test_servers() {
-    local directory
+    local directory shell=$BASHPID   # with $$, a subshell would terminate itself
     # shellcheck disable=SC2046 # word splitting is intended
-    kill $(descendants $$) 2>/dev/null || true
+    kill $(descendants "$shell") 2>/dev/null || true
     for directory in "${TEST_SERVERS[@]}"; do "$ROOT/tools/server" remove "$directory" || true; done
 }
