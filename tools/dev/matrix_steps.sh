@@ -85,17 +85,16 @@ run_demo() {
 
 # Runs the first PHP and Python programs of README.md.
 check_readme() {
-    local tree=$PWD language
+    local tree=$PWD
     cd "$(mktemp -d)"
     # block LANGUAGE: prints the first code block in that language
     block() { sed -n "/^\`\`\`$1\\b/,/^\`\`\`\$/p" "$tree/README.md" | sed '/^```$/q' | sed '/^```/d'; }
     block text >expected
-    for language in php python; do
-        block "$language file=first" >first.$language
-        "$(command -v $language || command -v ${language}3)" first.$language >actual
-        fails grep -vFxf actual expected
-        rm -f first.db*
-    done
+    block php >first.php
+    block python >first.py
+    php first.php
+    python3 first.py >actual
+    fails grep -vFxf actual expected
 }
 
 check_library() {
