@@ -43,7 +43,7 @@ def main():
     )
     parser.add_argument("--write", action="store_true", help="update doc/internals/evidence.md")
     arguments = parser.parse_args()
-    # The report needs about 1 GB of memory for each hour.
+    # The report holds all records of a store in memory.
     if not 2 <= arguments.minutes <= 480:
         parser.error(f"MINUTES must be from 2 to 480, not {arguments.minutes:g}")
     directory = arguments.report or soak(arguments.minutes)
