@@ -57,7 +57,7 @@ SHOP = {
             customer: {password: x, roles: ROLE_USER}}}}}
         firewalls: {main: {http_basic: ~}}""",
     "config/packages/mail.yaml": """{
-        framework: {messenger: {transports: {mail: &dsn 'jobqueue:doctrine://default', geocode: *dsn, sync: *dsn}}},
+        framework: {messenger: {transports: {mail: &dsn 'jobqueue:doctrine://default', geocode: *dsn, shops: *dsn}}},
         jobqueue: {pools: {mail: {transports: [mail, scheduler_default], processes: 2}}}}""",
     "src/Shop.php": r"""<?php namespace App;
         use Symfony\Component\{Console, Messenger};
@@ -225,7 +225,7 @@ def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site)
     assert "invoice 1" not in log()
     limits = 'echo json_encode((new JobQueue\\Queue("sqlite:var/app.db"))->limits());'
     stored = {row["queue"]: row["group"] for row in json.loads(site.shell(f"php -r '{limits}'"))}
-    assert stored == {"geocode": None, "sync": "shop:*"}
+    assert stored == {"geocode": None, "shops": "shop:*"}
 
     with site.serve() as (port, log):
         admin, support = Visitor(port, "admin"), Visitor(port, "support")
