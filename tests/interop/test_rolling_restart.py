@@ -167,8 +167,9 @@ def site(tmp_path):
     site = Site(tmp_path.resolve())
     yield site
     site.open_gate()
-    site.process.kill()
-    site.process.wait()
+    if site.process:  # a skipped test starts none
+        site.process.kill()
+        site.process.wait()
 
 
 @pytest.mark.parametrize(
