@@ -11,32 +11,38 @@ import pytest
 from application import differential
 
 
+def work_separately(app, jobs, *options):
+    """Runs each job to its end before dispatching the next.
+
+    Retries that become due in the same millisecond run in push order (C1), so the way in which
+    the attempts of several jobs alternate depends on timing.
+    """
+    for job in jobs:
+        app.php(f"dispatch({job});")
+        app.work(*options)
+
+
 @differential
 @pytest.mark.smoke
 def test_tries_of_the_job_override_the_option(app):
-    app.php(
-        r"""
-        dispatch(job('default', fn () => throw new DomainException));
-        dispatch(job('own', fn () => throw new DomainException, tries: 4));
-        dispatch(job('unlimited', fn ($job) => throw_if($job->attempts() < 6), tries: 0));
-        """
-    )
-    app.work("--tries=2")
+    jobs = [
+        "job('default', fn () => throw new DomainException)",
+        "job('own', fn () => throw new DomainException, tries: 4)",
+        "job('unlimited', fn ($job) => throw_if($job->attempts() < 6), tries: 0)",
+    ]
+    work_separately(app, jobs, "--tries=2")
     assert {"default 2", "own 4", "unlimited 6"} <= set(app.notes())
     assert app.failed_jobs() == ["DomainException"] * 2
 
 
 @differential
 def test_retry_until_and_max_exceptions(app):
-    app.php(
-        r"""
-        $later = time() + 3600;
-        dispatch(job('until', fn ($job) => throw_if($job->attempts() < 5), tries: 2, retryUntil: $later));
-        dispatch(job('limited', fn () => throw new DomainException, retryUntil: $later, maxExceptions: 2));
-        dispatch(job('expired', retryUntil: time() - 1));
-        """
-    )
-    app.work()
+    jobs = [
+        "job('expired', retryUntil: time() - 1)",
+        "job('limited', fn () => throw new DomainException, retryUntil: time() + 3600, maxExceptions: 2)",
+        "job('until', fn ($job) => throw_if($job->attempts() < 5), tries: 2, retryUntil: time() + 3600)",
+    ]
+    work_separately(app, jobs)
     assert app.notes()[-1] == "until 5"
     assert app.failed_jobs() == ["MaxAttemptsExceededException", "DomainException"]
 
