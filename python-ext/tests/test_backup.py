@@ -61,8 +61,10 @@ def back_up_redis(dsn: str, backup: Path) -> Restore:
 
     def enable_aof() -> None:
         run(*client, "config", "set", "appendonly", "yes")
-        idle = [b"aof_rewrite_in_progress:0", b"aof_rewrite_scheduled:0"]
-        wait_for(lambda: all(x in run(*client, "info", "persistence") for x in idle), "the AOF")
+        # Redis refuses to stop while it writes its first AOF. Both fields must come from one reply,
+        # because a scheduled rewrite can start between two.
+        idle = {b"aof_rewrite_in_progress:0", b"aof_rewrite_scheduled:0"}
+        wait_for(lambda: idle <= set(run(*client, "info", "persistence").split()), "the AOF")
 
     enable_aof()
     return restore
