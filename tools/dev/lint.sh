@@ -14,20 +14,20 @@ shell_files() {
 
 python_files() { find "$ROOT"/{setup.py,python-ext,examples,integrations,tests,tools} -name '*.py' -o -name '*.pyi' | grep -v /build/ | sort; }
 
-# php_cs_fixer [OPTION...]: formats the PHP files. Debian has no package of PHP CS Fixer, so Composer installs it.
-php_cs_fixer() {
-    local version=3.95.30 directory
-    local tool=$BUILD/php-cs-fixer-$version
-    [ -x "$tool/vendor/bin/php-cs-fixer" ] || {
-        mkdir -p "$tool" && COMPOSER_ALLOW_SUPERUSER=1 composer -qn --working-dir="$tool" require "php-cs-fixer/shim:$version"
-    } || return
-    for directory in integrations examples tests/bench tests/cli tests/costs tests/interop tools; do
-        "$PHP" "$tool/vendor/bin/php-cs-fixer" fix -n --show-progress=none --using-cache=no --rules=@PER-CS "$@" "$ROOT/$directory" || return
-    done
-}
+php_files() { find "$ROOT"/{integrations,examples,tests/{bench,cli,costs,interop},tools} -name '*.php' | sort; }
+
+# prettier_php --write|--check: package.json has the configuration. It is installed in the root, where editors find it.
+prettier_php() (
+    cd "$ROOT" || exit
+    if ! cmp -s package-lock.json node_modules/.installed; then
+        command -v npm >/dev/null || need_packages node
+        npm ci --include=dev --ignore-scripts --no-audit --no-fund && cp package-lock.json node_modules/.installed || exit
+    fi
+    php_files | xargs node_modules/.bin/prettier --cache --log-level=warn "$1"
+)
 
 format() {
-    php_cs_fixer --quiet
+    prettier_php --write
     c_files | xargs clang-format -i
     python_files | xargs black -q -l 100 -t py311
 }
@@ -91,7 +91,7 @@ lint() {
     lint_step clang-format check_c_format
     lint_step columns check_line_length
     lint_step markdown check_prose_width
-    lint_step php-cs-fixer php_cs_fixer --dry-run --diff
+    lint_step prettier prettier_php --check
     lint_step black check_python_format
     lint_step mypy python_types
     if command -v ruff >/dev/null; then
