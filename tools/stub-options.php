@@ -8,19 +8,42 @@
  */
 
 /* Not in the option table, because a guard (a condition that the store checks with a push) is not a scalar. */
-const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a Lua script, or [script, [parameter, ...]]: the job is stored only if it is true (Redis only)'];
+const GUARD = [
+    'array|string|null',
+    'array{0: string, 1?: list<int|float|string|bool|null>}|string|null',
+    'a Lua script, or [script, [parameter, ...]]: the job is stored only if it is true (Redis only)',
+];
 /* method => [section of configuration.md, parameters that are not library options, options that do not apply] */
 const METHODS = [
     'Worker::__construct' => ['Worker', []],
     'Worker::run' => ['Worker', []],
-    'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'the failure hook, called when a job of this handler becomes dead']]],
-    'Queue::schedule' => ['Schedule', ['context' => ['array', 'array<string, string>', 'string metadata stored with each job', '[]']]],
+    'Worker::handle' => [
+        'Handler',
+        [
+            'failed' => [
+                '?callable',
+                '(callable(JobInfo, ?\Throwable): mixed)|null',
+                'the failure hook, called when a job of this handler becomes dead',
+            ],
+        ],
+    ],
+    'Queue::schedule' => [
+        'Schedule',
+        ['context' => ['array', 'array<string, string>', 'string metadata stored with each job', '[]']],
+    ],
     'Queue::push' => ['Push', ['guard' => GUARD]],
-    'Job::call' => ['Push', ['context' => ['array', 'array<string, string>', 'string metadata stored with the child job', '[]']], ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor']],
+    'Job::call' => [
+        'Push',
+        ['context' => ['array', 'array<string, string>', 'string metadata stored with the child job', '[]']],
+        ['id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait', 'idempotent', 'idempotentFor'],
+    ],
     'Queue::limit' => ['Limit', []],
 ];
 /* Options that accept additional types in PHP. */
-const WIDER = ['tags' => ['array|string|null', 'list<string>|string|null'], 'output' => ['mixed', 'string|resource|(callable(string): mixed)|null']];
+const WIDER = [
+    'tags' => ['array|string|null', 'list<string>|string|null'],
+    'output' => ['mixed', 'string|resource|(callable(string): mixed)|null'],
+];
 /* type in the table => [PHP type, static analysis type] */
 const KINDS = [
     'string' => ['?string', '?string'],
@@ -52,8 +75,11 @@ function camel(string $name): string
 /** @return array<string, array{string, string, string}> name => [PHP type, static analysis type, description] */
 function options(string $file, string $section): array
 {
-    $table = preg_match("/^## $section\\n(.*?)(?=^## |\\z)/ms", file_get_contents($file), $m) ? $m[1] : fail("$file has no section $section");
-    preg_match_all('/^\| `(\w+)` \| ([^|]*?) +\| (.*?) +\| (.*?) ?\| (.*?) +\|$/m', $table, $rows, PREG_SET_ORDER) ?: fail("$section has no options");
+    $table = preg_match("/^## $section\\n(.*?)(?=^## |\\z)/ms", file_get_contents($file), $m)
+        ? $m[1]
+        : fail("$file has no section $section");
+    preg_match_all('/^\| `(\w+)` \| ([^|]*?) +\| (.*?) +\| (.*?) ?\| (.*?) +\|$/m', $table, $rows, PREG_SET_ORDER) ?:
+    fail("$section has no options");
     $options = [];
     foreach ($rows as [, $name, $kind, $allowed, $default, $description]) {
         [$type, $analysed] = KINDS[$kind] ?? fail("the option $name has the unknown type $kind; add it to KINDS");
@@ -68,7 +94,11 @@ function options(string $file, string $section): array
         } elseif ($kind === 'boolean' && str_starts_with($allowed, 'auto')) {
             [$type, $analysed] = ['bool|string|null', "bool|'auto'|null"];
         }
-        $options[camel($name)] = [$type, $analysed, str_replace('\|', '|', $description) . ($default === '' ? '' : " (default $default)")];
+        $options[camel($name)] = [
+            $type,
+            $analysed,
+            str_replace('\|', '|', $description) . ($default === '' ? '' : " (default $default)"),
+        ];
     }
     return $options;
 }
@@ -77,18 +107,27 @@ function options(string $file, string $section): array
 function expand(string $class, string $comment, string $signature, string $file): string
 {
     preg_match('/function (\w+)\(/', $signature, $m);
-    [$section, $extra, $omitted] = (METHODS["$class::$m[1]"] ?? fail("$class::$m[1] takes options but is not listed in METHODS")) + [2 => []];
+    [$section, $extra, $omitted] = (METHODS["$class::$m[1]"] ??
+        fail("$class::$m[1] takes options but is not listed in METHODS")) + [2 => []];
     $tags = $parameters = '';
     foreach (options($file, $section) + $extra as $name => $option) {
         if (in_array($name, $omitted, true) || preg_match("/\\$$name\\b/", $signature)) {
             continue;
         }
         [$type, $analysed, $description] = $option;
-        $tags .= "     * @param $type \$$name $description\n" . ($analysed === $type ? '' : "     * @phpstan-param $analysed \$$name\n");
+        $tags .=
+            "     * @param $type \$$name $description\n" .
+            ($analysed === $type ? '' : "     * @phpstan-param $analysed \$$name\n");
         $parameters .= ", $type \$$name = " . ($option[3] ?? 'null');
     }
     /* The description of $options may span several lines. */
-    $comment = preg_replace_callback('/^     \* @param mixed \$options .*\n(?:     \*     .*\n)*/m', fn() => $tags, $comment, 1, $count);
+    $comment = preg_replace_callback(
+        '/^     \* @param mixed \$options .*\n(?:     \*     .*\n)*/m',
+        fn() => $tags,
+        $comment,
+        1,
+        $count,
+    );
     $count === 1 or fail("the comment of $class::$m[1] does not describe \$options");
     return $comment . str_replace(', mixed ...$options', $parameters, $signature);
 }

@@ -25,7 +25,11 @@ final class StepFailed extends QueueException implements NotRetryable
 
     public function __construct(public readonly string $step, \Throwable $original)
     {
-        [$this->errorClass, $this->message, $this->code] = [$original::class, $original->getMessage(), $original->getCode()];
+        [$this->errorClass, $this->message, $this->code] = [
+            $original::class,
+            $original->getMessage(),
+            $original->getCode(),
+        ];
     }
 }
 

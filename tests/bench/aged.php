@@ -34,7 +34,11 @@ final class AgedStore
         ini_restore('error_log');
         $this->fill('ready', 3 * $tenth, fn() => []);
         $this->fill('delayed', 3 * $tenth, fn(int $i) => ['delay' => self::DAY + $i]);
-        $this->fill('other', 2 * $tenth, fn(int $i) => ['queue' => 'tenant' . intdiv($i, 40), 'delay' => $i % 2 * self::DAY]);
+        $this->fill(
+            'other',
+            2 * $tenth,
+            fn(int $i) => ['queue' => 'tenant' . intdiv($i, 40), 'delay' => ($i % 2) * self::DAY],
+        );
     }
 
     private function fill(string $state, int $count, callable $options): void
@@ -71,9 +75,11 @@ final class AgedStore
             'find_missing' => fn() => $queue->find("missing$round") === null,
             'wait' => fn() => $queue->wait($old['done'], 1) === null,
             'cancel' => fn() => $queue->cancel($old['ready']) && $queue->cancel($old['delayed']),
-            'reserve' => fn() => $reserved->job = $queue->reserve(QUEUE),
+            'reserve' => fn() => ($reserved->job = $queue->reserve(QUEUE)),
             'settle' => fn() => $reserved->job->done() === null,
-            ...$round % 2 ? ['retry' => fn() => $queue->retry($old['dead'])] : ['forget' => fn() => $queue->forget($old['dead'])],
+            ...$round % 2
+                ? ['retry' => fn() => $queue->retry($old['dead'])]
+                : ['forget' => fn() => $queue->forget($old['dead'])],
         ];
     }
 }

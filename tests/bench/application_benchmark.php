@@ -20,7 +20,7 @@ abstract class ApplicationBenchmark extends Benchmark
 
     public function run(): array
     {
-        if (!$this->store instanceof Server) {
+        if (!($this->store instanceof Server)) {
             return [];
         }
         $this->install();
@@ -36,9 +36,17 @@ abstract class ApplicationBenchmark extends Benchmark
     {
         $connection = $command === 'queue:work' ? 'stock' : 'bridge';
         $this->configure($this->proxy);
-        $this->pushInBulk($connection, $this->scaled(self::JOBS), 'new Fixtures\SleepingJob(' . self::JOB_MICROSECONDS . ')');
+        $this->pushInBulk(
+            $connection,
+            $this->scaled(self::JOBS),
+            'new Fixtures\SleepingJob(' . self::JOB_MICROSECONDS . ')',
+        );
         $worker = $this->artisan($command, $connection, ...$options);
-        return $this->steadyRate($connection === 'stock' ? array_fill(0, self::PROCESSES, $worker) : [[...$worker, '--processes=' . self::PROCESSES]]);
+        return $this->steadyRate(
+            $connection === 'stock'
+                ? array_fill(0, self::PROCESSES, $worker)
+                : [[...$worker, '--processes=' . self::PROCESSES]],
+        );
     }
 
     /* $transport is jobqueue, or Messenger's own redis or doctrine. */
@@ -48,8 +56,12 @@ abstract class ApplicationBenchmark extends Benchmark
         $directory = "$this->build/bench/symfony";
         $this->execute(['rm', '-rf', $directory]); /* it holds the compiled container of an earlier run */
         mkdir($directory);
-        $command = ["BENCH_APP=$app", "BENCH_DIRECTORY=$directory", "BENCH_TRANSPORT=$transport",
-            ...$this->php(__DIR__ . '/applications/symfony_app.php')];
+        $command = [
+            "BENCH_APP=$app",
+            "BENCH_DIRECTORY=$directory",
+            "BENCH_TRANSPORT=$transport",
+            ...$this->php(__DIR__ . '/applications/symfony_app.php'),
+        ];
         return $this->scriptRate($command, workers: $transport === 'jobqueue' ? 1 : self::PROCESSES);
     }
 
@@ -58,10 +70,17 @@ abstract class ApplicationBenchmark extends Benchmark
     protected function scriptRate(array $command, int $workers = 1): float
     {
         $dsn = $this->fresh();
-        $with = fn(string $dsn, mixed ...$arguments)
-            => ['env', "BENCH_LEDGER=$this->ledger", "BENCH_DSN=$dsn", ...$command, ...array_map(strval(...), $arguments)];
+        $with = fn(string $dsn, mixed ...$arguments) => [
+            'env',
+            "BENCH_LEDGER=$this->ledger",
+            "BENCH_DSN=$dsn",
+            ...$command,
+            ...array_map(strval(...), $arguments),
+        ];
         $this->execute($with($dsn, 'push', $this->scaled(self::JOBS), self::JOB_MICROSECONDS));
-        return $this->steadyRate(array_fill(0, $workers, $with($this->proxy->dsn($dsn), 'work', self::PROCESSES / $workers)));
+        return $this->steadyRate(
+            array_fill(0, $workers, $with($this->proxy->dsn($dsn), 'work', self::PROCESSES / $workers)),
+        );
     }
 
     /* Starts the workers and returns their steady rate, which excludes their start and the end of the backlog. */
@@ -72,7 +91,9 @@ abstract class ApplicationBenchmark extends Benchmark
         $workers = array_map(fn(array $command) => new Subprocess($command, interactive: false), $commands);
         try {
             $this->awaitLedgerLines($jobs / 20, 60);
-            [$start, $before] = $this->sampleWhen(fn(array $pids) => count(array_unique($pids)) >= self::PROCESSES || count($pids) >= $jobs / 2);
+            [$start, $before] = $this->sampleWhen(
+                fn(array $pids) => count(array_unique($pids)) >= self::PROCESSES || count($pids) >= $jobs / 2,
+            );
             [$end, $after] = $this->sampleWhen(fn(array $pids) => count($pids) >= $jobs * 0.9);
         } finally {
             array_walk($workers, fn(Subprocess $worker) => $worker->signal(15 /* SIGTERM */));

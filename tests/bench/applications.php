@@ -9,7 +9,7 @@ final class Applications extends ApplicationBenchmark
     protected function measure(): void
     {
         $this->log('applications');
-        $this->record('app_ideal', self::PROCESSES * 1e6 / self::JOB_MICROSECONDS);
+        $this->record('app_ideal', (self::PROCESSES * 1e6) / self::JOB_MICROSECONDS);
         $this->record('app_laravel', $this->laravelRate('jobqueue:work'));
         $this->record('app_laravel_tries', $this->laravelRate('jobqueue:work', '--tries=3'));
         $this->record('app_python', $this->scriptRate($this->python('applications/python_app.py')));

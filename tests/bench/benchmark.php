@@ -18,7 +18,11 @@ final class Subprocess
     public function __construct(array $command, bool $interactive)
     {
         $null = ['file', '/dev/null', 'r+'];
-        $this->process = proc_open($command, $interactive ? [['pipe', 'r'], ['pipe', 'w']] : [$null, $null], $this->pipes);
+        $this->process = proc_open(
+            $command,
+            $interactive ? [['pipe', 'r'], ['pipe', 'w']] : [$null, $null],
+            $this->pipes,
+        );
         $this->pid = proc_get_status($this->process)['pid'];
     }
 
@@ -80,7 +84,10 @@ final class Proxy
 
     public function __construct(string $build, private Server $server, int $oneWayMicroseconds)
     {
-        $this->process = new Subprocess(["$build/tests/bench/delay_proxy", "$server->port", "$oneWayMicroseconds"], interactive: true);
+        $this->process = new Subprocess(
+            ["$build/tests/bench/delay_proxy", "$server->port", "$oneWayMicroseconds"],
+            interactive: true,
+        );
         $this->port = $this->process->line() ?: throw new RuntimeException('delay_proxy did not start');
     }
 
@@ -136,8 +143,11 @@ final class Proc
     {
         preg_match_all('/^(\w+):\s+(\d+) kB/m', file_get_contents("/proc/$pid/smaps_rollup"), $m);
         $kb = array_combine($m[1], array_map('intval', $m[2]));
-        return ['private' => ($kb['Private_Clean'] + $kb['Private_Dirty']) / 1024, 'anonymous' => $kb['Anonymous'] / 1024,
-            'proportional' => $kb['Pss'] / 1024];
+        return [
+            'private' => ($kb['Private_Clean'] + $kb['Private_Dirty']) / 1024,
+            'anonymous' => $kb['Anonymous'] / 1024,
+            'proportional' => $kb['Pss'] / 1024,
+        ];
     }
 }
 
@@ -187,7 +197,11 @@ abstract class Benchmark
     /* Yields three repetitions, and up to two more while the time limit lasts. With --quick, yields two. */
     protected function repetitions(float $seconds): Generator
     {
-        for ($i = 1, $end = microtime(true) + $seconds; $i <= ($this->quick ? 2 : 5) && ($i <= 3 || microtime(true) < $end); $i++) {
+        for (
+            $i = 1, $end = microtime(true) + $seconds;
+            $i <= ($this->quick ? 2 : 5) && ($i <= 3 || microtime(true) < $end);
+            $i++
+        ) {
             yield $i;
         }
     }
@@ -231,8 +245,14 @@ abstract class Benchmark
     /* Returns the command that runs a Python script of this directory. Bytecode is cached outside the source tree. */
     protected function python(string $script, ?string $interpreter = null): array
     {
-        return ['env', "PYTHONPATH=$this->binaries/python", 'PYTHONDONTWRITEBYTECODE=', "PYTHONPYCACHEPREFIX=$this->build/bench/bytecode",
-            $interpreter ?? (getenv('PYTHON') ?: 'python3'), __DIR__ . "/$script"];
+        return [
+            'env',
+            "PYTHONPATH=$this->binaries/python",
+            'PYTHONDONTWRITEBYTECODE=',
+            "PYTHONPYCACHEPREFIX=$this->build/bench/bytecode",
+            $interpreter ?? (getenv('PYTHON') ?: 'python3'),
+            __DIR__ . "/$script",
+        ];
     }
 
     private function command(string $function, array $arguments): array
@@ -265,7 +285,11 @@ abstract class Benchmark
         $this->call('push_paced', $dsn, 1, 0);
         $this->call('drain', $dsn, 1, 0, '/dev/null');
         $worker = $this->start('serve', $dsn, $this->ledger, $processes);
-        for ($end = microtime(true) + 10; count($worker->pids()) < $processes + 2 /* master, dispatcher */ && microtime(true) < $end;) {
+        for (
+            $end = microtime(true) + 10;
+            count($worker->pids()) < $processes + 2 /* master, dispatcher */ && microtime(true) < $end;
+
+        ) {
             usleep(5_000);
         }
         usleep(300_000);
@@ -281,13 +305,24 @@ abstract class Benchmark
     /* Like call(), under strace. */
     protected function traced(string $function, mixed ...$arguments): array
     {
-        return $this->finish($function, ['strace', '-f', '-qq', '-yy', '-o', $this->trace, ...$this->command($function, $arguments)]);
+        return $this->finish($function, [
+            'strace',
+            '-f',
+            '-qq',
+            '-yy',
+            '-o',
+            $this->trace,
+            ...$this->command($function, $arguments),
+        ]);
     }
 
     protected function trace(string $file, array $pids, array $options = []): Subprocess
     {
         $each = array_merge(...array_map(fn($pid) => ['-p', "$pid"], $pids));
-        $strace = new Subprocess(['strace', '-f', '-qq', '-yy', '-o', $file, ...$options, ...$each], interactive: false);
+        $strace = new Subprocess(
+            ['strace', '-f', '-qq', '-yy', '-o', $file, ...$options, ...$each],
+            interactive: false,
+        );
         usleep(500_000);
         return $strace;
     }
@@ -316,8 +351,13 @@ abstract class Benchmark
 
     /* Drains the queue; a maxJobs of 0 means no limit. Returns the jobs per second, measured from
      * the start of the first job to the start of the last, and the CPU seconds of the worker. */
-    protected function timeDrain(string $dsn, int $processes, int $maxJobs, int $minExpected, string $function = 'drain'): array
-    {
+    protected function timeDrain(
+        string $dsn,
+        int $processes,
+        int $maxJobs,
+        int $minExpected,
+        string $function = 'drain',
+    ): array {
         @unlink($this->ledger);
         $before = Proc::exitedCpu();
         $this->call($function, $dsn, $processes, $maxJobs, $this->ledger);
@@ -328,7 +368,7 @@ abstract class Benchmark
             throw new RuntimeException("$count of $minExpected jobs were run");
         }
         $span = max(array_column($rows, 1)) - min(array_column($rows, 0));
-        return [($count - 1) / $span * 1e9, $cpu];
+        return [(($count - 1) / $span) * 1e9, $cpu];
     }
 
     /* From the first start in the ledger to the last end. */
@@ -336,13 +376,19 @@ abstract class Benchmark
     {
         $this->awaitLedgerLines($jobs, 0);
         $times = array_map(intval(...), explode(' ', implode(' ', $this->ledger())));
-        return $jobs * $stepsPerJob * 1e9 / (max($times) - min($times));
+        return ($jobs * $stepsPerJob * 1e9) / (max($times) - min($times));
     }
 
     /* Returns the seconds that Python takes to push the jobs in bulk, divided equally among the queues. */
     protected function timePush(string $dsn, int $jobs, array $queues, array $options = []): float
     {
-        return $this->call('python_time_push', $dsn, $jobs, implode(',', $queues), json_encode((object) $options))['seconds'];
+        return $this->call(
+            'python_time_push',
+            $dsn,
+            $jobs,
+            implode(',', $queues),
+            json_encode((object) $options),
+        )['seconds'];
     }
 
     /* Runs a Python worker until its queues are empty. Returns its 'attempts', and its 'seconds' including start and shutdown. */
@@ -404,7 +450,11 @@ abstract class Benchmark
     {
         $count = 0;
         foreach (new SplFileObject($file) as $line) {
-            $count += match (preg_match('~^\d+ +f(?:data)?sync\(\d+<[^>]*?(-wal|pg_wal/[0-9A-F]+|ib_logfile\d+|\.db)>~', $line, $m) ? $m[1] : '') {
+            $count += match (
+                preg_match('~^\d+ +f(?:data)?sync\(\d+<[^>]*?(-wal|pg_wal/[0-9A-F]+|ib_logfile\d+|\.db)>~', $line, $m)
+                    ? $m[1]
+                    : ''
+            ) {
                 '' => 0,
                 /* Only a checkpoint syncs the database file. It also syncs the log twice, so
                  * subtract those two syncs. */

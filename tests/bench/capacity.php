@@ -61,7 +61,10 @@ final class Capacity extends Benchmark
     /* SQLite has no server, so its clients' CPU time and its transactions are counted instead. */
     private function costOf(string $dsn, callable $run): array
     {
-        $read = fn() => [$this->store->cpu() ?? Proc::exitedCpu(), $this->proxy?->roundTrips() ?? $this->store->transactions($dsn)];
+        $read = fn() => [
+            $this->store->cpu() ?? Proc::exitedCpu(),
+            $this->proxy?->roundTrips() ?? $this->store->transactions($dsn),
+        ];
         [$before, $start] = [$read(), hrtime(true)];
         $run();
         $seconds = (hrtime(true) - $start) / 1e9;
@@ -90,7 +93,13 @@ final class Capacity extends Benchmark
     private function work(string $kind, string $dsn, int $jobs): void
     {
         match ($kind) {
-            'single' => $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $jobs, function: 'drain_without_prefetch'),
+            'single' => $this->timeDrain(
+                $dsn,
+                processes: 1,
+                maxJobs: 0,
+                minExpected: $jobs,
+                function: 'drain_without_prefetch',
+            ),
             /* The jobs end up suspended, so that their steps stay in the store. */
             'step' => $this->call('suspend_all', $dsn, $jobs / self::STEPS_PER_JOB, self::STEPS_PER_JOB),
             default => $this->timeDrain($dsn, self::PROCESSES, maxJobs: 0, minExpected: $jobs),
@@ -105,7 +114,10 @@ final class Capacity extends Benchmark
         try {
             $dsn = RedisClusterNode::join($nodes);
             $queues = array_map(fn(int $i) => "queue$i", range(1, self::CLUSTER_QUEUES));
-            $read = fn(RedisClusterNode $node) => ['commands' => $node->commands(), 'cpu' => Proc::treeCpu($node->pids()[0])];
+            $read = fn(RedisClusterNode $node) => [
+                'commands' => $node->commands(),
+                'cpu' => Proc::treeCpu($node->pids()[0]),
+            ];
             $before = array_map($read, $nodes);
             $this->timePush($dsn, $jobs = $this->scaled(120_000), $queues);
             if (($ran = $this->timeWorker($dsn, 'noop', $queues)['attempts']) !== $jobs) {
@@ -130,24 +142,45 @@ final class Capacity extends Benchmark
         if (!isset($results['capacity_plain_cpu'])) {
             return '';
         }
-        $lines = [['Kind', ...$store === 'sqlite' ? ['Client CPU', 'Transactions'] : ['Server CPU', 'Round trips'],
-            'Stored bytes', 'One worker', 'Ceiling of a queue*', 'Ceiling of a ' . ($store === 'sqlite' ? 'file*' : 'server*')]];
+        $lines = [
+            [
+                'Kind',
+                ...$store === 'sqlite' ? ['Client CPU', 'Transactions'] : ['Server CPU', 'Round trips'],
+                'Stored bytes',
+                'One worker',
+                'Ceiling of a queue*',
+                'Ceiling of a ' . ($store === 'sqlite' ? 'file*' : 'server*'),
+            ],
+        ];
         foreach (self::KINDS as $kind => [$description, , $coordinated]) {
-            [$cpu, $trips, $bytes, $rate, $seconds]
-                = array_map(fn($name) => $results["capacity_{$kind}_$name"][0], ['cpu', 'trips', 'bytes', 'rate', 'seconds']);
+            [$cpu, $trips, $bytes, $rate, $seconds] = array_map(fn($name) => $results["capacity_{$kind}_$name"][0], [
+                'cpu',
+                'trips',
+                'bytes',
+                'rate',
+                'seconds',
+            ]);
             /* SQLite has one writer at a time, which also waits for the disk. */
             $serial = fdiv(1, $store === 'sqlite' ? $seconds : $cpu);
             $server = in_array($store, ['sqlite', 'redis'], true) ? $serial : $serial * self::SQL_SERVER_CORES;
             $queue = $coordinated ? min($rate, $serial) : $serial;
-            $lines[] = [$description, self::rounded($cpu * 1e6) . ' µs', self::rounded($trips), self::rounded($bytes),
-                ...array_map(fn($n) => self::rounded($n) . '/s', [$rate, $queue, $server])];
+            $lines[] = [
+                $description,
+                self::rounded($cpu * 1e6) . ' µs',
+                self::rounded($trips),
+                self::rounded($bytes),
+                ...array_map(fn($n) => self::rounded($n) . '/s', [$rate, $queue, $server]),
+            ];
         }
         return markdown_table($lines) . (isset($results['node_cpu']) ? "\n" . self::clusterTable($results) : '');
     }
 
     private static function clusterTable(array $results): string
     {
-        $shares = fn(array $values) => array_map(fn($value) => round(100 * $value / array_sum($values)) . '%', $values);
+        $shares = fn(array $values) => array_map(
+            fn($value) => round((100 * $value) / array_sum($values)) . '%',
+            $values,
+        );
         return markdown_table([
             ['Share of', ...array_map(fn(int $i) => "Node $i", range(1, self::CLUSTER_NODES))],
             ['Commands', ...$shares($results['node_commands'])],

@@ -24,7 +24,11 @@ final class BuildComparison extends Benchmark
     {
         $jobs = $this->scaled($this->store->name === 'redis' ? 100_000 : 30_000);
         /* The schedule takes longest and depends little on the store, so two stores suffice. */
-        $measurements = ['measurePhp', 'measurePython', ...in_array($this->store->name, ['redis', 'postgres'], true) ? ['measureSchedule'] : []];
+        $measurements = [
+            'measurePhp',
+            'measurePython',
+            ...in_array($this->store->name, ['redis', 'postgres'], true) ? ['measureSchedule'] : [],
+        ];
         foreach ($this->repetitions(30) as $i) {
             $this->log("repetition $i");
             foreach ($measurements as $measurement) {
@@ -47,21 +51,34 @@ final class BuildComparison extends Benchmark
     {
         [$jobs, $children] = [$this->scaled(20_000), 64];
         $this->timePush($dsn = $this->fresh(), $jobs, ['bench']);
-        $this->record("$name python_schedule", $this->workerRate($dsn, $jobs, 'sleep_10_ms', ['processes' => $children]) * 0.01 / $children);
+        $this->record(
+            "$name python_schedule",
+            ($this->workerRate($dsn, $jobs, 'sleep_10_ms', ['processes' => $children]) * 0.01) / $children,
+        );
     }
 
     private function workerRate(string $dsn, int $jobs, string $handler, array $options): float
     {
         $run = $this->timeWorker($dsn, $handler, ['bench'], $options);
-        return $run['attempts'] === $jobs ? $jobs / $run['seconds'] : throw new RuntimeException("$run[attempts] of $jobs jobs were run");
+        return $run['attempts'] === $jobs
+            ? $jobs / $run['seconds']
+            : throw new RuntimeException("$run[attempts] of $jobs jobs were run");
     }
 
     private function measurePhp(string $name, int $n): void
     {
-        $this->record("$name push", $this->call('push', $this->fresh(), $this->scaled($this->store->name === 'redis' ? 10_000 : 1000))['rate']);
+        $this->record(
+            "$name push",
+            $this->call('push', $this->fresh(), $this->scaled($this->store->name === 'redis' ? 10_000 : 1000))['rate'],
+        );
         $this->record("$name push_many", $this->call('push_many', $dsn = $this->fresh(), $n)['rate']);
         $before = $this->store->cpu();
-        [$rate, $cpu] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1); /* push_many adds a warm-up job */
+        [$rate, $cpu] = $this->timeDrain(
+            $dsn,
+            processes: 1,
+            maxJobs: 0,
+            minExpected: $n + 1,
+        ); /* push_many adds a warm-up job */
         $this->record("$name drain", $rate);
         $this->record("$name cost", $cpu / ($n / 10_000));
         if ($before !== null) {

@@ -38,7 +38,12 @@ final class Dashboard extends Benchmark
         $this->log('filling the stores');
         /* With 50 queues, the small store also fills a page of the list of queues. */
         $this->call('fill_dashboard', $small = $this->fresh('small'), 1_000, 50);
-        $this->call('fill_dashboard', $large = $this->fresh('large'), $this->scaled(1_000_000), $this->quick ? 200 : 1_000);
+        $this->call(
+            'fill_dashboard',
+            $large = $this->fresh('large'),
+            $this->scaled(1_000_000),
+            $this->quick ? 200 : 1_000,
+        );
 
         /* The worker runs alone before and after, so that a drift of its rate cancels out. */
         $this->log('a worker alone');
@@ -80,7 +85,7 @@ final class Dashboard extends Benchmark
         $browsers = $this->start('watch_dashboards', $server->url, json_encode(array_values(self::PAGES)));
         $sampledAt = $server->sampledAt();
         $times = $this->drainTimes($dsn, seconds: 30);
-        for ($end = time() + 30; time() < $end && $server->sampledAt() === $sampledAt;) {
+        for ($end = time() + 30; time() < $end && $server->sampledAt() === $sampledAt; ) {
             array_push($times, ...$this->drainTimes($dsn, seconds: 1));
         }
         if (!$browsers->isRunning()) {
@@ -95,7 +100,7 @@ final class Dashboard extends Benchmark
     {
         $count = $this->scaled(50_000);
         $times = [];
-        for ($end = microtime(true) + ($this->quick ? $seconds / 10 : $seconds); microtime(true) < $end;) {
+        for ($end = microtime(true) + ($this->quick ? $seconds / 10 : $seconds); microtime(true) < $end; ) {
             $this->call('push_backlog', $dsn, $count, '{}');
             $this->store->vacuum();
             $times[] = 1 / $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $count)[0];

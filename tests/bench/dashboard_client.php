@@ -22,8 +22,10 @@ final class DashboardServer
         $this->url = "http://$address";
         file_put_contents("$build/bench/token", self::TOKEN);
         chmod("$build/bench/token", 0600);
-        $this->process = new Subprocess(["$build/.libs/jobqueue", 'serve', "--dsn=$dsn", "--listen=$address",
-            "--token-file=$build/bench/token"], interactive: false);
+        $this->process = new Subprocess(
+            ["$build/.libs/jobqueue", 'serve', "--dsn=$dsn", "--listen=$address", "--token-file=$build/bench/token"],
+            interactive: false,
+        );
         for ($end = time() + 300; !$this->sampledAt(); usleep(100_000)) {
             if (time() > $end || !$this->process->isRunning()) {
                 throw new RuntimeException('jobqueue serve did not sample the store');
@@ -44,7 +46,10 @@ final class DashboardServer
     /* Returns false unless the request succeeds. */
     public static function get(string $url): string|false
     {
-        return @file_get_contents($url, context: stream_context_create(['http' => ['header' => 'Authorization: Bearer ' . self::TOKEN]]));
+        return @file_get_contents(
+            $url,
+            context: stream_context_create(['http' => ['header' => 'Authorization: Bearer ' . self::TOKEN]]),
+        );
     }
 
     /* Requests the paths one after another and returns the milliseconds that this took. */
@@ -69,7 +74,9 @@ final class DashboardServer
             return null;
         }
         $reply = json_decode($json, true);
-        $with = fn(string $name, ?string $value) => $value === null ? null : $path . ($m[2] ? '&' : '?') . "$name=" . urlencode($value);
+        $with = fn(string $name, ?string $value) => $value === null
+            ? null
+            : $path . ($m[2] ? '&' : '?') . "$name=" . urlencode($value);
         return match ($m[1]) {
             'doctor' => $reply['complete'] ? null : $path,
             'flows' => $with('from_queue', $reply['next_queue']),
@@ -93,11 +100,14 @@ function fill_dashboard(string $dsn, string $jobs, string $queues): array
         ->handle('noop', fn(JobQueue\Job $job) => $job->fail('benchmark'))
         ->run([QUEUE]);
     ini_restore('error_log');
-    $queue->pushMany((function () use ($jobs, $queues, $dead) {
-        for ($i = $dead + 1; $i < $jobs; $i++) {
-            yield ['noop', payload($i), 'queue' => $i % 2 ? 'orders' : 'tenant' . intdiv($i, 2) % ($queues - 3)];
-        }
-    })(), fn(array $ids) => null);
+    $queue->pushMany(
+        (function () use ($jobs, $queues, $dead) {
+            for ($i = $dead + 1; $i < $jobs; $i++) {
+                yield ['noop', payload($i), 'queue' => $i % 2 ? 'orders' : 'tenant' . intdiv($i, 2) % ($queues - 3)];
+            }
+        })(),
+        fn(array $ids) => null,
+    );
     for ($i = 0; $i < $queues - 3; $i++) {
         $queue->schedule("report$i", 'noop', every: 86400, queue: "tenant$i");
     }

@@ -30,8 +30,14 @@ final class Features extends Benchmark
         return $this->results();
     }
 
-    private function measure(string $name, int $jobs, string $handler, array $pushOptions, array $workerOptions, int $queueCount): void
-    {
+    private function measure(
+        string $name,
+        int $jobs,
+        string $handler,
+        array $pushOptions,
+        array $workerOptions,
+        int $queueCount,
+    ): void {
         $jobs = $this->scaled($this->store->name === 'redis' ? 2 * $jobs : $jobs);
         $queues = array_map(fn(int $i) => "queue$i", range(1, $queueCount));
         $dsn = $this->fresh();
@@ -56,6 +62,6 @@ final class Features extends Benchmark
         $worker->stop();
         $starts = array_map(fn($line) => (int) explode(' ', $line)[1], $this->ledger());
         /* The first $rate jobs start at once, so the measurement begins after them. */
-        $this->record('rate_share', ($seconds - 1) * 1e9 / (end($starts) - $starts[$rate - 1]));
+        $this->record('rate_share', (($seconds - 1) * 1e9) / (end($starts) - $starts[$rate - 1]));
     }
 }

@@ -31,11 +31,22 @@ final class Laravel extends Benchmark
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
             $this->configure();
             foreach (['stock', 'bridge'] as $connection) {
-                $output = $this->execute(['env', "LARAVEL_STORAGE_PATH=$this->storage", "BENCH_APP=$this->app",
-                    "BENCH_CONNECTION=$connection", 'TEST_PHP_EXECUTABLE=' . PHP_BINARY, "JOBQUEUE_EXTENSION=$this->build/bench/lib/jobqueue.so",
-                    getenv('PYTHON') ?: 'python3', dirname(__DIR__) . '/fpm/fpm.py', __DIR__ . '/laravel_request.php', (string) $this->scaled(200)]);
+                $output = $this->execute([
+                    'env',
+                    "LARAVEL_STORAGE_PATH=$this->storage",
+                    "BENCH_APP=$this->app",
+                    "BENCH_CONNECTION=$connection",
+                    'TEST_PHP_EXECUTABLE=' . PHP_BINARY,
+                    "JOBQUEUE_EXTENSION=$this->build/bench/lib/jobqueue.so",
+                    getenv('PYTHON') ?: 'python3',
+                    dirname(__DIR__) . '/fpm/fpm.py',
+                    __DIR__ . '/laravel_request.php',
+                    (string) $this->scaled(200),
+                ]);
                 if (!preg_match('/^[\d.\n]+$/', $output)) {
-                    throw new RuntimeException("a dispatch on the $connection connection failed: " . substr($output, 0, 1000));
+                    throw new RuntimeException(
+                        "a dispatch on the $connection connection failed: " . substr($output, 0, 1000),
+                    );
                 }
                 $this->record("fpm_$connection", median(array_map(floatval(...), explode("\n", $output))));
             }
@@ -53,7 +64,7 @@ final class Laravel extends Benchmark
         $limit = $command === 'queue:work' ? "--max-jobs=$jobs" : '--stop-when-empty';
         $this->execute($this->artisan($command, $connection, $limit, '--quiet'));
         $this->record("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
-        $this->record("laravel_{$connection}_cpu", (Proc::exitedCpu() - $cpu) * 1000 / $jobs);
+        $this->record("laravel_{$connection}_cpu", ((Proc::exitedCpu() - $cpu) * 1000) / $jobs);
         if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0') {
             throw new RuntimeException("$command left jobs in the queue");
         }
@@ -67,7 +78,11 @@ final class Laravel extends Benchmark
          * exists. */
         @unlink($this->ledger = "$this->storage/ledger");
         @unlink("$this->storage/gate");
-        $this->evaluate("Queue::connection('$connection')->bulk(array_fill(0, " . self::PROCESSES . ", job('a', fn () => wait_for_gate())));");
+        $this->evaluate(
+            "Queue::connection('$connection')->bulk(array_fill(0, " .
+                self::PROCESSES .
+                ", job('a', fn () => wait_for_gate())));",
+        );
         $workers = [];
         try {
             foreach ($commands as $command) {
@@ -76,7 +91,10 @@ final class Laravel extends Benchmark
             }
             $this->awaitLedgerLines(self::PROCESSES, 60);
             $pids = array_merge(...array_map(fn(Subprocess $worker) => $worker->pids(), $workers));
-            $this->record("laravel_{$connection}_memory", array_sum(array_map(fn(int $pid) => Proc::memory($pid)['proportional'], $pids)));
+            $this->record(
+                "laravel_{$connection}_memory",
+                array_sum(array_map(fn(int $pid) => Proc::memory($pid)['proportional'], $pids)),
+            );
         } finally {
             touch("$this->storage/gate");
             array_walk($workers, fn(Subprocess $worker) => $worker->stop());

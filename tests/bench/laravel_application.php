@@ -22,30 +22,59 @@ trait LaravelApplication
      * the cache, which it reads for each job, is in files, and statements are not prepared separately. */
     private function configure(?Proxy $proxy = null): void
     {
-        [$dsn, $bridge] = array_map(fn(string $dsn) => $proxy?->dsn($dsn) ?? $dsn, [$this->fresh('stock'), $this->fresh()]);
+        [$dsn, $bridge] = array_map(fn(string $dsn) => $proxy?->dsn($dsn) ?? $dsn, [
+            $this->fresh('stock'),
+            $this->fresh(),
+        ]);
         $driver = $this->store->name === 'redis' ? 'redis' : 'database';
         if ($this->store->name === 'sqlite') {
             touch($file = substr($dsn, strlen('sqlite:')));
         }
         $config = match ($this->store->name) {
             'redis' => ['database.redis.default.url' => $dsn],
-            'sqlite' => ['database.default' => 'bench', 'database.connections.bench' => ['driver' => 'sqlite', 'database' => $file,
-                'journal_mode' => 'wal', 'synchronous' => 'full']],
-            default => ['database.default' => 'bench', 'database.connections.bench' => ['url' => strtok($dsn, '?'),
-                'options' => [$this->store->name === 'postgres' ? PDO::PGSQL_ATTR_DISABLE_PREPARES : PDO::ATTR_EMULATE_PREPARES => true]]],
+            'sqlite' => [
+                'database.default' => 'bench',
+                'database.connections.bench' => [
+                    'driver' => 'sqlite',
+                    'database' => $file,
+                    'journal_mode' => 'wal',
+                    'synchronous' => 'full',
+                ],
+            ],
+            default => [
+                'database.default' => 'bench',
+                'database.connections.bench' => [
+                    'url' => strtok($dsn, '?'),
+                    'options' => [
+                        $this->store->name === 'postgres'
+                            ? PDO::PGSQL_ATTR_DISABLE_PREPARES
+                            : PDO::ATTR_EMULATE_PREPARES => true,
+                    ],
+                ],
+            ],
         };
-        file_put_contents("$this->storage/config.json", json_encode($config + [
-            'cache.default' => 'file',
-            'queue.connections.stock' => ['driver' => $driver, 'table' => 'jobs', 'queue' => 'default'],
-            'queue.connections.bridge' => ['driver' => 'jobqueue', 'dsn' => $bridge],
-        ]));
+        file_put_contents(
+            "$this->storage/config.json",
+            json_encode(
+                $config + [
+                    'cache.default' => 'file',
+                    'queue.connections.stock' => ['driver' => $driver, 'table' => 'jobs', 'queue' => 'default'],
+                    'queue.connections.bridge' => ['driver' => 'jobqueue', 'dsn' => $bridge],
+                ],
+            ),
+        );
         $this->execute($this->artisan('migrate:fresh'));
     }
 
     private function artisan(string ...$arguments): array
     {
-        return ['env', "LARAVEL_STORAGE_PATH=$this->storage", "DB_DATABASE=$this->storage/app.db",
-            ...$this->php("$this->app/artisan"), ...$arguments];
+        return [
+            'env',
+            "LARAVEL_STORAGE_PATH=$this->storage",
+            "DB_DATABASE=$this->storage/app.db",
+            ...$this->php("$this->app/artisan"),
+            ...$arguments,
+        ];
     }
 
     private function evaluate(string $code): string
@@ -57,6 +86,8 @@ trait LaravelApplication
     /* $job is the PHP expression that creates a job. */
     private function pushInBulk(string $connection, int $count, string $job): void
     {
-        $this->evaluate("for (\$i = 0; \$i < $count; \$i += 100) Queue::connection('$connection')->bulk(array_fill(0, 100, $job));");
+        $this->evaluate(
+            "for (\$i = 0; \$i < $count; \$i += 100) Queue::connection('$connection')->bulk(array_fill(0, 100, $job));",
+        );
     }
 }

@@ -78,6 +78,9 @@ final class Orchestration extends Benchmark
     {
         $this->log('memory to create a batch');
         $this->record('small_batch_memory', $this->call('push_batch', $this->fresh(), 10_000)['peak_kb'] / 1024);
-        $this->record('large_batch_memory', $this->call('push_batch', $this->fresh(), $this->scaled(1_000_000))['peak_kb'] / 1024);
+        $this->record(
+            'large_batch_memory',
+            $this->call('push_batch', $this->fresh(), $this->scaled(1_000_000))['peak_kb'] / 1024,
+        );
     }
 }

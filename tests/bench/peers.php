@@ -15,7 +15,9 @@ final class Peers extends ApplicationBenchmark
     public function run(): array
     {
         $results = parent::run();
-        return $this->store->name === 'redis' ? $results + (new Laravel($this->build, $this->store, $this->quick))->run() : $results;
+        return $this->store->name === 'redis'
+            ? $results + (new Laravel($this->build, $this->store, $this->quick))->run()
+            : $results;
     }
 
     protected function measure(): void
@@ -43,13 +45,19 @@ final class Peers extends ApplicationBenchmark
 
     private function messenger(): array
     {
-        return [$this->symfonyRate('jobqueue'), $this->symfonyRate($this->store->name === 'redis' ? 'redis' : 'doctrine')];
+        return [
+            $this->symfonyRate('jobqueue'),
+            $this->symfonyRate($this->store->name === 'redis' ? 'redis' : 'doctrine'),
+        ];
     }
 
     private function celery(): array
     {
         $celery = ['C_FORCE_ROOT=1', 'PYTHONWARNINGS=ignore', ...$this->python('applications/celery_app.py')];
-        return [$this->scriptRate($this->python('applications/python_app.py')), $this->scriptRate($celery, workers: self::PROCESSES)];
+        return [
+            $this->scriptRate($this->python('applications/python_app.py')),
+            $this->scriptRate($celery, workers: self::PROCESSES),
+        ];
     }
 
     private function bullmq(): array
@@ -76,17 +84,32 @@ final class Peers extends ApplicationBenchmark
     {
         $jobs = $this->scaled(800);
         $this->call('run_steps', $this->backlog($jobs), self::STEPS_PER_JOB, $this->ledger, self::PROCESSES);
-        return [$this->stepsPerSecond($jobs, self::STEPS_PER_JOB),
-            $this->bestRate('steps.js', [$jobs, self::STEPS_PER_JOB, self::PROCESSES], [self::DBOS_POOL_SIZES[0]])];
+        return [
+            $this->stepsPerSecond($jobs, self::STEPS_PER_JOB),
+            $this->bestRate('steps.js', [$jobs, self::STEPS_PER_JOB, self::PROCESSES], [self::DBOS_POOL_SIZES[0]]),
+        ];
     }
 
     /* Python coroutines in one process, with added latency. */
     private function dbosAsync(): array
     {
         [$jobs, $concurrency] = [$this->scaled(800), 100];
-        $this->call('python_run_async_steps', $this->proxy->dsn($this->backlog($jobs)), self::STEPS_PER_JOB, $this->ledger, $concurrency);
-        return [$this->stepsPerSecond($jobs, self::STEPS_PER_JOB),
-            $this->bestRate('steps.js', [$jobs, self::STEPS_PER_JOB, $concurrency], self::DBOS_POOL_SIZES, $this->proxy)];
+        $this->call(
+            'python_run_async_steps',
+            $this->proxy->dsn($this->backlog($jobs)),
+            self::STEPS_PER_JOB,
+            $this->ledger,
+            $concurrency,
+        );
+        return [
+            $this->stepsPerSecond($jobs, self::STEPS_PER_JOB),
+            $this->bestRate(
+                'steps.js',
+                [$jobs, self::STEPS_PER_JOB, $concurrency],
+                self::DBOS_POOL_SIZES,
+                $this->proxy,
+            ),
+        ];
     }
 
     /* Runs a script of peers/ on an empty store with each setting as its last argument, and returns the highest rate that it prints. */
@@ -95,8 +118,19 @@ final class Peers extends ApplicationBenchmark
         $rates = [];
         foreach ($settings as $setting) {
             $dsn = strtok($this->fresh('peer'), '?');
-            $rates[] = $rate = (float) $this->execute(['env', "NODE_PATH={$this->installPeers()}", 'NODE_ENV=production', 'timeout', '600',
-                'node', '--no-deprecation', __DIR__ . "/peers/$script", $proxy?->dsn($dsn) ?? $dsn, ...$arguments, $setting]);
+            $rates[] = $rate = (float) $this->execute([
+                'env',
+                "NODE_PATH={$this->installPeers()}",
+                'NODE_ENV=production',
+                'timeout',
+                '600',
+                'node',
+                '--no-deprecation',
+                __DIR__ . "/peers/$script",
+                $proxy?->dsn($dsn) ?? $dsn,
+                ...$arguments,
+                $setting,
+            ]);
             $this->log(sprintf('peers: %s %s %d: %d/s', $script, implode(' ', $arguments), $setting, $rate));
         }
         $this->store->drop('peer');

@@ -33,35 +33,67 @@ require __DIR__ . '/compare_builds.php';
 
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
-const GROUPS = ['peers' => Peers::class, 'throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
-    'applications' => Applications::class, 'features' => Features::class, 'capacity' => Capacity::class,
-    'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class, 'steps' => Steps::class, 'dashboard' => Dashboard::class];
+const GROUPS = [
+    'peers' => Peers::class,
+    'throughput' => Throughput::class,
+    'scheduling' => Scheduling::class,
+    'laravel' => Laravel::class,
+    'applications' => Applications::class,
+    'features' => Features::class,
+    'capacity' => Capacity::class,
+    'stores' => StoreWorkloads::class,
+    'orchestration' => Orchestration::class,
+    'steps' => Steps::class,
+    'dashboard' => Dashboard::class,
+];
 /* name => [class, driver name] */
-const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
-    'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
+const STORES = [
+    'sqlite' => [SqliteStore::class, 'sqlite'],
+    'redis' => [RedisStore::class, 'redis'],
+    'postgres' => [PostgresStore::class, 'pgsql'],
+    'mariadb' => [MariadbStore::class, 'mysql'],
+];
 /* measurement => [description, unit, baseline measurement, comparison, target or one per entry of STORES].
  * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are informational. */
 const TARGETS = [
-    'against_laravel' => ['Laravel, 5 ms jobs, against queue:work', '/s', 'peer_laravel', '>= ratio', [null, 2.2, 4, 4]],
+    'against_laravel' => [
+        'Laravel, 5 ms jobs, against queue:work',
+        '/s',
+        'peer_laravel',
+        '>= ratio',
+        [null, 2.2, 4, 4],
+    ],
     'against_messenger' => ['Symfony, 5 ms jobs, against messenger:consume', '/s', 'peer_messenger', null, null],
     'against_celery' => ['Python, 5 ms jobs, against solo Celery workers', '/s', 'peer_celery', null, null],
     'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
     'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],
     'against_dbosAsync' => ['steps of 100 async jobs at 1 ms, against DBOS', '/s', 'peer_dbosAsync', '>= ratio', 2],
-    'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.70],
+    'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.7],
     'fresh' => ['single push, new connection each time', '/s', 'baseline_fresh', null, null],
-    'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.60],
-    'drain' => ['drain, one child, PHP handler', '/s', 'baseline_drain', '>= ratio', [0.50, 0.50, 0.60, 0.60]],
-    'python_push' => ['Python: single push', '/s', 'baseline_push', '>= ratio', 0.70],
+    'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.6],
+    'drain' => ['drain, one child, PHP handler', '/s', 'baseline_drain', '>= ratio', [0.5, 0.5, 0.6, 0.6]],
+    'python_push' => ['Python: single push', '/s', 'baseline_push', '>= ratio', 0.7],
     'python_push_many' => ['Python: bulk push', '/s', 'baseline_push_many', null, null],
-    'python_drain' => ['Python: drain, one child, against PHP', '/s', 'drain', '>= ratio', 0.70],
-    'drain2' => ['drain, two children', '/s', 'baseline_drain', '>= ratio', [0.50, 0.50, 0.60, 0.60]],
-    'aof_push' => ['with append-only file: single push', '/s', 'baseline_aof_push', '>= ratio', 0.70],
-    'aof_push_many' => ['with append-only file: bulk push', '/s', 'baseline_aof_push_many', '>= ratio', 0.60],
-    'aof_drain' => ['with append-only file: drain', '/s', 'baseline_aof_drain', '>= ratio', 0.50],
-    'latency_p50' => ['push to handler start, idle worker, p50', 'ms', 'baseline_latency_p50', '<', [15.0, 0.6, 1.5, null]],
-    'latency_p99' => ['push to handler start, idle worker, p99', 'ms', 'baseline_latency_p99', '<', [25.0, 2.0, 5.0, null]],
+    'python_drain' => ['Python: drain, one child, against PHP', '/s', 'drain', '>= ratio', 0.7],
+    'drain2' => ['drain, two children', '/s', 'baseline_drain', '>= ratio', [0.5, 0.5, 0.6, 0.6]],
+    'aof_push' => ['with append-only file: single push', '/s', 'baseline_aof_push', '>= ratio', 0.7],
+    'aof_push_many' => ['with append-only file: bulk push', '/s', 'baseline_aof_push_many', '>= ratio', 0.6],
+    'aof_drain' => ['with append-only file: drain', '/s', 'baseline_aof_drain', '>= ratio', 0.5],
+    'latency_p50' => [
+        'push to handler start, idle worker, p50',
+        'ms',
+        'baseline_latency_p50',
+        '<',
+        [15.0, 0.6, 1.5, null],
+    ],
+    'latency_p99' => [
+        'push to handler start, idle worker, p99',
+        'ms',
+        'baseline_latency_p99',
+        '<',
+        [25.0, 2.0, 5.0, null],
+    ],
     'push_p50' => ['duration of that push, p50', 'ms', null, null, null],
     'push_p99' => ['duration of that push, p99', 'ms', null, null, null],
     'cost' => ['CPU of the whole worker per 10,000 jobs', 's', 'baseline_cost', '<=', [0.25, 0.08, 0.12, 0.2]],
@@ -81,10 +113,10 @@ const TARGETS = [
     'memory_job' => ['bytes per waiting job excluding its body', '', null, '<=', 200],
     'first_job' => ['time from startup to the first job', 'ms', null, '<=', 30.0],
     'due_first' => ['100,000 due at once: delay of the first start', 'ms', null, '<', 100.0],
-    'due_rate' => ['100,000 due at once: drain', '/s', 'due_drain', '>= ratio', 0.50],
+    'due_rate' => ['100,000 due at once: drain', '/s', 'due_drain', '>= ratio', 0.5],
     'due_once' => ['100,000 due at once: each ran once (1 = yes)', '', null, '>=', 1],
     'due_stall' => ['100,000 due at once: slowest concurrent push', 'ms', null, '<', 250.0],
-    'open_transaction' => ['drain during a long-running transaction', '/s', 'open_drain', '>= ratio', 0.50],
+    'open_transaction' => ['drain during a long-running transaction', '/s', 'open_drain', '>= ratio', 0.5],
     'beside_long_p50' => ['latency while one child is busy, p50', 'ms', 'latency_p50', '<', [15.0, 2.0, 3.0, null]],
     'beside_long_p99' => ['latency while one child is busy, p99', 'ms', 'latency_p99', '<', [25.0, 10.0, 10.0, null]],
     'killed_child' => ['time to resume after a child is killed', 'ms', null, '<=', 50.0],
@@ -97,12 +129,30 @@ const TARGETS = [
     'mixed_time' => ['2% slow jobs against prefetch=0: time', 's', 'no_prefetch_mixed_time', '<= ratio', 1.15],
     'mixed_memory' => ['2% slow jobs against prefetch=0: peak memory', 'MB', 'no_prefetch_mixed_memory', '<= ratio', 2],
     'large_time' => ['small then 500 KB against prefetch=0: time', 's', 'no_prefetch_large_time', '<= ratio', 1.15],
-    'large_memory' => ['small then 500 KB against prefetch=0: peak memory', 'MB', 'no_prefetch_large_memory', '<= ratio', 2],
+    'large_memory' => [
+        'small then 500 KB against prefetch=0: peak memory',
+        'MB',
+        'no_prefetch_large_memory',
+        '<= ratio',
+        2,
+    ],
     'final_attempts' => ['drain with tries=1, one child', '/s', null, null, null],
     'final_attempts8' => ['drain with tries=1, eight children', '/s', null, null, null],
     'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', '>= ratio', 2],
-    'laravel_bridge_cpu' => ['Laravel against queue:work: CPU per empty job', 'ms', 'laravel_stock_cpu', '<= ratio', 0.6],
-    'laravel_bridge_memory' => ['Laravel against queue:work: memory of 16 processes', 'MB', 'laravel_stock_memory', '<= ratio', 0.35],
+    'laravel_bridge_cpu' => [
+        'Laravel against queue:work: CPU per empty job',
+        'ms',
+        'laravel_stock_cpu',
+        '<= ratio',
+        0.6,
+    ],
+    'laravel_bridge_memory' => [
+        'Laravel against queue:work: memory of 16 processes',
+        'MB',
+        'laravel_stock_memory',
+        '<= ratio',
+        0.35,
+    ],
     'app_laravel' => ['Laravel jobqueue:work, against ideal', '/s', 'app_ideal', '>= ratio', [null, 0.6, 0.5, 0.5]],
     'app_laravel_tries' => ['Laravel jobqueue:work --tries=3, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
     'app_python' => ['Python tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.9],
@@ -110,7 +160,13 @@ const TARGETS = [
     'app_django' => ['Django tasks, against ideal', '/s', 'app_ideal', '>= ratio', 0.8],
     'feature_tracked' => ['results kept with track, against plain', '/s', 'feature_plain', '>= ratio', 0.5],
     'feature_kept' => ['results kept with keep_done, against plain', '/s', 'feature_plain', '>= ratio', 0.5],
-    'feature_idempotent_push' => ['idempotent jobs, against plain: bulk push', '/s', 'feature_plain_push', '>= ratio', 0.5],
+    'feature_idempotent_push' => [
+        'idempotent jobs, against plain: bulk push',
+        '/s',
+        'feature_plain_push',
+        '>= ratio',
+        0.5,
+    ],
     'feature_idempotent' => ['idempotent jobs, against plain: drain', '/s', 'feature_plain', '>= ratio', 0.5],
     'feature_retried' => ['jobs that fail once, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
     'feature_dead' => ['jobs that die, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
@@ -122,7 +178,13 @@ const TARGETS = [
     'commands_with_30' => ['commands per job, 30 idle workers against one', '', 'commands_with_1', '<= ratio', 3],
     'aged_push' => ['aged store against small: push', 'ms', 'small_push', '<= ratio', 2],
     'aged_push_id' => ['aged store against small: push with an id', 'ms', 'small_push_id', '<= ratio', 2],
-    'aged_push_unique' => ['aged store against small: push with a unique key', 'ms', 'small_push_unique', '<= ratio', 2],
+    'aged_push_unique' => [
+        'aged store against small: push with a unique key',
+        'ms',
+        'small_push_unique',
+        '<= ratio',
+        2,
+    ],
     'aged_find' => ['aged store against small: find two jobs', 'ms', 'small_find', '<= ratio', 2],
     'aged_find_missing' => ['aged store against small: find an unknown id', 'ms', 'small_find_missing', '<= ratio', 2],
     'aged_wait' => ['aged store against small: wait for a finished job', 'ms', 'small_wait', '<= ratio', 2],
@@ -133,9 +195,21 @@ const TARGETS = [
     'aged_forget' => ['aged store against small: forget a dead job', 'ms', 'small_forget', '<= ratio', 2],
     'batch_drain' => ['drain of batch members, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
     'limited_drain' => ['drain under a limit not reached, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
-    'many_blocked_latency' => ['latency behind 1,000,000 blocked, against 1,000', 'ms', 'few_blocked_latency', '<= ratio', 2],
+    'many_blocked_latency' => [
+        'latency behind 1,000,000 blocked, against 1,000',
+        'ms',
+        'few_blocked_latency',
+        '<= ratio',
+        2,
+    ],
     'chain_link' => ['one link of a chain, against push to start', 'ms', 'plain_latency', '<= ratio', 4],
-    'large_batch_memory' => ['memory to create a batch of 1,000,000, against 10,000', 'MB', 'small_batch_memory', '<= ratio', 1.5],
+    'large_batch_memory' => [
+        'memory to create a batch of 1,000,000, against 10,000',
+        'MB',
+        'small_batch_memory',
+        '<= ratio',
+        1.5,
+    ],
     'step_trips' => ['round trips per step', '', null, '<=', 1.05],
     'step_syncs' => ['disk syncs per step', '', null, '<=', 1.05],
     'step_rate' => ['steps of eight jobs at a time', '/s', null, null, null],
@@ -146,10 +220,28 @@ const TARGETS = [
     'large_page_queues' => ['large store against small: list of queues', 'ms', 'small_page_queues', '<= ratio', 3],
     'large_page_queue' => ['large store against small: one queue', 'ms', 'small_page_queue', '<= ratio', 3],
     'large_page_jobs' => ['large store against small: jobs of one queue', 'ms', 'small_page_jobs', '<= ratio', 3],
-    'large_page_all_jobs' => ['large store against small: jobs of all queues', 'ms', 'small_page_all_jobs', '<= ratio', 3],
+    'large_page_all_jobs' => [
+        'large store against small: jobs of all queues',
+        'ms',
+        'small_page_all_jobs',
+        '<= ratio',
+        3,
+    ],
     'large_page_ready_jobs' => ['large store against small: ready jobs', 'ms', 'small_page_ready_jobs', '<= ratio', 3],
-    'large_page_delayed_jobs' => ['large store against small: delayed jobs', 'ms', 'small_page_delayed_jobs', '<= ratio', 3],
-    'large_page_reserved_jobs' => ['large store against small: reserved jobs', 'ms', 'small_page_reserved_jobs', '<= ratio', 3],
+    'large_page_delayed_jobs' => [
+        'large store against small: delayed jobs',
+        'ms',
+        'small_page_delayed_jobs',
+        '<= ratio',
+        3,
+    ],
+    'large_page_reserved_jobs' => [
+        'large store against small: reserved jobs',
+        'ms',
+        'small_page_reserved_jobs',
+        '<= ratio',
+        3,
+    ],
     'large_page_job' => ['large store against small: one job', 'ms', 'small_page_job', '<= ratio', 3],
     'large_page_dead' => ['large store against small: groups of dead jobs', 'ms', 'small_page_dead', '<= ratio', 3],
     'large_page_workers' => ['large store against small: workers', 'ms', 'small_page_workers', '<= ratio', 3],
@@ -157,8 +249,20 @@ const TARGETS = [
     'large_page_flows' => ['large store against small: flows', 'ms', 'small_page_flows', '<= ratio', 3],
     'large_page_doctor' => ['large store against small: doctor', 'ms', 'small_page_doctor', '<= ratio', 3],
     'large_page_search' => ['large store against small: one step of a search', 'ms', 'small_page_search', null, null],
-    'large_page_queue_dead' => ['large store against small: dead groups of a queue', 'ms', 'small_page_queue_dead', null, null],
-    'large_page_doctor_again' => ['large store against small: running doctor again', 'ms', 'small_page_doctor_again', null, null],
+    'large_page_queue_dead' => [
+        'large store against small: dead groups of a queue',
+        'ms',
+        'small_page_queue_dead',
+        null,
+        null,
+    ],
+    'large_page_doctor_again' => [
+        'large store against small: running doctor again',
+        'ms',
+        'small_page_doctor_again',
+        null,
+        null,
+    ],
     'watched_drain' => ['drain with ten open dashboards, against none', '/s', 'unwatched_drain', '>= ratio', 0.95],
 ];
 
@@ -196,8 +300,15 @@ function evaluate(array $results, string $store): array
             '<' => $value < $target,
             null => null,
         };
-        $rows[$name] = ['description' => $description, 'unit' => $unit, 'baseline' => $base === null ? null : median($results[$base]),
-            'value' => $value, 'ratio' => $ratio, 'target' => $relation === null ? null : "$relation $target", 'met' => $met];
+        $rows[$name] = [
+            'description' => $description,
+            'unit' => $unit,
+            'baseline' => $base === null ? null : median($results[$base]),
+            'value' => $value,
+            'ratio' => $ratio,
+            'target' => $relation === null ? null : "$relation $target",
+            'met' => $met,
+        ];
     }
     return $rows;
 }
@@ -216,11 +327,18 @@ function number(?float $n, string $unit = ''): string
 
 function cells(array $row): array
 {
-    return [$row['description'], number($row['baseline'], $row['unit']), number($row['value'], $row['unit']),
-        $row['ratio'] === null ? '' : sprintf('%.2f', $row['ratio']), $row['target'] ?? '',
+    return [
+        $row['description'],
+        number($row['baseline'], $row['unit']),
+        number($row['value'], $row['unit']),
+        $row['ratio'] === null ? '' : sprintf('%.2f', $row['ratio']),
+        $row['target'] ?? '',
         match ($row['met']) {
-            true => 'met', false => 'not met', null => '',
-        }];
+            true => 'met',
+            false => 'not met',
+            null => '',
+        },
+    ];
 }
 
 const HEADINGS = ['Measurement', 'Baseline', 'Result', 'Ratio', 'Target', 'Status'];
@@ -251,7 +369,13 @@ function machine(): string
 {
     preg_match('/^PRETTY_NAME="?([^"\n]+)/m', (string) @file_get_contents('/etc/os-release'), $system);
     preg_match_all('/^model name\s*:\s*(.+)$/m', (string) @file_get_contents('/proc/cpuinfo'), $cores);
-    return sprintf('%s, PHP %s, %d cores (%s)', $system[1] ?? PHP_OS, PHP_VERSION, count($cores[1]), $cores[1][0] ?? 'unknown');
+    return sprintf(
+        '%s, PHP %s, %d cores (%s)',
+        $system[1] ?? PHP_OS,
+        PHP_VERSION,
+        count($cores[1]),
+        $cores[1][0] ?? 'unknown',
+    );
 }
 
 function usage_error(string $message): never
@@ -280,7 +404,10 @@ function arguments(string $build, array $arguments): array
     if ($groups && array_key_exists('--against', $options)) {
         usage_error('--against cannot be limited to the group "' . array_key_first($groups) . '"');
     }
-    if (array_key_exists('--against', $options) && !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so")) {
+    if (
+        array_key_exists('--against', $options) &&
+        !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so")
+    ) {
         usage_error("--against={$options['--against']}: no build found; run ./dev build in that tree");
     }
     $built = array_keys(array_filter(STORES, fn($store) => is_executable("$build/tests/bench/baseline_$store[1]")));
@@ -314,32 +441,63 @@ function on_store(string $build, string $name, bool $quick, callable $measure): 
     } finally {
         $store->close();
     }
-    return ['store' => $name, 'title' => $title, 'load' => [$load, sys_getloadavg()[0]], 'seconds' => round(microtime(true) - $start),
-        'quick' => $quick, 'raw' => $results];
+    return [
+        'store' => $name,
+        'title' => $title,
+        'load' => [$load, sys_getloadavg()[0]],
+        'seconds' => round(microtime(true) - $start),
+        'quick' => $quick,
+        'raw' => $results,
+    ];
 }
 
 function describe_run(array $result): string
 {
-    return sprintf('%s. %s; load %.1f before and %.1f after, %d s', $result['title'], machine(), ...$result['load'], ...[$result['seconds']]);
+    return sprintf(
+        '%s. %s; load %.1f before and %.1f after, %d s',
+        $result['title'],
+        machine(),
+        ...$result['load'],
+        ...[$result['seconds']],
+    );
 }
 
 function compare(string $build, string $name, bool $quick): void
 {
-    $result = on_store($build, $name, $quick, fn($store)
-        => (new BuildComparison($build, $store, $quick))->compare(['this' => "$build/bench/lib", 'other' => "$build/bench/other"]));
+    $result = on_store(
+        $build,
+        $name,
+        $quick,
+        fn($store) => (new BuildComparison($build, $store, $quick))->compare([
+            'this' => "$build/bench/lib",
+            'other' => "$build/bench/other",
+        ]),
+    );
     printf("%s\n\n%s\n", describe_run($result), changes($result['raw']));
 }
 
 function report(string $build, string $name, array $options, array $groups): array
 {
     $quick = array_key_exists('--quick', $options);
-    $result = on_store($build, $name, $quick, fn($store)
-        => array_merge(...array_map(fn($group) => (new $group($build, $store, $quick))->run(), $groups)));
+    $result = on_store(
+        $build,
+        $name,
+        $quick,
+        fn($store) => array_merge(...array_map(fn($group) => (new $group($build, $store, $quick))->run(), $groups)),
+    );
     $result['results'] = evaluate($result['raw'], $name);
     $format = array_key_exists('--markdown', $options) ? markdown(...) : table(...);
     if ($result['raw'] && !array_key_exists('--json', $options)) {
-        $tables = array_filter([$result['results'] ? $format($result['results']) : '', Capacity::tables($result['raw'], $name)]);
-        printf("%s%s\n\n%s\n", describe_run($result), $quick ? '; --quick results are not representative' : '', implode("\n", $tables));
+        $tables = array_filter([
+            $result['results'] ? $format($result['results']) : '',
+            Capacity::tables($result['raw'], $name),
+        ]);
+        printf(
+            "%s%s\n\n%s\n",
+            describe_run($result),
+            $quick ? '; --quick results are not representative' : '',
+            implode("\n", $tables),
+        );
     }
     return $result;
 }
@@ -352,7 +510,7 @@ if (isset($options['--against'])) {
     foreach ($names as $name) {
         compare($build, $name, array_key_exists('--quick', $options));
     }
-    exit;
+    exit();
 }
 $results = array_map(fn($name) => report($build, $name, $options, $groups), $names);
 if (array_key_exists('--json', $options)) {

@@ -109,7 +109,10 @@ final class Scheduling extends Benchmark
         }
         $seconds = (max(array_column($reports, 'end')) - min(array_column($reports, 'start'))) / 1e9;
         $ideal = array_sum(array_map(fn($phase) => $phase[0] * $phase[1], $phases)) / ($workers * $processes);
-        return ['seconds' => $seconds, 'efficiency' => $ideal / $seconds,
-            'megabytes' => max(array_column($reports, 'peak_kb')) / 1024];
+        return [
+            'seconds' => $seconds,
+            'efficiency' => $ideal / $seconds,
+            'megabytes' => max(array_column($reports, 'peak_kb')) / 1024,
+        ];
     }
 }

@@ -45,7 +45,10 @@ final class Steps extends Benchmark
             $connection = $this->startInteractive('keep_open', $dsn);
             $before = $this->store->transactions($dsn);
             $this->traced($function, $dsn, $size, $this->ledger);
-            $costs = ['syncs' => $this->syncs($this->trace), 'transactions' => $this->store->transactions($dsn) - $before];
+            $costs = [
+                'syncs' => $this->syncs($this->trace),
+                'transactions' => $this->store->transactions($dsn) - $before,
+            ];
             $connection->closeInput();
         } else {
             $server = $this->trace("$this->trace.store", $this->store->pids(), ['-e', 'trace=fsync,fdatasync']);

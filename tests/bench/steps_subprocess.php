@@ -16,11 +16,17 @@ function take_steps(Job $job, int $count): void
 /* Runs jobs of that many steps until the queue is empty. Each job records its start and its end. */
 function run_steps(string $dsn, string $steps, string $ledger, string $processes = '1'): array
 {
-    return work($dsn, (int) $processes, function (Job $job) use ($steps, $ledger): void {
-        $start = hrtime(true);
-        take_steps($job, (int) $steps);
-        file_put_contents($ledger, "$start " . hrtime(true) . "\n", FILE_APPEND);
-    }, fn() => null, ['stopWhenEmpty' => true]);
+    return work(
+        $dsn,
+        (int) $processes,
+        function (Job $job) use ($steps, $ledger): void {
+            $start = hrtime(true);
+            take_steps($job, (int) $steps);
+            file_put_contents($ledger, "$start " . hrtime(true) . "\n", FILE_APPEND);
+        },
+        fn() => null,
+        ['stopWhenEmpty' => true],
+    );
 }
 
 /* Runs one job that calls that many children at once. */
@@ -39,10 +45,15 @@ function run_children(string $dsn, string $count, string $ledger): array
 /* Runs until stopped. Each job records the nanoseconds since its push, or else since the signal that it waits for. */
 function log_latencies(string $dsn, string $ledger): array
 {
-    return work($dsn, 1, function (Job $job, ?array $payload) use ($ledger): void {
-        $sentAt = $payload['at'] ?? $job->waitFor('go');
-        file_put_contents($ledger, hrtime(true) - $sentAt . "\n", FILE_APPEND);
-    }, fn() => null);
+    return work(
+        $dsn,
+        1,
+        function (Job $job, ?array $payload) use ($ledger): void {
+            $sentAt = $payload['at'] ?? $job->waitFor('go');
+            file_put_contents($ledger, hrtime(true) - $sentAt . "\n", FILE_APPEND);
+        },
+        fn() => null,
+    );
 }
 
 /* Pushes jobs, and once they are all suspended, sends each a timestamped signal. */
@@ -65,10 +76,16 @@ function signal_paced(string $dsn, string $n, string $pause_ms): array
 /* Makes the queue's $n jobs run that many steps and then wait for a signal. */
 function suspend_all(string $dsn, string $n, string $steps = '0'): array
 {
-    $result = work($dsn, 8, function (Job $job) use ($steps): void {
-        take_steps($job, (int) $steps);
-        $job->waitFor('never');
-    }, fn() => null, ['stopWhenEmpty' => true]);
+    $result = work(
+        $dsn,
+        8,
+        function (Job $job) use ($steps): void {
+            take_steps($job, (int) $steps);
+            $job->waitFor('never');
+        },
+        fn() => null,
+        ['stopWhenEmpty' => true],
+    );
     if (($suspended = (new Queue($dsn))->stats(QUEUE)->delayed) !== (int) $n) {
         throw new RuntimeException("$suspended of $n jobs were suspended");
     }

@@ -27,7 +27,10 @@ final class StoreWorkloads extends Benchmark
         /* Autovacuum would also analyze the tables of the run that must have no statistics. */
         $this->store->setAutovacuum(false);
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->record('unanalyzed_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
+            $this->record(
+                'unanalyzed_drain',
+                $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0],
+            );
             $dsn = $this->backlog($jobs);
             $this->store->analyze();
             [$rate] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $jobs);

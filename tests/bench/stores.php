@@ -51,7 +51,9 @@ final class SqliteStore extends Store
 {
     public function title(): string
     {
-        return 'SQLite ' . strtok((string) shell_exec('sqlite3 --version 2>/dev/null'), ' ') . ', WAL, synchronous=FULL';
+        return 'SQLite ' .
+            strtok((string) shell_exec('sqlite3 --version 2>/dev/null'), ' ') .
+            ', WAL, synchronous=FULL';
     }
 
     public function fresh(string $name): string
@@ -67,8 +69,11 @@ final class SqliteStore extends Store
 
     public function bytes(string $name): float
     {
-        $sql = 'SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size';
-        return (float) shell_exec('sqlite3 ' . escapeshellarg("$this->directory/$name.db") . ' ' . escapeshellarg($sql));
+        $sql =
+            'SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size';
+        return (float) shell_exec(
+            'sqlite3 ' . escapeshellarg("$this->directory/$name.db") . ' ' . escapeshellarg($sql),
+        );
     }
 
     public function baselineAddress(): string
@@ -103,7 +108,14 @@ abstract class Server extends Store
     public function __construct(string $name, string $driver, string $build)
     {
         parent::__construct($name, $driver, $build);
-        $this->address = $this->tool('start', static::KIND, $this->directory, '--owner', (string) getmypid(), ...static::ARGUMENTS);
+        $this->address = $this->tool(
+            'start',
+            static::KIND,
+            $this->directory,
+            '--owner',
+            (string) getmypid(),
+            ...static::ARGUMENTS,
+        );
         $this->port = (int) file_get_contents("$this->directory/port");
         $this->pid = (int) strtok((string) file_get_contents("$this->directory/pid"), ' ');
     }
@@ -185,7 +197,11 @@ class RedisStore extends Server
     public function appendOnly(bool $on): void
     {
         $this->query('CONFIG', 'SET', 'appendonly', $on ? 'yes' : 'no');
-        for ($end = microtime(true) + 20; $on && $this->info('persistence', 'aof_rewrite_in_progress') && microtime(true) < $end;) {
+        for (
+            $end = microtime(true) + 20;
+            $on && $this->info('persistence', 'aof_rewrite_in_progress') && microtime(true) < $end;
+
+        ) {
             usleep(20_000);
         }
     }
@@ -228,8 +244,18 @@ final class RedisClusterNode extends RedisStore
 final class PostgresStore extends Server
 {
     protected const KIND = 'postgres';
-    protected const ARGUMENTS = ['--durable', '--', '-c', 'shared_buffers=256MB', '-c', 'max_wal_size=2GB',
-        '-c', 'shared_preload_libraries=pg_stat_statements', '-c', 'pg_stat_statements.track=none'];
+    protected const ARGUMENTS = [
+        '--durable',
+        '--',
+        '-c',
+        'shared_buffers=256MB',
+        '-c',
+        'max_wal_size=2GB',
+        '-c',
+        'shared_preload_libraries=pg_stat_statements',
+        '-c',
+        'pg_stat_statements.track=none',
+    ];
 
     public function title(): string
     {
@@ -260,8 +286,11 @@ final class PostgresStore extends Server
 
     public function trackCommands(bool $on): void
     {
-        $this->query($on ? "CREATE EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER SET pg_stat_statements.track = 'top'"
-            : 'DROP EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER RESET pg_stat_statements.track');
+        $this->query(
+            $on
+                ? "CREATE EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER SET pg_stat_statements.track = 'top'"
+                : 'DROP EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER RESET pg_stat_statements.track',
+        );
     }
 
     public function commands(): float
@@ -353,6 +382,16 @@ final class MariadbStore extends Server
 
     private function query(string $sql): string
     {
-        return $this->command('mariadb', '--no-defaults', '-S', "$this->directory/socket.mariadb", '-u', 'jobqueue', '-N', '-e', $sql);
+        return $this->command(
+            'mariadb',
+            '--no-defaults',
+            '-S',
+            "$this->directory/socket.mariadb",
+            '-u',
+            'jobqueue',
+            '-N',
+            '-e',
+            $sql,
+        );
     }
 }

@@ -30,7 +30,7 @@ function jobs(int $n, array $options = []): Generator
 /* Runs a worker with one handler. Each child calls $end before it exits. */
 function work(string $dsn, int $processes, callable $handler, callable $end, array $options = []): array
 {
-    $worker = new Worker(new Queue($dsn), ...(['processes' => $processes, 'output' => 'quiet'] + $options));
+    $worker = new Worker(new Queue($dsn), ...['processes' => $processes, 'output' => 'quiet'] + $options);
     $worker->handle('noop', $handler);
     $worker->on('child.stopping', $end);
     return ['code' => $worker->run([QUEUE])];
@@ -45,7 +45,7 @@ function push(string $dsn, string $n): array
     for ($i = 0; $i < $n; $i++) {
         $queue->push('noop', payload($i), queue: QUEUE);
     }
-    return ['rate' => $n / (hrtime(true) - $start) * 1e9];
+    return ['rate' => ($n / (hrtime(true) - $start)) * 1e9];
 }
 
 /* Opens a new connection for each push. */
@@ -56,18 +56,21 @@ function push_fresh(string $dsn, string $n): array
     for ($i = 0; $i < $n; $i++) {
         (new Queue($dsn, ['persistent' => false]))->push('noop', payload($i), queue: QUEUE);
     }
-    return ['rate' => $n / (hrtime(true) - $start) * 1e9];
+    return ['rate' => ($n / (hrtime(true) - $start)) * 1e9];
 }
 
 /* Pushes jobs whose encoded payloads have the given size. */
 function push_sized(string $dsn, string $n, string $bytes): array
 {
     $text = str_repeat('x', (int) $bytes - 2);
-    (new Queue($dsn))->pushMany((function () use ($n, $text) {
-        for ($i = 0; $i < $n; $i++) {
-            yield ['noop', $text, 'queue' => QUEUE];
-        }
-    })(), fn(array $ids) => null);
+    (new Queue($dsn))->pushMany(
+        (function () use ($n, $text) {
+            for ($i = 0; $i < $n; $i++) {
+                yield ['noop', $text, 'queue' => QUEUE];
+            }
+        })(),
+        fn(array $ids) => null,
+    );
     return ['pushed' => (int) $n];
 }
 
@@ -77,7 +80,7 @@ function push_many(string $dsn, string $n): array
     $queue->push('noop', payload(0), queue: QUEUE);
     $start = hrtime(true);
     $queue->pushMany(jobs((int) $n), fn(array $ids) => null);
-    return ['rate' => $n / (hrtime(true) - $start) * 1e9];
+    return ['rate' => ($n / (hrtime(true) - $start)) * 1e9];
 }
 
 /* Pushes jobs that all become due at the Unix time $at. */
@@ -92,15 +95,21 @@ function drain(string $dsn, string $processes, string $max, string $ledger, arra
 {
     $first = $last = 0;
     $count = 0;
-    return work($dsn, (int) $processes, function (Job $job, mixed $payload) use (&$first, &$last, &$count): void {
-        $last = hrtime(true);
-        $first = $first ?: $last;
-        $count++;
-    }, function () use (&$first, &$last, &$count, $ledger): void {
-        if ($count) {
-            file_put_contents($ledger, "$first $last $count\n", FILE_APPEND | LOCK_EX);
-        }
-    }, ['maxJobs' => (int) $max, 'stopWhenEmpty' => true] + $options);
+    return work(
+        $dsn,
+        (int) $processes,
+        function (Job $job, mixed $payload) use (&$first, &$last, &$count): void {
+            $last = hrtime(true);
+            $first = $first ?: $last;
+            $count++;
+        },
+        function () use (&$first, &$last, &$count, $ledger): void {
+            if ($count) {
+                file_put_contents($ledger, "$first $last $count\n", FILE_APPEND | LOCK_EX);
+            }
+        },
+        ['maxJobs' => (int) $max, 'stopWhenEmpty' => true] + $options,
+    );
 }
 
 function drain_without_prefetch(string $dsn, string $processes, string $max, string $ledger): array
@@ -165,27 +174,37 @@ function time_first_job(string $dsn, string $ledger): array
 function serve(string $dsn, string $ledger, string $processes = '1'): array
 {
     $latency = [];
-    return work($dsn, (int) $processes, function (Job $job, mixed $payload) use (&$latency): void {
-        if (isset($payload['at'])) {
-            $latency[] = hrtime(true) - $payload['at'];
-        }
-        if (isset($payload['sleep'])) {
-            usleep($payload['sleep']);
-        }
-    }, function () use (&$latency, $ledger): void {
-        if ($latency) {
-            file_put_contents($ledger, implode("\n", $latency) . "\n", FILE_APPEND | LOCK_EX);
-        }
-    });
+    return work(
+        $dsn,
+        (int) $processes,
+        function (Job $job, mixed $payload) use (&$latency): void {
+            if (isset($payload['at'])) {
+                $latency[] = hrtime(true) - $payload['at'];
+            }
+            if (isset($payload['sleep'])) {
+                usleep($payload['sleep']);
+            }
+        },
+        function () use (&$latency, $ledger): void {
+            if ($latency) {
+                file_put_contents($ledger, implode("\n", $latency) . "\n", FILE_APPEND | LOCK_EX);
+            }
+        },
+    );
 }
 
 /* Runs until stopped. Each job records its id, start time and pid, and then sleeps. */
 function log_starts(string $dsn, string $ledger, string $microseconds): array
 {
-    return work($dsn, 1, function (Job $job, mixed $payload) use ($ledger, $microseconds): void {
-        file_put_contents($ledger, "$payload[id] " . hrtime(true) . ' ' . getmypid() . "\n", FILE_APPEND);
-        usleep((int) $microseconds);
-    }, fn() => null);
+    return work(
+        $dsn,
+        1,
+        function (Job $job, mixed $payload) use ($ledger, $microseconds): void {
+            file_put_contents($ledger, "$payload[id] " . hrtime(true) . ' ' . getmypid() . "\n", FILE_APPEND);
+            usleep((int) $microseconds);
+        },
+        fn() => null,
+    );
 }
 
 /* Runs $n jobs that become due at $at. Records the delay of the first start, the rate, and the total and distinct job counts. */
@@ -194,20 +213,30 @@ function burst(string $dsn, string $n, string $at, string $ledger): array
     $seen = str_repeat("\0", (int) $n);
     $first = $last = $count = 0;
     $latency = 0.0;
-    return work($dsn, 1, function (Job $job, mixed $payload) use (&$seen, &$first, &$last, &$count, &$latency, $at): void {
-        $last = hrtime(true);
-        if ($count++ === 0) {
-            $first = $last;
-            $latency = (microtime(true) - (float) $at) * 1000;
-        }
-        $seen[$payload['id']] = "\1";
-    }, function () use (&$seen, &$first, &$last, &$count, &$latency, $ledger): void {
-        $row = ['latency' => $latency, 'rate' => ($count - 1) / max(1, $last - $first) * 1e9, 'count' => $count,
-            'distinct' => substr_count($seen, "\1")];
-        if ($count) {
-            file_put_contents($ledger, json_encode($row));
-        }
-    }, ['maxJobs' => (int) $n, 'maxTime' => 30]);
+    return work(
+        $dsn,
+        1,
+        function (Job $job, mixed $payload) use (&$seen, &$first, &$last, &$count, &$latency, $at): void {
+            $last = hrtime(true);
+            if ($count++ === 0) {
+                $first = $last;
+                $latency = (microtime(true) - (float) $at) * 1000;
+            }
+            $seen[$payload['id']] = "\1";
+        },
+        function () use (&$seen, &$first, &$last, &$count, &$latency, $ledger): void {
+            $row = [
+                'latency' => $latency,
+                'rate' => (($count - 1) / max(1, $last - $first)) * 1e9,
+                'count' => $count,
+                'distinct' => substr_count($seen, "\1"),
+            ];
+            if ($count) {
+                file_put_contents($ledger, json_encode($row));
+            }
+        },
+        ['maxJobs' => (int) $n, 'maxTime' => 30],
+    );
 }
 
 /* Pushes to another queue every 5 ms until the Unix time $until. Returns the slowest push in milliseconds. */
@@ -262,21 +291,31 @@ function push_paced(string $dsn, string $n, string $pause_ms, string $group = ''
         usleep((int) $pause_ms * 1000);
     }
     sort($durations);
-    return ['pushed' => (int) $n, 'p50' => $durations[intdiv((int) $n, 2)], 'p99' => $durations[max(0, (int) ($n * 0.99) - 1)]];
+    return [
+        'pushed' => (int) $n,
+        'p50' => $durations[intdiv((int) $n, 2)],
+        'p99' => $durations[max(0, (int) ($n * 0.99) - 1)],
+    ];
 }
 
 /* Pushes a scheduling workload; see scheduling.php. Payloads are random so that no store can compress them. */
 function push_phases(string $dsn, string $json): array
 {
     $phases = json_decode($json);
-    (new Queue($dsn))->pushMany((function () use ($phases) {
-        foreach ($phases as [$count, $seconds, $bytes]) {
-            $payload = ['sleep' => (int) round($seconds * 1e6), 'data' => $bytes ? new Bytes(random_bytes($bytes)) : null];
-            for ($i = 0; $i < $count; $i++) {
-                yield ['noop', $payload, 'queue' => QUEUE];
+    (new Queue($dsn))->pushMany(
+        (function () use ($phases) {
+            foreach ($phases as [$count, $seconds, $bytes]) {
+                $payload = [
+                    'sleep' => (int) round($seconds * 1e6),
+                    'data' => $bytes ? new Bytes(random_bytes($bytes)) : null,
+                ];
+                for ($i = 0; $i < $count; $i++) {
+                    yield ['noop', $payload, 'queue' => QUEUE];
+                }
             }
-        }
-    })(), fn(array $ids) => null);
+        })(),
+        fn(array $ids) => null,
+    );
     return ['pushed' => array_sum(array_column($phases, 0))];
 }
 
@@ -287,8 +326,12 @@ function drain_phases(string $dsn, string $processes, string $options, string $l
     $worker = new Worker(new Queue($dsn), processes: (int) $processes, output: 'quiet', stopWhenEmpty: true);
     $worker->handle('noop', fn(Job $job, array $payload) => $payload['sleep'] ? usleep($payload['sleep']) : null);
     $worker->on('worker.stopping', function (Event $event) use ($start, $ledger): void {
-        $report = ['start' => $start, 'end' => hrtime(true), 'jobs' => $event->data['jobs'],
-            'peak_kb' => getrusage(1)['ru_maxrss']];
+        $report = [
+            'start' => $start,
+            'end' => hrtime(true),
+            'jobs' => $event->data['jobs'],
+            'peak_kb' => getrusage(1)['ru_maxrss'],
+        ];
         file_put_contents($ledger, json_encode($report) . "\n", FILE_APPEND | LOCK_EX);
     });
     return ['code' => $worker->run([QUEUE], ...json_decode($options, true))];

@@ -11,7 +11,17 @@
  */
 final class Throughput extends Benchmark
 {
-    private const MEASUREMENTS = ['latency', 'depth', 'counts', 'memory', 'startup', 'dueAtOnce', 'latencyWithBusyChild', 'killedChild', 'idle'];
+    private const MEASUREMENTS = [
+        'latency',
+        'depth',
+        'counts',
+        'memory',
+        'startup',
+        'dueAtOnce',
+        'latencyWithBusyChild',
+        'killedChild',
+        'idle',
+    ];
     private const STORE_MEASUREMENTS = ['redis' => ['withAof', 'memoryPerJob'], 'postgres' => ['openTransaction']];
 
     public function run(): array
@@ -76,7 +86,10 @@ final class Throughput extends Benchmark
         $this->record('python_push', $this->call('python_push', $this->fresh(), $pushes)['rate']);
         $dsn = $this->fresh();
         $this->record('python_push_many', $this->call('python_push_many', $dsn, $n)['rate']);
-        $this->record('python_drain', $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1, function: 'python_drain')[0]);
+        $this->record(
+            'python_drain',
+            $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1, function: 'python_drain')[0],
+        );
     }
 
     /* Repeats the rate measurements with Redis's append-only file enabled. */
@@ -91,7 +104,10 @@ final class Throughput extends Benchmark
             $this->record('aof_push', $this->call('push', $dsn, $this->scaled(20_000))['rate']);
             $dsn = $this->fresh();
             $this->record('aof_push_many', $this->call('push_many', $dsn, $this->scaled(100_000))['rate']);
-            $this->record('aof_drain', $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $this->scaled(100_000))[0]);
+            $this->record(
+                'aof_drain',
+                $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $this->scaled(100_000))[0],
+            );
         }
         $this->store->appendOnly(false);
     }
@@ -100,7 +116,11 @@ final class Throughput extends Benchmark
     private function depth(): void
     {
         $count = $this->scaled(20_000);
-        $queues = ['depth' => $this->fresh('deep'), 'depth_delayed' => $this->fresh('delayed'), 'depth_dead' => $this->fresh('dead')];
+        $queues = [
+            'depth' => $this->fresh('deep'),
+            'depth_delayed' => $this->fresh('delayed'),
+            'depth_dead' => $this->fresh('dead'),
+        ];
         $this->call('push_many', $queues['depth'], $this->scaled(1_000_000));
         $this->call('push_delayed', $queues['depth_delayed'], $this->scaled(1_000_000), time() + 86400);
         $this->call('push_many', $queues['depth_dead'], $this->scaled(100_000));
@@ -335,7 +355,7 @@ final class Throughput extends Benchmark
         [$before, $start] = [Proc::treeCpu($worker->pid), hrtime(true)];
         usleep($this->quick ? 3_000_000 : 10_500_000);
         $seconds = (hrtime(true) - $start) / 1e9;
-        $this->record('idle_cpu', (Proc::treeCpu($worker->pid) - $before) / $seconds * 100);
+        $this->record('idle_cpu', ((Proc::treeCpu($worker->pid) - $before) / $seconds) * 100);
         if ($sqlite) {
             $this->record('idle_store', ($this->store->transactions($dsn) - $transactions) / $seconds);
         }

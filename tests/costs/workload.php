@@ -11,7 +11,15 @@ const PAYLOAD = ['id' => 1, 'email' => 'user@example.com', 'n' => 3.14];
 
 function drain(Queue $queue, int $jobs, int $margin, int $prefetch): void
 {
-    $worker = new Worker($queue, processes: 1, output: 'quiet', prefetch: $prefetch, lease: 3600, memory: 4096, maxJobs: $jobs + 2 * $margin);
+    $worker = new Worker(
+        $queue,
+        processes: 1,
+        output: 'quiet',
+        prefetch: $prefetch,
+        lease: 3600,
+        memory: 4096,
+        maxJobs: $jobs + 2 * $margin,
+    );
     $worker->handle('noop', function (Job $job, mixed $payload) use ($jobs, $margin): void {
         static $count = 0;
         if (++$count === $margin || $count === $margin + $jobs) {

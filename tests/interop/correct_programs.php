@@ -9,7 +9,9 @@ use JobQueue\{Job, Queue, Worker};
 [$driver, $settings] = explode(':', $dsn, 2);
 parse_str(strtr($settings, ';', '&'), $server);
 $conninfo = strtr($settings, ';', ' ');
-set_error_handler(fn(int $level, string $message) => error_reporting() & $level ? throw new ErrorException($message) : true);
+set_error_handler(
+    fn(int $level, string $message) => error_reporting() & $level ? throw new ErrorException($message) : true,
+);
 
 /** Marks a connection that the application could name. */
 function name(object $connection): object
@@ -76,13 +78,16 @@ $table = fn() => name(with_table(connect()));
 $programs = [
     'temporary table' => [$table, insert(...)],
     'committed transactions' => [$table, insert_and_commit(...)],
-    'caught error' => [$table, function (PDO $db, int $n) {
-        try {
-            return insert_and_commit($db, 1);
-        } catch (PDOException) {
-            return [$db->rollBack(), insert($db, $n)];
-        }
-    }],
+    'caught error' => [
+        $table,
+        function (PDO $db, int $n) {
+            try {
+                return insert_and_commit($db, 1);
+            } catch (PDOException) {
+                return [$db->rollBack(), insert($db, $n)];
+            }
+        },
+    ],
     'cursor across jobs' => [
         fn() => name(connect())->query('SELECT 1 UNION SELECT 2 UNION SELECT 3 ORDER BY 1'),
         fn(PDOStatement $cursor) => $cursor->fetchColumn(),
@@ -91,24 +96,36 @@ $programs = [
         fn() => with_table(connect()),
         fn(PDO $db, int $n) => [$n === 1 && $db->beginTransaction(), insert($db, $n), $n === 3 && $db->commit()],
     ],
-    'scratch database in a transaction' => [fn() => new ArrayObject(), function (ArrayObject $kept, int $n) {
-        $db = $kept[$n] = with_table(new PDO('sqlite::memory:'));
-        return [$db->beginTransaction(), insert($db, $n)];
-    }],
-    'scratch SQLite3 in a transaction' => [fn() => new SQLite3(':memory:'), function (SQLite3 $db, int $n) {
-        $db->exec($n === 1 ? 'BEGIN; CREATE TABLE t (n)' : "INSERT INTO t VALUES ($n)");
-        return $db->querySingle('SELECT sum(n) FROM t');
-    }],
-    'connection per job' => [fn() => null, function (null $state, int $n) use ($table) {
-        $reference = WeakReference::create($db = $table());
-        $result = insert_and_commit($db, $n);
-        unset($db);
-        return [$result, $reference->get()];
-    }],
-    'persistent connection' => [fn() => null, function (null $state, int $n) {
-        $db = name(connect([PDO::ATTR_PERSISTENT => true]));
-        return insert_and_commit($n === 1 ? with_table($db) : $db, $n);
-    }],
+    'scratch database in a transaction' => [
+        fn() => new ArrayObject(),
+        function (ArrayObject $kept, int $n) {
+            $db = $kept[$n] = with_table(new PDO('sqlite::memory:'));
+            return [$db->beginTransaction(), insert($db, $n)];
+        },
+    ],
+    'scratch SQLite3 in a transaction' => [
+        fn() => new SQLite3(':memory:'),
+        function (SQLite3 $db, int $n) {
+            $db->exec($n === 1 ? 'BEGIN; CREATE TABLE t (n)' : "INSERT INTO t VALUES ($n)");
+            return $db->querySingle('SELECT sum(n) FROM t');
+        },
+    ],
+    'connection per job' => [
+        fn() => null,
+        function (null $state, int $n) use ($table) {
+            $reference = WeakReference::create($db = $table());
+            $result = insert_and_commit($db, $n);
+            unset($db);
+            return [$result, $reference->get()];
+        },
+    ],
+    'persistent connection' => [
+        fn() => null,
+        function (null $state, int $n) {
+            $db = name(connect([PDO::ATTR_PERSISTENT => true]));
+            return insert_and_commit($n === 1 ? with_table($db) : $db, $n);
+        },
+    ],
     'subclass with savepoints' => [
         fn() => name(with_table(new NestingPdo($dsn))),
         fn(PDO $db, int $n) => [$db->beginTransaction(), insert_and_commit($db, $n), $db->commit()],
@@ -118,49 +135,81 @@ $programs = [
 $programs += match ($driver) {
     'sqlite' => [
         'session setting' => [
-            fn() => [$db = name(connect()), $db->exec('PRAGMA cache_size = 77')],
+            fn() => [($db = name(connect())), $db->exec('PRAGMA cache_size = 77')],
             fn(array $state) => $state[0]->query('PRAGMA cache_size')->fetchColumn(),
         ],
     ],
     'pgsql' => [
         'session setting' => [
-            fn() => [$db = name(connect()), $db->exec('SET search_path TO tenant')],
+            fn() => [($db = name(connect())), $db->exec('SET search_path TO tenant')],
             fn(array $state) => $state[0]->query('SHOW search_path')->fetchColumn(),
         ],
-        'asynchronous query' => [fn() => name(pg_connect($conninfo, PGSQL_CONNECT_FORCE_NEW)), function ($db, int $n) {
-            while (pg_get_result($db));
-            pg_send_query($db, "SELECT $n");
-            return pg_fetch_row(pg_get_result($db));
-        }],
-        'result read by the next job' => [fn() => name(pg_connect($conninfo, PGSQL_CONNECT_FORCE_NEW)), function ($db, int $n) {
-            for ($rows = []; $result = pg_get_result($db);) {
-                $rows[] = pg_fetch_row($result);
-            }
-            return [$rows, pg_send_query($db, "SELECT $n, pg_sleep(0.02)")];
-        }],
-        'closed connection' => [fn() => new ArrayObject(), fn(ArrayObject $kept, int $n) => pg_close($kept[$n] = name(pg_connect($conninfo, PGSQL_CONNECT_FORCE_NEW)))],
-        'failed pg_pconnect' => [fn() => null, fn() => [@pg_pconnect('host=127.0.0.1 port=1'), pg_ping(name(pg_pconnect($conninfo)))]],
+        'asynchronous query' => [
+            fn() => name(pg_connect($conninfo, PGSQL_CONNECT_FORCE_NEW)),
+            function ($db, int $n) {
+                while (pg_get_result($db));
+                pg_send_query($db, "SELECT $n");
+                return pg_fetch_row(pg_get_result($db));
+            },
+        ],
+        'result read by the next job' => [
+            fn() => name(pg_connect($conninfo, PGSQL_CONNECT_FORCE_NEW)),
+            function ($db, int $n) {
+                for ($rows = []; ($result = pg_get_result($db)); ) {
+                    $rows[] = pg_fetch_row($result);
+                }
+                return [$rows, pg_send_query($db, "SELECT $n, pg_sleep(0.02)")];
+            },
+        ],
+        'closed connection' => [
+            fn() => new ArrayObject(),
+            fn(ArrayObject $kept, int $n) => pg_close($kept[$n] = name(pg_connect($conninfo, PGSQL_CONNECT_FORCE_NEW))),
+        ],
+        'failed pg_pconnect' => [
+            fn() => null,
+            fn() => [@pg_pconnect('host=127.0.0.1 port=1'), pg_ping(name(pg_pconnect($conninfo)))],
+        ],
     ],
     'mysql' => [
         'session setting' => [
-            fn() => [$db = name(connect([PDO::ATTR_AUTOCOMMIT => false])), $db->exec("SET time_zone = '+03:00'")],
+            fn() => [($db = name(connect([PDO::ATTR_AUTOCOMMIT => false]))), $db->exec("SET time_zone = '+03:00'")],
             fn(array $state) => $state[0]->query('SELECT @@time_zone')->fetchColumn(),
         ],
         'autocommit off' => [
             fn() => name(with_table(connect([PDO::ATTR_AUTOCOMMIT => false]))),
-            fn(PDO $db, int $n) => [insert($db, $n), $db->commit(), $db->query('SELECT count(*) FROM t')->fetchColumn()],
+            fn(PDO $db, int $n) => [
+                insert($db, $n),
+                $db->commit(),
+                $db->query('SELECT count(*) FROM t')->fetchColumn(),
+            ],
         ],
         'unbuffered result across jobs' => [
-            fn() => name(connect([(PHP_VERSION_ID < 80400 ? PDO::MYSQL_ATTR_USE_BUFFERED_QUERY : Pdo\Mysql::ATTR_USE_BUFFERED_QUERY) => false]))->query('SELECT seq FROM seq_1_to_9'),
+            fn() => name(
+                connect([
+                    PHP_VERSION_ID < 80400
+                        ? PDO::MYSQL_ATTR_USE_BUFFERED_QUERY
+                        : Pdo\Mysql::ATTR_USE_BUFFERED_QUERY => false,
+                ]),
+            )->query('SELECT seq FROM seq_1_to_9'),
             fn(PDOStatement $cursor) => $cursor->fetchColumn(),
         ],
-        'stored procedure' => [$table, function (PDO $db, int $n) {
-            $db->exec('CREATE OR REPLACE PROCEDURE store(x integer) BEGIN START TRANSACTION; INSERT INTO t VALUES (x); SELECT sum(n) FROM t; COMMIT; END');
-            return $db->query("CALL store($n)")->fetchColumn();
-        }],
-        'unread results of mysqli' => [fn() => new mysqli($server['host'], $server['user'], '', $server['dbname'], $server['port']), function (mysqli $db, int $n) {
-            return $n === 1 ? $db->multi_query('SELECT 1; SELECT 2') : [$db->store_result()->fetch_row(), $db->more_results() && $db->next_result()];
-        }],
+        'stored procedure' => [
+            $table,
+            function (PDO $db, int $n) {
+                $db->exec(
+                    'CREATE OR REPLACE PROCEDURE store(x integer) BEGIN START TRANSACTION; INSERT INTO t VALUES (x); SELECT sum(n) FROM t; COMMIT; END',
+                );
+                return $db->query("CALL store($n)")->fetchColumn();
+            },
+        ],
+        'unread results of mysqli' => [
+            fn() => new mysqli($server['host'], $server['user'], '', $server['dbname'], $server['port']),
+            function (mysqli $db, int $n) {
+                return $n === 1
+                    ? $db->multi_query('SELECT 1; SELECT 2')
+                    : [$db->store_result()->fetch_row(), $db->more_results() && $db->next_result()];
+            },
+        ],
     ],
 };
 

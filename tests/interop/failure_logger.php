@@ -18,10 +18,14 @@ $worker = new Worker(new Queue($dsn), processes: (int) $processes, tries: 1, bac
 $worker->handle('throws', fn() => throw new DomainException("no\nstock"));
 $worker->handle('limited', fn() => throw new RetryAfter(60));
 $worker->handle('sleeps', fn() => sleep(60), timeout: 1);
-$worker->handle('hangs', function (): void {
-    pcntl_sigprocmask(SIG_BLOCK, [SIGURG]);
-    sleep(60);
-}, timeout: 1);
+$worker->handle(
+    'hangs',
+    function (): void {
+        pcntl_sigprocmask(SIG_BLOCK, [SIGURG]);
+        sleep(60);
+    },
+    timeout: 1,
+);
 $worker->handle('crashes', fn() => posix_kill(getmypid(), SIGKILL));
 $worker->handle('exits', fn(Job $job) => $job->attempt > 1 || exit(3), tries: 2);
 FailureLogger::attach($worker, new Logger('app', [new BufferHandler($file)]));

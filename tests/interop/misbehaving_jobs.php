@@ -17,20 +17,26 @@ function db(): PDO
 function kill_session(): void
 {
     $other = new PDO($GLOBALS['pdo_dsn']);
-    $other->query(str_starts_with($GLOBALS['pdo_dsn'], 'pgsql:')
-        ? 'SELECT pg_terminate_backend(' . db()->query('SELECT pg_backend_pid()')->fetchColumn() . ', 5000)'
-        : 'KILL ' . db()->query('SELECT connection_id()')->fetchColumn());
+    $other->query(
+        str_starts_with($GLOBALS['pdo_dsn'], 'pgsql:')
+            ? 'SELECT pg_terminate_backend(' . db()->query('SELECT pg_backend_pid()')->fetchColumn() . ', 5000)'
+            : 'KILL ' . db()->query('SELECT connection_id()')->fetchColumn(),
+    );
 }
 
 function perform(string $steps, string $label, ?Job $job = null): void
 {
     global $table;
-    $insert = fn(?string $value) => db()->prepare("INSERT INTO $table VALUES (?)")->execute([$value]);
+    $insert = fn(?string $value) => db()
+        ->prepare("INSERT INTO $table VALUES (?)")
+        ->execute([$value]);
     foreach (array_filter(explode(' ', $steps)) as $step) {
         try {
             match ($step) {
                 'write', 'insert' => $insert($label),
-                'select' => db()->query("SELECT * FROM $table")->fetchAll(),
+                'select' => db()
+                    ->query("SELECT * FROM $table")
+                    ->fetchAll(),
                 'begin', 'native_begin' => db()->beginTransaction(),
                 'raw_begin' => db()->exec('BEGIN'),
                 'caught_error' => $insert(null),
@@ -47,12 +53,19 @@ function perform(string $steps, string $label, ?Job $job = null): void
 }
 
 $worker = new Worker(new Queue($dsn), processes: $mode === 'pool' ? 1 : 0, tries: 2, backoff: 0, output: 'quiet');
-$worker->handle('steps', function (Job $job, array $row) use ($ledger): void {
-    file_put_contents($ledger, "{$row['label']}\n", FILE_APPEND);
-    $job->defer(fn() => perform($row['cleanup'], $row['label']));
-    perform($row['steps'], $row['label'], $job);
-}, failed: fn($info) => perform($info->payload['on_failure'], $info->payload['label']));
-$worker->on('job.processed', fn(Event $event) => perform($event->job->payload['listener'], $event->job->payload['label']));
+$worker->handle(
+    'steps',
+    function (Job $job, array $row) use ($ledger): void {
+        file_put_contents($ledger, "{$row['label']}\n", FILE_APPEND);
+        $job->defer(fn() => perform($row['cleanup'], $row['label']));
+        perform($row['steps'], $row['label'], $job);
+    },
+    failed: fn($info) => perform($info->payload['on_failure'], $info->payload['label']),
+);
+$worker->on(
+    'job.processed',
+    fn(Event $event) => perform($event->job->payload['listener'], $event->job->payload['label']),
+);
 
 if ($mode !== 'runNext') {
     exit($worker->run(stopWhenEmpty: true));

@@ -28,10 +28,15 @@ function toValue(mixed $typed): mixed
         return match ($kind) {
             '$int' => (string) (int) $inner === $inner ? (int) $inner : new BigInt($inner),
             '$double' => match ($inner) {
-                'NaN' => NAN, 'Infinity' => INF, '-Infinity' => -INF, default => unpack('E', hex2bin($inner))[1],
+                'NaN' => NAN,
+                'Infinity' => INF,
+                '-Infinity' => -INF,
+                default => unpack('E', hex2bin($inner))[1],
             },
             '$bytes' => new Bytes(base64_decode($inner)),
-            '$time' => new DateTimeImmutable(str_pad(strstr($inner, '-', true), 4, '0', STR_PAD_LEFT) . strstr($inner, '-')),
+            '$time' => new DateTimeImmutable(
+                str_pad(strstr($inner, '-', true), 4, '0', STR_PAD_LEFT) . strstr($inner, '-'),
+            ),
             '$map' => toMap($inner),
         };
     }
@@ -73,7 +78,8 @@ function asReceived(mixed $value): mixed
 function identical(mixed $a, mixed $b): bool
 {
     if (is_array($a) && is_array($b)) {
-        return array_keys($a) === array_keys($b) && array_filter(array_map('identical', $a, $b), fn($ok) => !$ok) === [];
+        return array_keys($a) === array_keys($b) &&
+            array_filter(array_map('identical', $a, $b), fn($ok) => !$ok) === [];
     }
     if (is_float($a) && is_float($b)) {
         return pack('E', $a) === pack('E', $b) || (is_nan($a) && is_nan($b));
@@ -97,7 +103,7 @@ function vectors(): array
 function finish(mixed $result): never
 {
     echo json_encode($result, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR), "\n";
-    exit;
+    exit();
 }
 
 /** Runs jobs in this process until the queues are empty. */
@@ -118,13 +124,17 @@ switch ($command) {
         }
         finish(count(vectors()));
 
-        // no break
+    // no break
     case 'echo':
-        $worker->handle('echo', fn(Job $job, mixed $payload) => $queue->push('reply', $payload, queue: 'replies', context: $job->context), maps: $argv[3]);
+        $worker->handle(
+            'echo',
+            fn(Job $job, mixed $payload) => $queue->push('reply', $payload, queue: 'replies', context: $job->context),
+            maps: $argv[3],
+        );
         drain($worker, 'default');
         finish(true);
 
-        // no break
+    // no break
     case 'check-echoes':
         [$expected, $changed, $n] = [vectors(), [], 0];
         $worker->handle('reply', function (Job $job, array $payload) use ($expected, &$changed, &$n): void {
@@ -137,33 +147,41 @@ switch ($command) {
         drain($worker, 'replies');
         finish(['compared' => $n, 'changed' => $changed]);
 
-        // no break
+    // no break
     case 'push-tracked':
         finish(array_map(fn($value) => $queue->push('identity', ['value' => $value], track: true), vectors()));
 
-        // no break
+    // no break
     case 'check-results':
         [$expected, $changed] = [vectors(), []];
         $ids = json_decode(stream_get_contents(STDIN), true);
         foreach ($ids as $name => $id) {
             $info = $queue->find($id);
-            if (!identical($queue->wait($id, 30), asReceived($expected[$name])) || !identical($info->result, asReceived($expected[$name]))
-                || $info->progress !== ['percent' => 12.5, 'note' => "from Python \u{1F4A5}"] || $info->state !== JobQueue\State::Done) {
+            if (
+                !identical($queue->wait($id, 30), asReceived($expected[$name])) ||
+                !identical($info->result, asReceived($expected[$name])) ||
+                $info->progress !== ['percent' => 12.5, 'note' => "from Python \u{1F4A5}"] ||
+                $info->state !== JobQueue\State::Done
+            ) {
                 $changed[] = $name;
             }
         }
         finish(['compared' => count($ids), 'changed' => $changed]);
 
-        // no break
+    // no break
     case 'return-values':
-        $worker->handle('identity', function (Job $job, mixed $payload): mixed {
-            $job->progress(87.5, "from PHP \u{1F4A5}");
-            return is_array($payload) ? $payload['value'] : $payload->value;
-        }, maps: $argv[3]);
+        $worker->handle(
+            'identity',
+            function (Job $job, mixed $payload): mixed {
+                $job->progress(87.5, "from PHP \u{1F4A5}");
+                return is_array($payload) ? $payload['value'] : $payload->value;
+            },
+            maps: $argv[3],
+        );
         drain($worker, 'default');
         finish(true);
 
-        // no break
+    // no break
     case 'pool':
         $pool = new Worker($queue, processes: 2, output: 'quiet');
         foreach (['both', 'php.only'] as $name) {
@@ -179,9 +197,15 @@ switch ($command) {
         drain($worker, 'default');
         finish(true);
 
-        // no break
+    // no break
     case 'dead':
         $info = $queue->dead(limit: 1)[0];
-        finish(['name' => $info->name, 'reason' => $info->reason, 'error' => $info->lastError, 'outcome' => $info->history[0]['outcome'],
-            'worker' => $info->history[0]['worker'], 'payload' => $info->payload]);
+        finish([
+            'name' => $info->name,
+            'reason' => $info->reason,
+            'error' => $info->lastError,
+            'outcome' => $info->history[0]['outcome'],
+            'worker' => $info->history[0]['worker'],
+            'payload' => $info->payload,
+        ]);
 }

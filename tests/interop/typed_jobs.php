@@ -45,8 +45,7 @@ final class BookInvoice
         private string $key,
         private Currency $currency,
         private DateTimeImmutable $issued,
-        #[ArrayOf(Line::class)]
-        private array $lines,
+        #[ArrayOf(Line::class)] private array $lines,
     ) {}
 
     public static function sample(): self

@@ -27,6 +27,8 @@ final class SendInvoice
 
     public function handle(Job $job): void
     {
-        echo "invoice $this->invoice, due {$this->due->format('Y-m-d')}, by {$this->channel->value} (attempt $job->attempt)\n";
+        echo "invoice $this->invoice, due {$this->due->format(
+            'Y-m-d',
+        )}, by {$this->channel->value} (attempt $job->attempt)\n";
     }
 }

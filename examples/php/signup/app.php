@@ -18,7 +18,9 @@ function database(): PDO
     static $pdo;
     if (!$pdo) {
         $pdo = new PDO('sqlite:' . data_path('signup.db'), options: [PDO::ATTR_TIMEOUT => 10]);
-        $pdo->exec('CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, mail_job TEXT, picture_job TEXT)');
+        $pdo->exec(
+            'CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, mail_job TEXT, picture_job TEXT)',
+        );
     }
     return $pdo;
 }
@@ -40,8 +42,16 @@ function sign_up(string $email, string $picture): int
         $pdo->prepare('INSERT INTO users (email) VALUES (?)')->execute([$email]);
         $user = (int) $pdo->lastInsertId();
         $mailJob = $jobs->push('mail.welcome', ['user' => $user], queue: 'mail');
-        $pictureJob = $jobs->push('picture.shrink', ['user' => $user, 'picture' => new JobQueue\Bytes($picture)], track: true);
-        $pdo->prepare('UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?')->execute([$mailJob, $pictureJob, $user]);
+        $pictureJob = $jobs->push(
+            'picture.shrink',
+            ['user' => $user, 'picture' => new JobQueue\Bytes($picture)],
+            track: true,
+        );
+        $pdo->prepare('UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?')->execute([
+            $mailJob,
+            $pictureJob,
+            $user,
+        ]);
         $pdo->commit();
     } catch (Throwable $e) {
         $pdo->rollBack();

@@ -23,12 +23,16 @@ function page(): string
 {
     $rows = '';
     foreach (database()->query('SELECT * FROM users ORDER BY id') as $user) {
-        $cells = array_map('htmlspecialchars', [$user['email'], state_of($user['mail_job']), state_of($user['picture_job'])]);
+        $cells = array_map('htmlspecialchars', [
+            $user['email'],
+            state_of($user['mail_job']),
+            state_of($user['picture_job']),
+        ]);
         $rows .= '<tr><td>' . implode('</td><td>', $cells) . "</td></tr>\n";
     }
-    return "<!doctype html><title>Sign-up</title>\n<form method=post action=/users enctype=multipart/form-data>"
-        . "<input name=email type=email required> <input name=picture type=file required> <button>Sign up</button></form>\n"
-        . "<table><tr><th>User</th><th>Mail</th><th>Picture</th></tr>\n$rows</table>\n";
+    return "<!doctype html><title>Sign-up</title>\n<form method=post action=/users enctype=multipart/form-data>" .
+        "<input name=email type=email required> <input name=picture type=file required> <button>Sign up</button></form>\n" .
+        "<table><tr><th>User</th><th>Mail</th><th>Picture</th></tr>\n$rows</table>\n";
 }
 
 function respond(string $method, string $path): string
@@ -42,7 +46,11 @@ function respond(string $method, string $path): string
     if ($method === 'GET' && preg_match('~^/jobs/([\w.:-]+)$~', $path, $match)) {
         header('Content-Type: application/json');
         $info = queue()->find($match[1]);
-        return json_encode(['state' => $info?->state ?? 'done or unknown', 'progress' => $info?->progress, 'result' => $info?->result]) . "\n";
+        return json_encode([
+            'state' => $info?->state ?? 'done or unknown',
+            'progress' => $info?->progress,
+            'result' => $info?->result,
+        ]) . "\n";
     }
     if ($method === 'GET' && $path === '/') {
         return page();
@@ -53,7 +61,7 @@ function respond(string $method, string $path): string
 
 try {
     echo respond($_SERVER['REQUEST_METHOD'], parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH));
-} catch (PDOException|JobQueue\QueueException $e) {
+} catch (PDOException | JobQueue\QueueException $e) {
     http_response_code(503);
     echo htmlspecialchars($e->getMessage()), "\n";
 }

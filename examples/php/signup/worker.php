@@ -13,7 +13,10 @@ final class InvalidPicture extends RuntimeException implements NotRetryable {}
 /** Halves the size of a PPM image by averaging blocks of four pixels. Reports progress after each row. */
 function shrink(string $ppm, Job $job): string
 {
-    if (!preg_match('/^P6\s+(\d+)\s+(\d+)\s+255\s/', $ppm, $header) || strlen($ppm) < strlen($header[0]) + 3 * $header[1] * $header[2]) {
+    if (
+        !preg_match('/^P6\s+(\d+)\s+(\d+)\s+255\s/', $ppm, $header) ||
+        strlen($ppm) < strlen($header[0]) + 3 * $header[1] * $header[2]
+    ) {
         throw new InvalidPicture('not a PPM picture');
     }
     [$width, $height, $offset] = [(int) $header[1], (int) $header[2], strlen($header[0])];
@@ -22,11 +25,15 @@ function shrink(string $ppm, Job $job): string
         for ($x = 0; $x + 1 < $width; $x += 2) {
             for ($colour = 0; $colour < 3; $colour++) {
                 $corner = $offset + 3 * ($y * $width + $x) + $colour;
-                $sum = ord($ppm[$corner]) + ord($ppm[$corner + 3]) + ord($ppm[$corner + 3 * $width]) + ord($ppm[$corner + 3 * $width + 3]);
+                $sum =
+                    ord($ppm[$corner]) +
+                    ord($ppm[$corner + 3]) +
+                    ord($ppm[$corner + 3 * $width]) +
+                    ord($ppm[$corner + 3 * $width + 3]);
                 $small .= chr(intdiv($sum, 4));
             }
         }
-        $job->progress(100 * $y / $height, "row $y of $height");
+        $job->progress((100 * $y) / $height, "row $y of $height");
         $job->checkpoint(); // stop if the job was cancelled or its lease was lost
     }
     return $small;
@@ -37,9 +44,14 @@ $worker = new Worker(queue(), tries: 3, timeout: 60);
 // Each email is written to the outbox for a mail program to send. The file is named after the job, so running the job
 // twice does not create a second email.
 $worker->handle('mail.welcome', function (Job $job, array $payload): void {
-    $user = database()->query('SELECT email FROM users WHERE id = ' . (int) $payload['user'])->fetchColumn();
+    $user = database()
+        ->query('SELECT email FROM users WHERE id = ' . (int) $payload['user'])
+        ->fetchColumn();
     @mkdir(data_path('outbox'));
-    file_put_contents(data_path("outbox/$job->id.eml"), "To: $user\r\nSubject: Welcome\r\n\r\nIt is good to have you here.\r\n");
+    file_put_contents(
+        data_path("outbox/$job->id.eml"),
+        "To: $user\r\nSubject: Welcome\r\n\r\nIt is good to have you here.\r\n",
+    );
 });
 
 $worker->handle('picture.shrink', function (Job $job, array $payload): array {

@@ -81,13 +81,23 @@ final class FailureLogger
     {
         $job = $event->data['info'];
         assert($job instanceof JobInfo);
-        $cause = ($job->lastError['message'] ?? '') ?: $job->reason;
+        $cause = $job->lastError['message'] ?? '' ?: $job->reason;
         $context = self::context($job) + ['job_reason' => $job->reason];
         $last = array_slice($job->history, -1)[0] ?? [];
-        $isReported = in_array($job->reason, ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'], true)
-            && in_array($last['outcome'] ?? null, ['failed', 'timed_out', 'crashed'], true)
-            && ($job->lastError['class'] ?? null) !== RetryAfter::class;
-        $this->log($job, $isReported ? LogLevel::WARNING : LogLevel::ERROR, "Queue job $job->name $job->id failed permanently: $cause", $context);
+        $isReported =
+            in_array(
+                $job->reason,
+                ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'],
+                true,
+            ) &&
+            in_array($last['outcome'] ?? null, ['failed', 'timed_out', 'crashed'], true) &&
+            ($job->lastError['class'] ?? null) !== RetryAfter::class;
+        $this->log(
+            $job,
+            $isReported ? LogLevel::WARNING : LogLevel::ERROR,
+            "Queue job $job->name $job->id failed permanently: $cause",
+            $context,
+        );
     }
 
     /**
@@ -97,7 +107,11 @@ final class FailureLogger
      */
     private function log(Job|JobInfo $job, string $level, string $message, array $context): void
     {
-        $write = fn() => $this->logger->log($level, (string) preg_replace('/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/', ' ', $message), $context);
+        $write = fn() => $this->logger->log(
+            $level,
+            (string) preg_replace('/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/', ' ', $message),
+            $context,
+        );
         if (!function_exists('Sentry\withScope')) {
             $write();
 

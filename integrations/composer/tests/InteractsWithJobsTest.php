@@ -14,7 +14,10 @@ use PHPUnit\Framework\{AssertionFailedError, TestCase};
 #[AsJob('remind', queue: 'mail')]
 final class Remind
 {
-    public function __construct(public int|string $invoice, public \DateTimeImmutable $due = new \DateTimeImmutable('2026-01-01')) {}
+    public function __construct(
+        public int|string $invoice,
+        public \DateTimeImmutable $due = new \DateTimeImmutable('2026-01-01'),
+    ) {}
 
     public function handle(): void {}
 }
@@ -55,7 +58,11 @@ final class InteractsWithJobsTest extends TestCase
         $this->jobQueue()->batch(array_fill(0, 600, 'many'));
         $this->jobQueue()->graph(['a' => 'first', 'b' => ['second', 'after' => 'a']]);
 
-        $this->assertJobPushed(new Remind(2), fn(JobInfo $job) => $job->queue === 'mail' && $job->flowId === $id, times: 1);
+        $this->assertJobPushed(
+            new Remind(2),
+            fn(JobInfo $job) => $job->queue === 'mail' && $job->flowId === $id,
+            times: 1,
+        );
         $this->assertJobPushed('many', times: 600);
         $this->assertJobPushed('second', times: 1);
         $this->assertJobNotPushed('alert');
@@ -102,12 +109,15 @@ final class InteractsWithJobsTest extends TestCase
     public function testFailedAssertionsListThePushedJobs(): void
     {
         $this->jobQueue()->push('a', ['n' => 1]);
-        foreach ([
-            fn() => $this->assertJobPushed('b'),
-            fn() => $this->assertJobPushed('a', times: 2),
-            fn() => $this->assertJobNotPushed('a'),
-            fn() => $this->assertNoJobsPushed(),
-        ] as $assertion) {
+        foreach (
+            [
+                fn() => $this->assertJobPushed('b'),
+                fn() => $this->assertJobPushed('a', times: 2),
+                fn() => $this->assertJobNotPushed('a'),
+                fn() => $this->assertNoJobsPushed(),
+            ]
+            as $assertion
+        ) {
             $failure = $this->thrownBy($assertion);
             $this->assertInstanceOf(AssertionFailedError::class, $failure);
             $this->assertStringContainsString('a on default: {"n":1}', $failure->getMessage());
@@ -127,7 +137,12 @@ final class InteractsWithJobsTest extends TestCase
     public function testRethrowsTheExceptionAndRetriesAfterTheBackoff(): void
     {
         $error = new \DomainException('declined');
-        $this->jobWorker()->handle('charge', fn(Job $job) => $job->attempt === 1 ? throw $error : null, tries: 2, backoff: 3600);
+        $this->jobWorker()->handle(
+            'charge',
+            fn(Job $job) => $job->attempt === 1 ? throw $error : null,
+            tries: 2,
+            backoff: 3600,
+        );
         $this->jobQueue()->push('charge');
 
         $this->assertSame($error, $this->thrownBy($this->runPendingJobs(...)));
@@ -179,19 +194,31 @@ final class InteractsWithJobsTest extends TestCase
     public function testReportsFailAndRunsTheFailureHookAfterwards(): void
     {
         $hooks = 0;
-        $this->jobWorker()->handle('refund', fn(Job $job) => $job->fail('no such order'), failed: function () use (&$hooks) {
-            $hooks++;
-        });
+        $this->jobWorker()->handle(
+            'refund',
+            fn(Job $job) => $job->fail('no such order'),
+            failed: function () use (&$hooks) {
+                $hooks++;
+            },
+        );
         $this->jobQueue()->push('refund');
 
-        $this->assertSame('job refund failed: failed_by_handler: no such order', $this->thrownBy($this->runPendingJobs(...))?->getMessage());
+        $this->assertSame(
+            'job refund failed: failed_by_handler: no such order',
+            $this->thrownBy($this->runPendingJobs(...))?->getMessage(),
+        );
         $this->runPendingJobs();
         $this->assertSame(1, $hooks);
     }
 
     public function testReportsAFailedCleanup(): void
     {
-        $this->jobWorker()->handle('export', fn(Job $job) => $job->defer(fn() => throw new \LogicException('locked')), tries: 2, backoff: 0);
+        $this->jobWorker()->handle(
+            'export',
+            fn(Job $job) => $job->defer(fn() => throw new \LogicException('locked')),
+            tries: 2,
+            backoff: 0,
+        );
         $this->jobQueue()->push('export');
 
         $this->expectExceptionMessage('locked');

@@ -21,13 +21,17 @@ final class Connector implements ConnectorInterface
     /** @param array<string, mixed> $config */
     public function connect(#[\SensitiveParameter] array $config): Queue
     {
-        if (! extension_loaded('jobqueue')) {
-            throw new \InvalidArgumentException('This queue connection needs the PHP extension jobqueue, which is not loaded. '
-                . 'Run "pecl install jobqueue" and add "extension=jobqueue" to php.ini, or set QUEUE_CONNECTION=sync.');
+        if (!extension_loaded('jobqueue')) {
+            throw new \InvalidArgumentException(
+                'This queue connection needs the PHP extension jobqueue, which is not loaded. ' .
+                    'Run "pecl install jobqueue" and add "extension=jobqueue" to php.ini, or set QUEUE_CONNECTION=sync.',
+            );
         }
         Settings::checkConnection($config);
-        if (! empty($config['tracing']) && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {
-            throw new \InvalidArgumentException('queue connection: tracing needs the packages jobqueue/jobqueue and open-telemetry/sdk');
+        if (!empty($config['tracing']) && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
+            throw new \InvalidArgumentException(
+                'queue connection: tracing needs the packages jobqueue/jobqueue and open-telemetry/sdk',
+            );
         }
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);
@@ -47,7 +51,7 @@ final class Connector implements ConnectorInterface
             $defaults['read_timeout'] = $this->store->busyTimeout($database);
         }
         foreach ($defaults as $name => $value) {
-            if (! isset($options[$name]) && ! preg_match("/[?&]$name=/", $dsn)) {
+            if (!isset($options[$name]) && !preg_match("/[?&]$name=/", $dsn)) {
                 $options[Str::camel($name)] ??= $value;
             }
         }

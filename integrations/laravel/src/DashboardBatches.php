@@ -32,11 +32,17 @@ final class DashboardBatches
             }
             $batch = $this->batches->find($id);
 
-            return $batch ? new Response($this->details($batch, (int) $after)) : self::error(404, 'not_found', 'The batch may have been pruned.');
+            return $batch
+                ? new Response($this->details($batch, (int) $after))
+                : self::error(404, 'not_found', 'The batch may have been pruned.');
         } catch (QueryException $e) {
             report($e);
 
-            return self::error(500, 'internal', "Cannot read the batches. Check that Laravel's job_batches table exists, and see the log.");
+            return self::error(
+                500,
+                'internal',
+                "Cannot read the batches. Check that Laravel's job_batches table exists, and see the log.",
+            );
         }
     }
 
@@ -55,7 +61,10 @@ final class DashboardBatches
         $end = $offset + self::PAGE_SIZE;
 
         return self::summary($batch) + [
-            'failed_jobs' => array_map($this->failedJob(...), array_slice($batch->failedJobIds, $offset, self::PAGE_SIZE)),
+            'failed_jobs' => array_map(
+                $this->failedJob(...),
+                array_slice($batch->failedJobIds, $offset, self::PAGE_SIZE),
+            ),
             'next' => count($batch->failedJobIds) > $end ? (string) $end : null,
         ];
     }

@@ -20,7 +20,11 @@ final class DashboardController
 {
     private const CSRF_HEADER = 'X-CSRF-TOKEN';
 
-    public function __construct(private readonly Application $app, private readonly Gate $gate, private readonly Settings $settings) {}
+    public function __construct(
+        private readonly Application $app,
+        private readonly Gate $gate,
+        private readonly Settings $settings,
+    ) {}
 
     public function __invoke(Request $request): Response
     {
@@ -29,24 +33,34 @@ final class DashboardController
         $mayChange = $this->allows('changeJobQueue');
         $token = $request->session()->token();
         // The application may have turned off the check in its `web` group.
-        abort_if($isChange && ! hash_equals($token, (string) $request->header(self::CSRF_HEADER)), 419);
+        abort_if($isChange && !hash_equals($token, (string) $request->header(self::CSRF_HEADER)), 419);
 
         $settings = $this->settings->dashboard();
         $dashboard = new Dashboard(
             $this->app['queue']->connection(Settings::CONNECTION)->native(),
-            readOnly: ! $mayChange,
+            readOnly: !$mayChange,
             hidePayloads: (bool) ($settings['hide_payloads'] ?? false),
         );
         // The route's parameter is decoded, which would lose an encoded slash in a queue's name.
         $segments = explode('/', $request->getPathInfo());
         $depth = substr_count($request->route()->uri(), '/') + 1;
         $basePath = $request->getBaseUrl() . implode('/', array_slice($segments, 0, $depth));
-        $target = rtrim('/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'), '?');
+        $target = rtrim(
+            '/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'),
+            '?',
+        );
         $request->headers->set('X-Requested-With', 'XMLHttpRequest'); // Otherwise back() in another tab would lead to the API.
-        if (! $isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
+        if (!$isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
             return $this->app->make(DashboardBatches::class)->reply($match[1] ?? null, $request->query->get('after'));
         }
-        [$status, $headers, $body] = $dashboard->handle($request->getRealMethod(), $target, $basePath, self::CSRF_HEADER, $token, $request->getContent());
+        [$status, $headers, $body] = $dashboard->handle(
+            $request->getRealMethod(),
+            $target,
+            $basePath,
+            self::CSRF_HEADER,
+            $token,
+            $request->getContent(),
+        );
         if ($target === '/api/info' && $status === 200 && $body !== '') {
             $body = json_encode(['batches' => true] + json_decode($body, true));
         }
@@ -80,6 +94,6 @@ final class DashboardController
     /** A gate that is not defined is open only in the local environment. Gate::before() applies in either case. */
     private function allows(string $ability): bool
     {
-        return ($this->app->environment('local') && ! $this->gate->has($ability)) || $this->gate->allows($ability);
+        return ($this->app->environment('local') && !$this->gate->has($ability)) || $this->gate->allows($ability);
     }
 }

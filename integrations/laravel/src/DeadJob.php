@@ -15,8 +15,12 @@ final class DeadJob extends Base implements JobContract
 {
     public readonly \RuntimeException $error;
 
-    public function __construct(Container $container, private readonly JobInfo $info, string $connection, ?\Throwable $cause)
-    {
+    public function __construct(
+        Container $container,
+        private readonly JobInfo $info,
+        string $connection,
+        ?\Throwable $cause,
+    ) {
         $this->error = new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause);
         $this->container = $container;
         $this->connectionName = $connection;

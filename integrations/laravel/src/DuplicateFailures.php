@@ -69,6 +69,6 @@ final class DuplicateFailures
     {
         $failer = $this->app['queue.failer'];
 
-        return $failer instanceof DatabaseUuidFailedJobProvider && ! $failer instanceof FailedJobs ? $failer : null;
+        return $failer instanceof DatabaseUuidFailedJobProvider && !($failer instanceof FailedJobs) ? $failer : null;
     }
 }

@@ -23,7 +23,11 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 {
     public function __construct(private readonly Application $app)
     {
-        parent::__construct($app['db'], $app['config']['queue.failed.database'], $app['config']['queue.failed.table'] ?? 'failed_jobs');
+        parent::__construct(
+            $app['db'],
+            $app['config']['queue.failed.database'],
+            $app['config']['queue.failed.table'] ?? 'failed_jobs',
+        );
     }
 
     public static function isConfigured(\ArrayAccess $app): bool
@@ -34,23 +38,40 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** Job::delete() has recorded the failure of a jobqueue job already. */
     public function log($connection, $queue, $payload, $exception)
     {
-        return Queue::of($this->app, $connection) ? json_decode($payload)->uuid ?? null : parent::log(...func_get_args());
+        return Queue::of($this->app, $connection)
+            ? json_decode($payload)->uuid ?? null
+            : parent::log(...func_get_args());
     }
 
     public function ids($queue = null)
     {
-        return [...array_unique($this->dead($queue)->pluck('id')->all()), ...$this->hasTable() ? parent::ids($queue) : []];
+        return [
+            ...array_unique($this->dead($queue)->pluck('id')->all()),
+            ...$this->hasTable() ? parent::ids($queue) : [],
+        ];
     }
 
     public function all()
     {
-        return $this->dead()->groupBy('id')->map->first()->concat($this->hasTable() ? parent::all() : [])->sortByDesc('failed_at')->values()->all();
+        return $this->dead()
+            ->groupBy('id')
+            ->map->first()
+            ->concat($this->hasTable() ? parent::all() : [])
+            ->sortByDesc('failed_at')
+            ->values()
+            ->all();
     }
 
     public function count($connection = null, $queue = null)
     {
-        return count(array_unique($this->dead($queue)->when($connection, fn($rows) => $rows->where('connection', $connection))->pluck('id')->all()))
-            + ($this->hasTable() ? parent::count($connection, $queue) : 0);
+        return count(
+            array_unique(
+                $this->dead($queue)
+                    ->when($connection, fn($rows) => $rows->where('connection', $connection))
+                    ->pluck('id')
+                    ->all(),
+            ),
+        ) + ($this->hasTable() ? parent::count($connection, $queue) : 0);
     }
 
     public function find($id)
@@ -73,7 +94,9 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     {
         $row = $this->find($id);
         try {
-            return isset($row->reason) ? Queue::of($this->app, $row->connection)->native()->forget($id) > 0 : $row && parent::forget($id);
+            return isset($row->reason)
+                ? Queue::of($this->app, $row->connection)->native()->forget($id) > 0
+                : $row && parent::forget($id);
         } catch (NotFound) {
             return false;
         }
@@ -87,8 +110,8 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function prune(\DateTimeInterface $before)
     {
-        return $this->deleteDead(max(0, Date::now()->getTimestamp() - $before->getTimestamp()), null)
-            + ($this->hasTable() ? parent::prune($before) : 0);
+        return $this->deleteDead(max(0, Date::now()->getTimestamp() - $before->getTimestamp()), null) +
+            ($this->hasTable() ? parent::prune($before) : 0);
     }
 
     /** Deletes by filter, so that a job that is retried and fails again meanwhile keeps its new record. */
@@ -107,8 +130,9 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** Connections that share a store yield the same jobs. */
     private function dead(?string $queue = null): LazyCollection
     {
-        return LazyCollection::make(Queue::all($this->app))
-            ->flatMap(fn($driver) => $driver->deadJobs($queue)->map(fn($info) => self::row($driver, $info)));
+        return LazyCollection::make(Queue::all($this->app))->flatMap(
+            fn($driver) => $driver->deadJobs($queue)->map(fn($info) => self::row($driver, $info)),
+        );
     }
 
     /** The columns of failed_jobs, in the order that queue:failed expects, and `reason`, which only a dead job has. */

@@ -19,14 +19,20 @@ use Illuminate\Queue\CallQueuedHandler;
  */
 final class GuardedCallQueuedHandler extends CallQueuedHandler
 {
-    public function __construct(Dispatcher $dispatcher, Container $container, private readonly TransactionGuard $transactions)
-    {
+    public function __construct(
+        Dispatcher $dispatcher,
+        Container $container,
+        private readonly TransactionGuard $transactions,
+    ) {
         parent::__construct($dispatcher, $container);
         // The call of the bus is the only step that Laravel takes between the middleware and handle().
         $this->dispatcher = new class ($dispatcher, $transactions) {
             public Job $job;
 
-            public function __construct(private readonly Dispatcher $bus, private readonly TransactionGuard $transactions) {}
+            public function __construct(
+                private readonly Dispatcher $bus,
+                private readonly TransactionGuard $transactions,
+            ) {}
 
             public function __call(string $method, array $arguments): mixed
             {
@@ -55,8 +61,9 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /** An earlier run has released the lock of ShouldBeUniqueUntilProcessing, and it may belong to another dispatch by now. */
     protected function ensureUniqueJobLockIsReleased($command)
     {
-        $job = $command instanceof ShouldBeUniqueUntilProcessing && Job::hasSteps($command) ? $command->job ?? null : null;
-        if (! $job instanceof Job || ! $job->hasStoredSteps()) {
+        $job =
+            $command instanceof ShouldBeUniqueUntilProcessing && Job::hasSteps($command) ? $command->job ?? null : null;
+        if (!($job instanceof Job) || !$job->hasStoredSteps()) {
             parent::ensureUniqueJobLockIsReleased($command);
         }
     }

@@ -25,7 +25,9 @@ trait HasSteps
     /** The id for Queue::signal(): that of this object's latest dispatch, or before the first dispatch, the id that it will have. */
     public function jobId(): string
     {
-        return ($this->job ?? null) instanceof Job ? $this->job->getJobId() : $this->jobqueueId ??= (string) Str::uuid();
+        return ($this->job ?? null) instanceof Job
+            ? $this->job->getJobId()
+            : ($this->jobqueueId ??= (string) Str::uuid());
     }
 
     /**
@@ -36,7 +38,7 @@ trait HasSteps
      */
     public function assignJobId(?string $storedId = null): string
     {
-        $this->jobqueueId = $storedId ?? ($this->jobqueueIdIsUsed ? null : $this->jobqueueId) ?? (string) Str::uuid();
+        $this->jobqueueId = $storedId ?? (($this->jobqueueIdIsUsed ? null : $this->jobqueueId) ?? (string) Str::uuid());
         $this->jobqueueIdIsUsed = true;
 
         return $this->jobqueueId;
@@ -50,8 +52,12 @@ trait HasSteps
      * @param int|float|list<int|float>|null $backoff seconds before each retry; null takes the job's
      * @throws \JobQueue\StepFailed after the last try; it fails the job without a retry, unless it is caught
      */
-    public function step(string $name, callable $function, ?int $tries = null, int|float|array|null $backoff = null): mixed
-    {
+    public function step(
+        string $name,
+        callable $function,
+        ?int $tries = null,
+        int|float|array|null $backoff = null,
+    ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
         $job = Job::of($this);
@@ -83,8 +89,12 @@ trait HasSteps
      */
     public function waitForAny(array $names, \DateTimeInterface|\DateInterval|int|float|null $timeout = null): array
     {
-        return Job::of($this)?->forSteps()->waitForAny($names, Job::toSeconds($timeout))
-            ?? throw new SignalTimedOut('The wait for [' . implode(', ', $names) . '] timed out at once, because the job runs without a worker.');
+        return Job::of($this)?->forSteps()->waitForAny($names, Job::toSeconds($timeout)) ??
+            throw new SignalTimedOut(
+                'The wait for [' .
+                    implode(', ', $names) .
+                    '] timed out at once, because the job runs without a worker.',
+            );
     }
 
     /**
@@ -96,10 +106,19 @@ trait HasSteps
      * @param mixed $options push options of a named job, which must include `queue`
      * @throws ChildFailed which fails the job without a retry, unless it is caught
      */
-    public function call(string $name, object|string $job, mixed $payload = null, \DateTimeInterface|\DateInterval|int|float|null $within = null, mixed ...$options): mixed
-    {
+    public function call(
+        string $name,
+        object|string $job,
+        mixed $payload = null,
+        \DateTimeInterface|\DateInterval|int|float|null $within = null,
+        mixed ...$options,
+    ): mixed {
         if (is_object($job) && ($payload !== null || $options)) {
-            throw new \InvalidArgumentException("Step [$name]: only a named job takes a payload and options. Set them on the " . $job::class . ' object.');
+            throw new \InvalidArgumentException(
+                "Step [$name]: only a named job takes a payload and options. Set them on the " .
+                    $job::class .
+                    ' object.',
+            );
         }
 
         return $this->callAll($name, [is_object($job) ? $job : [$job, $payload, ...$options]], $within)[0];
@@ -111,19 +130,29 @@ trait HasSteps
      * @param iterable<object|array<mixed>> $jobs queued jobs, or named jobs as [name, payload, 'queue' => …]
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs, \DateTimeInterface|\DateInterval|int|float|null $within = null): array
-    {
+    public function callAll(
+        string $name,
+        iterable $jobs,
+        \DateTimeInterface|\DateInterval|int|float|null $within = null,
+    ): array {
         $parent = Job::of($this);
         $children = $isLaravel = [];
         foreach ($jobs as $key => $job) {
             if (isset($children[$key])) {
-                throw new \InvalidArgumentException("Step [$name]: the key [$key] occurs twice. Each child job needs its own key.");
+                throw new \InvalidArgumentException(
+                    "Step [$name]: the key [$key] occurs twice. Each child job needs its own key.",
+                );
             }
             [$children[$key], $isLaravel[$key]] = [$parent?->child($name, $job) ?? $job, is_object($job)];
         }
-        $unpack = static fn(array $results) => collect($results)->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($value) : $value)->all();
+        $unpack = static fn(array $results) => collect($results)
+            ->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($value) : $value)
+            ->all();
         try {
-            return $unpack($parent?->forSteps()->callAll($name, $children, within: Job::toSeconds($within)) ?? InPlaceSteps::callAll($name, $children));
+            return $unpack(
+                $parent?->forSteps()->callAll($name, $children, within: Job::toSeconds($within)) ??
+                    InPlaceSteps::callAll($name, $children),
+            );
         } catch (ChildFailed $e) {
             $e->results = $unpack($e->results);
 

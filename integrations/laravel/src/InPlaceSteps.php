@@ -34,12 +34,16 @@ final class InPlaceSteps
     {
         $results = $errors = [];
         foreach ($jobs as $key => $job) {
-            $job = is_object($job) ? clone $job : throw new \LogicException("Step [$name]: a named job needs a worker of a jobqueue connection.");
+            $job = is_object($job)
+                ? clone $job
+                : throw new \LogicException("Step [$name]: a named job needs a worker of a jobqueue connection.");
             $attempt = new FakeJob();
             method_exists($job, 'setJob') && $job->setJob($attempt);
             try {
                 $result = StepValue::pack(Bus::dispatchNow($job));
-                $results[$key] = $attempt->hasFailed() ? throw $attempt->failedWith ?? new ManuallyFailedException() : $result;
+                $results[$key] = $attempt->hasFailed()
+                    ? throw $attempt->failedWith ?? new ManuallyFailedException()
+                    : $result;
             } catch (\Throwable $e) {
                 $errors[$key] = $e->getMessage();
                 method_exists($job, 'failed') && $job->failed($e);

@@ -67,8 +67,9 @@ trait InspectsJobs
 
     public function pendingJobs($queue = null): Collection
     {
-        return $this->inspect([$this->getQueue($queue)], State::Ready)
-            ->concat($this->inspect([$this->getQueue($queue)], State::Blocked));
+        return $this->inspect([$this->getQueue($queue)], State::Ready)->concat(
+            $this->inspect([$this->getQueue($queue)], State::Blocked),
+        );
     }
 
     public function delayedJobs($queue = null): Collection
@@ -83,7 +84,9 @@ trait InspectsJobs
 
     public function allPendingJobs(): Collection
     {
-        return $this->inspect($queues = $this->native()->queues(), State::Ready)->concat($this->inspect($queues, State::Blocked));
+        return $this->inspect($queues = $this->native()->queues(), State::Ready)->concat(
+            $this->inspect($queues, State::Blocked),
+        );
     }
 
     public function allDelayedJobs(): Collection
@@ -105,10 +108,16 @@ trait InspectsJobs
     public function deadJobs(?string $queue, int|float|null $olderThan = null): LazyCollection
     {
         return LazyCollection::make(function () use ($queue, $olderThan) {
-            for ($after = null; $page = $this->native()->dead($queue, olderThan: $olderThan, after: $after); $after = last($page)->cursor) {
+            for (
+                $after = null;
+                ($page = $this->native()->dead($queue, olderThan: $olderThan, after: $after));
+                $after = last($page)->cursor
+            ) {
                 yield from $page;
             }
-        })->filter(static fn($info) => str_starts_with($info->name, self::PREFIX))->values();
+        })
+            ->filter(static fn($info) => str_starts_with($info->name, self::PREFIX))
+            ->values();
     }
 
     /**
@@ -119,10 +128,16 @@ trait InspectsJobs
     {
         $jobs = new Collection();
         foreach ($queues as $queue) {
-            for ($after = null; $page = $this->native()->jobs($queue, $state, limit: 1000, after: $after); $after = last($page)->cursor) {
+            for (
+                $after = null;
+                ($page = $this->native()->jobs($queue, $state, limit: 1000, after: $after));
+                $after = last($page)->cursor
+            ) {
                 foreach ($page as $info) {
-                    if (str_starts_with($info->name, self::PREFIX)) { // skips jobs that Laravel did not push
-                        $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
+                    if (str_starts_with($info->name, self::PREFIX)) {
+                        // skips jobs that Laravel did not push
+                        $attempts =
+                            $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
                         $jobs->push(InspectedJob::fromPayload($info->payload, $attempts, $queue));
                     }
                 }

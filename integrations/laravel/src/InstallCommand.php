@@ -22,8 +22,8 @@ final class InstallCommand extends Command
     public function handle(Store $store, Settings $settings): int
     {
         $path = $this->laravel->configPath('jobqueue.php');
-        $isNew = ! is_file($path);
-        if (! $isNew && $this->option('store')) {
+        $isNew = !is_file($path);
+        if (!$isNew && $this->option('store')) {
             $this->components->error('config/jobqueue.php exists already. Change "store" in that file.');
 
             return self::INVALID;
@@ -35,7 +35,7 @@ final class InstallCommand extends Command
             'queue' => (string) ($old['queue'] ?? 'default'),
             'after_commit' => (bool) ($old['after_commit'] ?? false),
         ];
-        $config = $isNew ? $inherited + require __DIR__ . '/../config/jobqueue.php' : require $path;
+        $config = $isNew ? $inherited + (require __DIR__ . '/../config/jobqueue.php') : require $path;
         try {
             $this->laravel['config']['jobqueue'] = $config;
             $settings->registerConnection();
@@ -44,7 +44,7 @@ final class InstallCommand extends Command
                 $this->prepareSqlite(rawurldecode($match[1]));
             }
             $this->laravel['queue']->connection(Settings::CONNECTION)->native()->migrate();
-        } catch (\InvalidArgumentException|\ValueError|\JobQueue\QueueException $e) {
+        } catch (\InvalidArgumentException | \ValueError | \JobQueue\QueueException $e) {
             $this->components->error($e->getMessage());
 
             return self::INVALID;
@@ -52,11 +52,19 @@ final class InstallCommand extends Command
         if ($isNew) {
             $this->writeFile($path, $inherited);
             if (isset($old['queue']) && $old['driver'] !== 'jobqueue') {
-                $this->components->warn("Jobs on the [$oldName] connection are not moved. Run them with \"php artisan queue:work $oldName\", "
-                    . "or \"queue:work $oldName-old\" once you have listed it in \"replaces\".");
+                $this->components->warn(
+                    "Jobs on the [$oldName] connection are not moved. Run them with \"php artisan queue:work $oldName\", " .
+                        "or \"queue:work $oldName-old\" once you have listed it in \"replaces\".",
+                );
             }
         }
-        array_map($this->selectDrivers(...), array_filter([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')], is_file(...)));
+        array_map(
+            $this->selectDrivers(...),
+            array_filter(
+                [$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')],
+                is_file(...),
+            ),
+        );
         if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
             $this->components->warn('The configuration or the routes are cached. Run "php artisan optimize" again.');
         }
@@ -68,21 +76,31 @@ final class InstallCommand extends Command
     /** @param array{store: string, queue: string, after_commit: bool} $values */
     private function writeFile(string $path, array $values): void
     {
-        ['store' => $store, 'queue' => $queue, 'after_commit' => $afterCommit] = array_map(fn($value) => var_export($value, true), $values);
-        file_put_contents($path, strtr(file_get_contents(__DIR__ . '/../config/jobqueue.php'), [
-            "'JOBQUEUE_STORE', 'database'" => "'JOBQUEUE_STORE', $store",
-            "\n    'queue' => 'default'" => "\n    'queue' => $queue",
-            "'queues' => ['default']" => "'queues' => [$queue]",
-            "'after_commit' => false" => "'after_commit' => $afterCommit",
-        ]));
-        $this->components->info("Created config/jobqueue.php with the store [{$values['store']}] and the default queue [{$values['queue']}].");
+        ['store' => $store, 'queue' => $queue, 'after_commit' => $afterCommit] = array_map(
+            fn($value) => var_export($value, true),
+            $values,
+        );
+        file_put_contents(
+            $path,
+            strtr(file_get_contents(__DIR__ . '/../config/jobqueue.php'), [
+                "'JOBQUEUE_STORE', 'database'" => "'JOBQUEUE_STORE', $store",
+                "\n    'queue' => 'default'" => "\n    'queue' => $queue",
+                "'queues' => ['default']" => "'queues' => [$queue]",
+                "'after_commit' => false" => "'after_commit' => $afterCommit",
+            ]),
+        );
+        $this->components->info(
+            "Created config/jobqueue.php with the store [{$values['store']}] and the default queue [{$values['queue']}].",
+        );
     }
 
     private function storeOf(#[\SensitiveParameter] array $current): string
     {
         $driver = $current['driver'] ?? null;
 
-        return in_array($driver, ['redis', 'database'], true) ? rtrim("$driver:" . ($current['connection'] ?? ''), ':') : 'database';
+        return in_array($driver, ['redis', 'database'], true)
+            ? rtrim("$driver:" . ($current['connection'] ?? ''), ':')
+            : 'database';
     }
 
     /** The pattern also covers the -wal, -shm and -reserve files. */
@@ -90,8 +108,11 @@ final class InstallCommand extends Command
     {
         $ignore = dirname($file) . '/.gitignore';
         $patterns = is_file($ignore) ? file($ignore, FILE_IGNORE_NEW_LINES) : [];
-        $isIgnored = array_filter($patterns, fn($pattern) => fnmatch($pattern, basename($file)) && fnmatch($pattern, basename($file) . '-wal'));
-        if (! $isIgnored && str_starts_with($file, $this->laravel->basePath() . '/') && is_dir(dirname($file))) {
+        $isIgnored = array_filter(
+            $patterns,
+            fn($pattern) => fnmatch($pattern, basename($file)) && fnmatch($pattern, basename($file) . '-wal'),
+        );
+        if (!$isIgnored && str_starts_with($file, $this->laravel->basePath() . '/') && is_dir(dirname($file))) {
             file_put_contents($ignore, implode("\n", [...$patterns, basename($file) . '*']) . "\n");
         }
     }

@@ -59,8 +59,12 @@ final class Job extends Base implements JobContract
     private ?array $decoded = null;
     private ?int $timeoutSeconds = null;
 
-    public function __construct(Container $container, private readonly Queue $driver, private readonly Native $native, private readonly bool $inPool = false)
-    {
+    public function __construct(
+        Container $container,
+        private readonly Queue $driver,
+        private readonly Native $native,
+        private readonly bool $inPool = false,
+    ) {
         $this->transactions = $container->make(TransactionGuard::class);
         $this->container = $container;
         $this->connectionName = $driver->getConnectionName();
@@ -82,21 +86,27 @@ final class Job extends Base implements JobContract
     public static function of(object $command): ?self
     {
         $class = $command::class;
-        $job = property_exists($command, 'job') ? $command->job : throw new \LogicException("$class uses steps, so it needs the trait InteractsWithQueue.");
+        $job = property_exists($command, 'job')
+            ? $command->job
+            : throw new \LogicException("$class uses steps, so it needs the trait InteractsWithQueue.");
 
         return match (true) {
-            $job?->isDeletedOrReleased() && ! ($job instanceof self && $job->isSuspended()), $job?->hasFailed()
+            $job?->isDeletedOrReleased() && !($job instanceof self && $job->isSuspended()),
+            $job?->hasFailed()
                 => throw new \LogicException("$class cannot begin a step after release(), delete() or fail()."),
             $job instanceof self => $job,
             $job === null, $job instanceof SyncJob, $job instanceof FakeJob => null,
-            default => throw new \LogicException("$class uses steps, which need a jobqueue or sync connection, but it is running on [{$job->getConnectionName()}]."),
+            default => throw new \LogicException(
+                "$class uses steps, which need a jobqueue or sync connection, but it is running on [{$job->getConnectionName()}].",
+            ),
         };
     }
 
     /** @internal */
     public static function hasSteps(mixed $command): bool
     {
-        return (is_object($command) || (is_string($command) && class_exists($command))) && method_exists($command, 'assignJobId');
+        return (is_object($command) || (is_string($command) && class_exists($command))) &&
+            method_exists($command, 'assignJobId');
     }
 
     /** @internal */
@@ -128,21 +138,31 @@ final class Job extends Base implements JobContract
      */
     public function step(string $name, \Closure $function, ?int $tries, int|float|array|null $backoff): mixed
     {
-        $tries ??= (int) collect([$this->retryUntil() ? null : $this->maxTries(), $this->maxExceptions()])->filter()->min();
-        $backoff ??= array_map(static fn($seconds) => max(0, (int) $seconds), explode(',', (string) ($this->backoff() ?? $this->driver->workerBackoff)));
+        $tries ??= (int) collect([$this->retryUntil() ? null : $this->maxTries(), $this->maxExceptions()])
+            ->filter()
+            ->min();
+        $backoff ??= array_map(
+            static fn($seconds) => max(0, (int) $seconds),
+            explode(',', (string) ($this->backoff() ?? $this->driver->workerBackoff)),
+        );
 
-        return $this->forSteps()->step($name, function (Step $step) use ($function): mixed {
-            try {
-                return tap($function($step), fn() => $this->beforeStoring($step->name));
-            } catch (\Throwable $e) {
-                $this->transactions->rollBack();
-                report($e); // The worker will not see this exception.
+        return $this->forSteps()->step(
+            $name,
+            function (Step $step) use ($function): mixed {
+                try {
+                    return tap($function($step), fn() => $this->beforeStoring($step->name));
+                } catch (\Throwable $e) {
+                    $this->transactions->rollBack();
+                    report($e); // The worker will not see this exception.
 
-                throw $e;
-            } finally {
-                $this->postponed && $this->endRun(); // The extension must know of a release() or fail(), or it would store the step.
-            }
-        }, tries: $tries, backoff: $backoff);
+                    throw $e;
+                } finally {
+                    $this->postponed && $this->endRun(); // The extension must know of a release() or fail(), or it would store the step.
+                }
+            },
+            tries: $tries,
+            backoff: $backoff,
+        );
     }
 
     /**
@@ -156,9 +176,11 @@ final class Job extends Base implements JobContract
             return $this->driver->childItem($job, $this->queue);
         }
 
-        return is_array($job) && isset($job['queue']) ? $job : throw new \InvalidArgumentException(
-            "Step [$step]: a named job needs the option `queue`, because the workers of [$this->queue] run only Laravel's jobs.",
-        );
+        return is_array($job) && isset($job['queue'])
+            ? $job
+            : throw new \InvalidArgumentException(
+                "Step [$step]: a named job needs the option `queue`, because the workers of [$this->queue] run only Laravel's jobs.",
+            );
     }
 
     /** @internal Whether an earlier run has stored a step. */
@@ -170,7 +192,7 @@ final class Job extends Base implements JobContract
     /** Whether a step has ended this run, so that the job continues later. */
     public function isSuspended(): bool
     {
-        return $this->suspended = $this->suspended || (! $this->settled && $this->native->isSuspended());
+        return $this->suspended = $this->suspended || (!$this->settled && $this->native->isSuspended());
     }
 
     public function isReleased()
@@ -180,7 +202,9 @@ final class Job extends Base implements JobContract
 
     public function fire()
     {
-        $this->driver->tracing ? WorkerTracing::run($this->native, $this->attempts(), $this->fireGuarded(...)) : $this->fireGuarded();
+        $this->driver->tracing
+            ? WorkerTracing::run($this->native, $this->attempts(), $this->fireGuarded(...))
+            : $this->fireGuarded();
     }
 
     /**
@@ -191,7 +215,7 @@ final class Job extends Base implements JobContract
      */
     public function checkTransactions(): void
     {
-        if (! $error = $this->transactions->rollBack()) {
+        if (!($error = $this->transactions->rollBack())) {
             return;
         }
         if ($this->isReleased() || $this->failed) {
@@ -212,7 +236,7 @@ final class Job extends Base implements JobContract
         }
         parent::release($delay);
         $release = fn() => $this->releaseInStore($this->secondsUntil($delay));
-        $this->isInTransaction() ? $this->postponed ??= $release : $release();
+        $this->isInTransaction() ? ($this->postponed ??= $release) : $release();
     }
 
     /** Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in failed_jobs. */
@@ -248,7 +272,7 @@ final class Job extends Base implements JobContract
             $this->container->make('db.transactions')->addCallback(fn() => $this->isInTransaction() || $this->delete());
         } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
             $this->settle(fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.'));
-        } elseif ($this->result !== null && ! $this->inPool) {
+        } elseif ($this->result !== null && !$this->inPool) {
             $this->settle($this->storeResult(...));
         } else {
             $this->settle($this->native->delete(...));
@@ -259,15 +283,18 @@ final class Job extends Base implements JobContract
     public function retryUntil()
     {
         $deadline = parent::retryUntil();
-        if (! $deadline || ! $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries) {
+        if (!$deadline || !($deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries)) {
             return $deadline;
         }
 
-        return (int) $this->container->make('cache.store')->remember(
-            "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry",
-            fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
-            fn() => $this->renewDeadline((int) $deadline),
-        ) ?: null;
+        return (int) $this->container
+            ->make('cache.store')
+            ->remember(
+                "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry",
+                fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
+                fn() => $this->renewDeadline((int) $deadline),
+            ) ?:
+            null;
     }
 
     /**
@@ -314,7 +341,7 @@ final class Job extends Base implements JobContract
     /** An application that binds its own CallQueuedHandler keeps it. */
     protected function resolve($class)
     {
-        $isStockHandler = $class === CallQueuedHandler::class && ! $this->container->bound($class);
+        $isStockHandler = $class === CallQueuedHandler::class && !$this->container->bound($class);
 
         return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
     }
@@ -324,7 +351,10 @@ final class Job extends Base implements JobContract
     {
         $serialized = $this->payload()['data']['command'] ?? '';
         // If a model is missing, running the job reports that.
-        $command = rescue(fn() => unserialize(str_starts_with($serialized, 'O:') ? $serialized : decrypt($serialized)), report: false);
+        $command = rescue(
+            fn() => unserialize(str_starts_with($serialized, 'O:') ? $serialized : decrypt($serialized)),
+            report: false,
+        );
 
         return is_object($command) && method_exists($command, 'retryUntil')
             ? (int) $this->driver->getJobExpiration($command)
@@ -341,7 +371,7 @@ final class Job extends Base implements JobContract
             if ($this->deleted) {
                 $this->delete();
             }
-        } catch (StepFailed|ChildFailed|SignalTimedOut|InvalidStepValue $e) {
+        } catch (StepFailed | ChildFailed | SignalTimedOut | InvalidStepValue $e) {
             $this->fail($e); // Another attempt would end in the same way.
 
             throw $e;
@@ -359,7 +389,7 @@ final class Job extends Base implements JobContract
             );
         }
         // queue:work enforces the timeout with an alarm, which each step and checkpoint restarts.
-        if (! $this->inPool && function_exists('pcntl_alarm') && $remaining = pcntl_alarm(0)) {
+        if (!$this->inPool && function_exists('pcntl_alarm') && ($remaining = pcntl_alarm(0))) {
             pcntl_alarm($this->timeoutSeconds ??= $remaining + (int) round((hrtime(true) - $this->reservedAtNs) / 1e9));
         }
     }
@@ -400,7 +430,12 @@ final class Job extends Base implements JobContract
     /** A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already. */
     private function releaseInStore(int|float $seconds): void
     {
-        $this->settle(fn() => $this->native->release(max(0, $seconds), $this->thrown && ! $this->native->isCancelled() ? $this->thrown : null));
+        $this->settle(
+            fn() => $this->native->release(
+                max(0, $seconds),
+                $this->thrown && !$this->native->isCancelled() ? $this->thrown : null,
+            ),
+        );
     }
 
     private function isInTransaction(): bool

@@ -53,7 +53,11 @@ final class JobOptions
     public function payloadFields(): array
     {
         $group = self::text($this->job->messageGroup ?? $this->declared('messageGroup'));
-        $options = ['group' => $group === '' ? null : $group, 'priority' => $this->priority(), ...$this->deduplication($group)];
+        $options = [
+            'group' => $group === '' ? null : $group,
+            'priority' => $this->priority(),
+            ...$this->deduplication($group),
+        ];
 
         return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
     }
@@ -61,7 +65,7 @@ final class JobOptions
     private function priority(): ?int
     {
         $priority = $this->declared('queuePriority') ?? $this->attribute(Priority::class)?->priority;
-        if ($priority !== null && ! in_array($priority, range(0, 9), true)) {
+        if ($priority !== null && !in_array($priority, range(0, 9), true)) {
             throw Settings::invalid('the priority of ' . $this->subject::class, $priority, 'an integer from 0 to 9');
         }
 
@@ -71,15 +75,22 @@ final class JobOptions
     /** A job for which a batch, the rest of a chain or a chain's catch() waits is never dropped or replaced. */
     private function deduplication(string $group): array
     {
-        if (! empty($this->job->batchId) || ! empty($this->job->chained) || ! empty($this->job->chainCatchCallbacks)) {
+        if (!empty($this->job->batchId) || !empty($this->job->chained) || !empty($this->job->chainCatchCallbacks)) {
             return [];
         }
         if ($debounce = $this->attribute(Debounce::class)) {
-            return ['unique' => $this->uniqueKey($group), 'onDuplicate' => 'replace', 'delay' => $debounce->seconds, 'maxWait' => $debounce->maxWait ?: null];
+            return [
+                'unique' => $this->uniqueKey($group),
+                'onDuplicate' => 'replace',
+                'delay' => $debounce->seconds,
+                'maxWait' => $debounce->maxWait ?: null,
+            ];
         }
         $unique = $this->attribute(Unique::class);
 
-        return $unique ? ['unique' => $this->uniqueKey($group), 'uniqueScope' => $unique->untilProcessing ? 'until_started' : null] : [];
+        return $unique
+            ? ['unique' => $this->uniqueKey($group), 'uniqueScope' => $unique->untilProcessing ? 'until_started' : null]
+            : [];
     }
 
     /** Laravel queues a job for each recipient and channel, and these are not duplicates of each other. Ids repeat among tenants. */
@@ -88,12 +99,28 @@ final class JobOptions
         $job = $this->job;
         $target = match (true) {
             $job instanceof CallQueuedListener => $job->method,
-            $job instanceof SendQueuedMailable => [$job->mailable->to ?? null, $job->mailable->cc ?? null, $job->mailable->bcc ?? null],
-            $job instanceof SendQueuedNotifications => [$job->channels, $job->notifiables->map(self::identify(...))->all()],
+            $job instanceof SendQueuedMailable => [
+                $job->mailable->to ?? null,
+                $job->mailable->cc ?? null,
+                $job->mailable->bcc ?? null,
+            ],
+            $job instanceof SendQueuedNotifications => [
+                $job->channels,
+                $job->notifiables->map(self::identify(...))->all(),
+            ],
             default => null,
         };
 
-        return hash('sha256', serialize([$this->subject::class, self::text($this->declared('uniqueId')), $target, $group, $this->store->tenant()]));
+        return hash(
+            'sha256',
+            serialize([
+                $this->subject::class,
+                self::text($this->declared('uniqueId')),
+                $target,
+                $group,
+                $this->store->tenant(),
+            ]),
+        );
     }
 
     private static function identify(mixed $notifiable): mixed
@@ -111,7 +138,7 @@ final class JobOptions
         $events = array_filter($this->arguments, is_object(...));
         $tags = $this->declaredTags($this->subject, $this->arguments);
         foreach ($events as $event) {
-            array_push($tags, ...($event instanceof Model ? [] : $this->declaredTags($event, [])));
+            array_push($tags, ...$event instanceof Model ? [] : $this->declaredTags($event, []));
         }
 
         return self::storableTags($tags ?: self::modelsOf([$this->subject, ...$events]));
@@ -119,7 +146,9 @@ final class JobOptions
 
     private function declaredTags(object $object, array $arguments): array
     {
-        return $this->hasMethod($object, 'tags', $arguments) ? array_values(collect($object->tags(...$arguments))->all()) : [];
+        return $this->hasMethod($object, 'tags', $arguments)
+            ? array_values(collect($object->tags(...$arguments))->all())
+            : [];
     }
 
     /** @return list<Model> */
@@ -148,9 +177,12 @@ final class JobOptions
     {
         $storable = [];
         foreach ($tags as $tag) {
-            $text = is_scalar($tag) || $tag instanceof \Stringable || $tag instanceof \UnitEnum ? mb_scrub(self::text($tag), 'UTF-8') : '';
+            $text =
+                is_scalar($tag) || $tag instanceof \Stringable || $tag instanceof \UnitEnum
+                    ? mb_scrub(self::text($tag), 'UTF-8')
+                    : '';
             $text = trim(mb_strcut(preg_replace('/[\p{Cc},]/u', ' ', $text), 0, self::MAX_TAG_BYTES, 'UTF-8'));
-            if ($text !== '' && ! in_array($text, $storable, true) && array_push($storable, $text) === self::MAX_TAGS) {
+            if ($text !== '' && !in_array($text, $storable, true) && array_push($storable, $text) === self::MAX_TAGS) {
                 break;
             }
         }
@@ -161,14 +193,16 @@ final class JobOptions
     /** The application may have a method of this name for another purpose. */
     private function hasMethod(object $object, string $name, array $arguments): bool
     {
-        return method_exists($object, $name) && ($method = new \ReflectionMethod($object, $name))->isPublic()
-            && $method->getNumberOfRequiredParameters() <= count($arguments);
+        return method_exists($object, $name) &&
+            ($method = new \ReflectionMethod($object, $name))->isPublic() &&
+            $method->getNumberOfRequiredParameters() <= count($arguments);
     }
 
     /** The value of a public property, or else of a method, as Laravel reads `backoff`. */
     private function declared(string $name): mixed
     {
-        return $this->subject->$name ?? (method_exists($this->subject, $name) ? $this->subject->$name(...$this->arguments) : null);
+        return $this->subject->$name ??
+            (method_exists($this->subject, $name) ? $this->subject->$name(...$this->arguments) : null);
     }
 
     /**

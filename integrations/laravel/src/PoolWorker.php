@@ -20,7 +20,7 @@ use JobQueue\JobInfo;
 use JobQueue\Laravel\Events\LongWaitDetected;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\State;
-use JobQueue\Worker as NativeWorker;
+use JobQueue\Worker as NativeWorker; // jobsProcessed and lastJobProcessedAt are declared by Laravel 13 only
 
 /**
  * Laravel's worker, driven by the extension's process pool (JobQueue\Worker) instead of by daemon().
@@ -31,7 +31,7 @@ use JobQueue\Worker as NativeWorker;
  *
  * @internal
  */
-#[\AllowDynamicProperties] // jobsProcessed and lastJobProcessedAt are declared by Laravel 13 only
+#[\AllowDynamicProperties]
 final class PoolWorker extends Worker
 {
     /** Seconds before the first, second, ... redelivery of a job whose process died, capped by retry_after. */
@@ -67,7 +67,13 @@ final class PoolWorker extends Worker
         private readonly string $queueNames,
         private readonly WorkerOptions $workerOptions,
     ) {
-        parent::__construct($stock->manager, $stock->events, $stock->exceptions, $stock->isDownForMaintenance, $stock->resetScope);
+        parent::__construct(
+            $stock->manager,
+            $stock->events,
+            $stock->exceptions,
+            $stock->isDownForMaintenance,
+            $stock->resetScope,
+        );
         $this->connectionName = $driver->getConnectionName();
         $this->flags = new ControlFlags($this->events);
         $this->jobsProcessed = 0;
@@ -82,15 +88,21 @@ final class PoolWorker extends Worker
      */
     public function runPool(array $poolOptions, \Closure $onScaled): int
     {
-        if (! extension_loaded('pcntl') || ! extension_loaded('posix')) {
-            throw new \ValueError('jobqueue:work needs the pcntl and posix extensions. Install them, or use queue:work.');
+        if (!extension_loaded('pcntl') || !extension_loaded('posix')) {
+            throw new \ValueError(
+                'jobqueue:work needs the pcntl and posix extensions. Install them, or use queue:work.',
+            );
         }
         if (isset(static::$popCallbacks[$this->name])) {
-            throw new \ValueError("jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.");
+            throw new \ValueError(
+                "jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.",
+            );
         }
         foreach ($this->app['db']->getConnections() as $name => $connection) {
             if ($connection->transactionLevel() > 0) {
-                throw new \ValueError("jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.");
+                throw new \ValueError(
+                    "jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.",
+                );
             }
         }
 
@@ -149,40 +161,56 @@ final class PoolWorker extends Worker
     /** Called by Laravel 12. The store decides. Laravel's flag only makes a child notice a pause before the master does. */
     protected function queuePaused($connectionName, $queue)
     {
-        return $this->flags->remember("paused:$queue", fn() => parent::queuePaused($connectionName, $queue) && $this->driver->native()->isPaused($queue));
+        return $this->flags->remember(
+            "paused:$queue",
+            fn() => parent::queuePaused($connectionName, $queue) && $this->driver->native()->isPaused($queue),
+        );
     }
 
     /** Called by Laravel 13. */
     protected function getPausedQueues($connectionName, $queues)
     {
-        return $this->flags->remember('paused', fn() => array_values(
-            array_filter(parent::getPausedQueues($connectionName, $queues), $this->driver->native()->isPaused(...)),
-        ));
+        return $this->flags->remember(
+            'paused',
+            fn() => array_values(
+                array_filter(parent::getPausedQueues($connectionName, $queues), $this->driver->native()->isPaused(...)),
+            ),
+        );
     }
 
     private function nativeOptions(array $poolOptions): array
     {
         $options = $this->workerOptions;
 
-        $settings = Arr::mapWithKeys($this->driver->workerOptions(), fn($value, $name) => [Str::camel($name) => $value]);
+        $settings = Arr::mapWithKeys(
+            $this->driver->workerOptions(),
+            fn($value, $name) => [Str::camel($name) => $value],
+        );
 
-        return array_filter($poolOptions + $settings + [
-            'name' => $this->driver->poolName($options->name),
-            'timeout' => max($options->timeout, 0),
-            'sleep' => $options->sleep,
-            'rest' => $options->rest,
-            'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
-            'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
-            'lease' => min($this->driver->retryAfter, 30),
-            'backoff' => array_map(fn(int $seconds) => min($seconds, $this->driver->retryAfter), self::CRASH_BACKOFF),
-            // For the jobs that have no tries of their own.
-            'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
-            'forwardSignals' => true,
-            // Laravel limits tries and memory, and prints the output.
-            'tries' => 0,
-            'memory' => 0,
-            'output' => 'quiet',
-        ], static fn($value) => $value !== null);
+        return array_filter(
+            $poolOptions +
+                $settings + [
+                    'name' => $this->driver->poolName($options->name),
+                    'timeout' => max($options->timeout, 0),
+                    'sleep' => $options->sleep,
+                    'rest' => $options->rest,
+                    'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
+                    'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
+                    'lease' => min($this->driver->retryAfter, 30),
+                    'backoff' => array_map(
+                        fn(int $seconds) => min($seconds, $this->driver->retryAfter),
+                        self::CRASH_BACKOFF,
+                    ),
+                    // For the jobs that have no tries of their own.
+                    'recordStartsFrom' => Queue::finalAttempt($options->maxTries),
+                    'forwardSignals' => true,
+                    // Laravel limits tries and memory, and prints the output.
+                    'tries' => 0,
+                    'memory' => 0,
+                    'output' => 'quiet',
+                ],
+            static fn($value) => $value !== null,
+        );
     }
 
     private function startChild(): void
@@ -208,7 +236,7 @@ final class PoolWorker extends Worker
         if ($this->stopCause ??= $this->findStopCause()) {
             $this->childStartedAtNs && rescue($this->passOnRestart(...), report: false); // The next child would not notice it.
 
-            exit; // In a listener this makes the pool replace the child, unless the pool is stopping.
+            exit(); // In a listener this makes the pool replace the child, unless the pool is stopping.
         }
         if ($this->passOnRestart()) {
             return false;
@@ -217,7 +245,7 @@ final class PoolWorker extends Worker
             return true;
         }
         $this->raiseIdleEvent();
-        if (! $this->daemonShouldRun($this->workerOptions, $this->connectionName, $this->queueNames)) {
+        if (!$this->daemonShouldRun($this->workerOptions, $this->connectionName, $this->queueNames)) {
             return false;
         }
         if ($this->resetScope) {
@@ -233,7 +261,7 @@ final class PoolWorker extends Worker
     /** Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did. */
     private function passOnRestart(): bool
     {
-        if ($this->restartRequested || ! $this->restartRequested = $this->queueShouldRestart($this->lastRestart)) {
+        if ($this->restartRequested || !($this->restartRequested = $this->queueShouldRestart($this->lastRestart))) {
             return false;
         }
         $this->pool->restart();
@@ -280,7 +308,7 @@ final class PoolWorker extends Worker
                 $this->runTimeoutHandler($this->runningJob);
             }
         } catch (\Throwable $e) {
-            if ($e instanceof TimeoutExceededException && ! (static::$killOnTimeout ?? true)) {
+            if ($e instanceof TimeoutExceededException && !(static::$killOnTimeout ?? true)) {
                 throw $e;
             }
             $this->runningJob->abandon();
@@ -317,8 +345,14 @@ final class PoolWorker extends Worker
         $previous = last($this->driver->native()->find($native->id)->history ?? []);
         // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second report.
         // It contains the time, because retrying a dead job resets its counters.
-        if (($previous['outcome'] ?? null) !== 'timed_out'
-            || ! $this->cache->add("jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}", true, self::TIMEOUT_MARKER_SECONDS)) {
+        if (
+            ($previous['outcome'] ?? null) !== 'timed_out' ||
+            !$this->cache->add(
+                "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}",
+                true,
+                self::TIMEOUT_MARKER_SECONDS,
+            )
+        ) {
             return;
         }
         [$this->runningJob, $job->previousAttempt] = [null, true];
@@ -334,25 +368,40 @@ final class PoolWorker extends Worker
     {
         // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has a trace here.
         $last = last($info->history);
-        $failedByLaravel = $info->reason === 'failed_by_handler'
-            || ($info->failures > 0 && ($last['outcome'] ?? null) === 'failed' && $last['class'] && ! isset($last['trace']));
-        if ($info->state !== State::Dead || $failedByLaravel || ! is_string($info->payload)) {
+        $failedByLaravel =
+            $info->reason === 'failed_by_handler' ||
+            ($info->failures > 0 &&
+                ($last['outcome'] ?? null) === 'failed' &&
+                $last['class'] &&
+                !isset($last['trace']));
+        if ($info->state !== State::Dead || $failedByLaravel || !is_string($info->payload)) {
             return;
         }
         $this->preparedUntilNs = 0;
         ($this->resetScope ?? static fn() => null)();
-        $this->runJob(new DeadJob($this->app, $info, $this->connectionName, $cause), $this->connectionName, $this->workerOptions);
+        $this->runJob(
+            new DeadJob($this->app, $info, $this->connectionName, $cause),
+            $this->connectionName,
+            $this->workerOptions,
+        );
     }
 
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
     private function reportCrash(Event $event): void
     {
-        $this->app['log']->error("The process running job {$event->job->name} ({$event->job->id}) crashed.", $event->data);
+        $this->app['log']->error(
+            "The process running job {$event->job->name} ({$event->job->id}) crashed.",
+            $event->data,
+        );
     }
 
     private function raiseLongWait(Event $event): void
     {
-        rescue(fn() => $this->events->dispatch(new LongWaitDetected($this->connectionName, $event->queue, $event->data['wait'])));
+        rescue(
+            fn() => $this->events->dispatch(
+                new LongWaitDetected($this->connectionName, $event->queue, $event->data['wait']),
+            ),
+        );
     }
 
     /** @return array{int, ?string}|null */
@@ -364,9 +413,14 @@ final class PoolWorker extends Worker
             $this->childStartedAtNs === null => [self::EXIT_ERROR, null],
             $this->lostConnection ?? false => [self::EXIT_SUCCESS, 'lost_connection'],
             $this->shouldQuit => [self::EXIT_SUCCESS, 'interrupted'],
-            $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory)
-                => [static::$memoryExceededExitCode ?? self::EXIT_MEMORY_LIMIT, 'memory'],
-            $options->maxTime > 0 && (hrtime(true) - $this->childStartedAtNs) / 1e9 >= $options->maxTime => [self::EXIT_SUCCESS, 'max_time'],
+            $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory) => [
+                static::$memoryExceededExitCode ?? self::EXIT_MEMORY_LIMIT,
+                'memory',
+            ],
+            $options->maxTime > 0 && (hrtime(true) - $this->childStartedAtNs) / 1e9 >= $options->maxTime => [
+                self::EXIT_SUCCESS,
+                'max_time',
+            ],
             $options->maxJobs > 0 && $this->jobsProcessed >= $options->maxJobs => [self::EXIT_SUCCESS, 'max_jobs'],
             default => null,
         };
@@ -375,12 +429,18 @@ final class PoolWorker extends Worker
     private function stopChild(): void
     {
         $this->raiseIdleEvent();
-        [$status, $reason] = $this->stopCause ?? $this->findStopCause() ?? [self::EXIT_SUCCESS, match (true) {
-            $this->restartRequested || rescue(fn() => parent::queueShouldRestart($this->lastRestart)) => 'restart_signal',
-            (bool) $this->workerOptions->stopWhenEmpty => 'empty',
-            ($this->workerOptions->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
-            default => null,
-        }];
+        [$status, $reason] =
+            $this->stopCause ??
+            ($this->findStopCause() ?? [
+                self::EXIT_SUCCESS,
+                match (true) {
+                    $this->restartRequested || rescue(fn() => parent::queueShouldRestart($this->lastRestart))
+                        => 'restart_signal',
+                    (bool) $this->workerOptions->stopWhenEmpty => 'empty',
+                    ($this->workerOptions->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
+                    default => null,
+                },
+            ]);
         $this->callInherited('stop', [
             'status' => $status,
             'reason' => $reason && enum_exists(WorkerStopReason::class) ? WorkerStopReason::tryFrom($reason) : null,
@@ -409,7 +469,11 @@ final class PoolWorker extends Worker
     /** Calls a method whose parameters differ between Laravel versions, passing by name the arguments that it declares. */
     private function callInherited(string $method, array $arguments = []): void
     {
-        $arguments += ['connectionName' => $this->connectionName, 'queue' => $this->queueNames, 'options' => $this->workerOptions];
+        $arguments += [
+            'connectionName' => $this->connectionName,
+            'queue' => $this->queueNames,
+            'options' => $this->workerOptions,
+        ];
         $declared = array_column((new \ReflectionMethod($this, $method))->getParameters(), null, 'name');
         $this->$method(...array_intersect_key($arguments, $declared));
     }

@@ -65,8 +65,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function __construct(
         private Native $native,
-        #[\SensitiveParameter]
-        private readonly array $settings,
+        #[\SensitiveParameter] private readonly array $settings,
         private readonly ?string $database,
         private bool $emulatesDatabase,
     ) {
@@ -96,7 +95,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public static function all(Application $app): array
     {
-        return collect(extension_loaded('jobqueue') ? $app['config']['queue.connections'] : [])->map(fn($config, $name) => self::of($app, (string) $name))->filter()->all();
+        return collect(extension_loaded('jobqueue') ? $app['config']['queue.connections'] : [])
+            ->map(fn($config, $name) => self::of($app, (string) $name))
+            ->filter()
+            ->all();
     }
 
     /**
@@ -113,7 +115,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The extension's connection to the store. */
     public function native(): Native
     {
-        if (! $this->emulatesDatabase && $this->container->make(SharedDatabase::class)->isResetByTests($this->native, $this->database)) {
+        if (
+            !$this->emulatesDatabase &&
+            $this->container->make(SharedDatabase::class)->isResetByTests($this->native, $this->database)
+        ) {
             $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
             [$this->emulatesDatabase, $this->traced, $this->limitsStored] = [true, null, false];
         }
@@ -161,7 +166,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return $id;
         }
 
-        return $this->store(Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'onDuplicate', 'maxWait']));
+        return $this->store(
+            Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'onDuplicate', 'maxWait']),
+        );
     }
 
     public function later($delay, $job, $data = '', $queue = null)
@@ -190,7 +197,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $immediate[] = [$job, $payload];
             }
         }
-        [$ids, $isRepeated] = $this->send(fn($producer, bool $isRepeated) => [$producer->pushMany($this->items($immediate, $queue)), $isRepeated]);
+        [$ids, $isRepeated] = $this->send(
+            fn($producer, bool $isRepeated) => [$producer->pushMany($this->items($immediate, $queue)), $isRepeated],
+        );
         foreach ($ids as $i => $id) {
             if ($id instanceof DuplicateJob) {
                 $id = $isRepeated ? $id->id : $this->store($this->message($immediate[$i][1], $queue, delay: 0));
@@ -220,8 +229,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void
     {
-        $send = fn() => $this->send(fn(Native $producer) => $producer->signal($id, $name, $value, key: $key), traced: false);
-        $this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions') ? $this->container['db.transactions']->addCallback($send) : $send();
+        $send = fn() => $this->send(
+            fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
+            traced: false,
+        );
+        $this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')
+            ? $this->container['db.transactions']->addCallback($send)
+            : $send();
     }
 
     /**
@@ -247,20 +261,40 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function childItem(object $job, string $parentQueue): array
     {
-        if (! $job instanceof ShouldQueue) {
-            throw new \InvalidArgumentException($job::class . ' cannot be a child job, because it does not implement ShouldQueue.');
+        if (!($job instanceof ShouldQueue)) {
+            throw new \InvalidArgumentException(
+                $job::class . ' cannot be a child job, because it does not implement ShouldQueue.',
+            );
         }
         $hasRoutes = method_exists($this, 'resolveQueueFromQueueRoute'); // Laravel 13
-        $connection = $this->declared($job, ConnectionAttribute::class, 'connection')
-            ?? ($hasRoutes ? $this->resolveConnectionFromQueueRoute($job) : null) ?? $this->connectionName;
-        if (($connection = $connection->value ?? $connection->name ?? $connection) !== $this->connectionName) {
-            throw new \InvalidArgumentException($job::class . " is on the connection [$connection], but a child must be on that of its parent, [$this->connectionName].");
+        $connection =
+            $this->declared($job, ConnectionAttribute::class, 'connection') ??
+            (($hasRoutes ? $this->resolveConnectionFromQueueRoute($job) : null) ?? $this->connectionName);
+        if (($connection = $connection->value ?? ($connection->name ?? $connection)) !== $this->connectionName) {
+            throw new \InvalidArgumentException(
+                $job::class .
+                    " is on the connection [$connection], but a child must be on that of its parent, [$this->connectionName].",
+            );
         }
-        $queue = $this->declared($job, QueueAttribute::class, 'queue') ?? ($hasRoutes ? $this->resolveQueueFromQueueRoute($job) : null) ?? $parentQueue;
+        $queue =
+            $this->declared($job, QueueAttribute::class, 'queue') ??
+            (($hasRoutes ? $this->resolveQueueFromQueueRoute($job) : null) ?? $parentQueue);
         $message = $this->message($this->createPayload($job, $this->getQueue($queue)), $queue, delay: 0);
         $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
 
-        return [$message['job'], $message['payload']] + Arr::whereNotNull(Arr::only($message, ['queue', 'delay', 'tries', 'recordStartsFrom', 'timeout', 'group', 'priority', 'tags']));
+        return [$message['job'], $message['payload']] +
+            Arr::whereNotNull(
+                Arr::only($message, [
+                    'queue',
+                    'delay',
+                    'tries',
+                    'recordStartsFrom',
+                    'timeout',
+                    'group',
+                    'priority',
+                    'tags',
+                ]),
+            );
     }
 
     public function clear($queue = null): int
@@ -316,12 +350,19 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         foreach ($this->settings['limits'] ?? [] as $i => $limit) {
             $options = Arr::whereNotNull(Arr::except($limit, ['queue', 'group']));
             try {
-                ($store ?? $this->native())->{$options ? 'limit' : 'removeLimit'}($limit['queue'], $limit['group'] ?? null, ...$options);
-            } catch (\ValueError|\TypeError $e) {
-                throw new \InvalidArgumentException("Invalid configuration: jobqueue.limits.$i: {$e->getMessage()}", previous: $e);
+                ($store ?? $this->native())->{$options ? 'limit' : 'removeLimit'}(
+                    $limit['queue'],
+                    $limit['group'] ?? null,
+                    ...$options,
+                );
+            } catch (\ValueError | \TypeError $e) {
+                throw new \InvalidArgumentException(
+                    "Invalid configuration: jobqueue.limits.$i: {$e->getMessage()}",
+                    previous: $e,
+                );
             }
         }
-        $this->limitsStored = ! $store;
+        $this->limitsStored = !$store;
     }
 
     /** @internal */
@@ -341,12 +382,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function getJobTries($job)
     {
-        return parent::getJobTries($job) ?? (Job::hasSteps($job instanceof CallQueuedListener ? $job->class : $job) ? self::STEP_TRIES : null);
+        return parent::getJobTries($job) ??
+            (Job::hasSteps($job instanceof CallQueuedListener ? $job->class : $job) ? self::STEP_TRIES : null);
     }
 
     protected function createObjectPayload($job, $queue)
     {
-        return parent::createObjectPayload($job, $queue) + (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
+        return parent::createObjectPayload($job, $queue) +
+            (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
     }
 
     /** The UUID becomes the job's id. It is chosen here, so that the hooks see it. */
@@ -354,7 +397,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
 
-        return parent::withCreatePayloadHooks($queue, is_object($job) && Job::hasSteps($job) ? ['uuid' => $job->assignJobId()] + $payload : $payload);
+        return parent::withCreatePayloadHooks(
+            $queue,
+            is_object($job) && Job::hasSteps($job) ? ['uuid' => $job->assignJobId()] + $payload : $payload,
+        );
     }
 
     protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay)
@@ -383,8 +429,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private function send(\Closure $push, bool $traced = true): mixed
     {
         $native = $this->native();
-        $producer = $traced && $this->tracing ? $this->traced ??= new TracedQueue($native) : $native;
-        if ($this->emulatesDatabase || ! $connection = $this->container->make(SharedDatabase::class)->connection($native, $this->database)) {
+        $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
+        if (
+            $this->emulatesDatabase ||
+            !($connection = $this->container->make(SharedDatabase::class)->connection($native, $this->database))
+        ) {
             return $push($producer, false);
         }
         $inTransaction = SharedDatabase::isInTransaction($connection);
@@ -392,7 +441,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             // The view is not kept, because it would keep the connection open after DB::disconnect().
             return $push($producer->using($connection->getPdo()), false);
         } catch (\PDOException $e) {
-            if ($inTransaction || ! $this->causedByLostConnection($e)) {
+            if ($inTransaction || !$this->causedByLostConnection($e)) {
                 throw $e;
             }
             $connection->reconnect();
@@ -459,12 +508,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
             'recordStartsFrom' => match (true) {
-                ! empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
+                !empty($fields['retryUntil']) => 0, // Laravel ignores the tries of such a job.
                 isset($fields['maxTries']) => self::finalAttempt($fields['maxTries']),
                 default => null,
             },
             'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
-        ] + $options + array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
+        ] +
+            $options +
+            array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
     }
 
     /** Cuts the name at the first control character, because the name of an anonymous class contains a NUL byte. */

@@ -32,7 +32,10 @@ final class QueueFake extends Base
     public function assertSignalled(string $id, string $name, ?callable $accepts = null): void
     {
         $values = collect($this->signals)->whereStrict('id', $id)->whereStrict('name', $name)->pluck('value');
-        Assert::assertTrue($values->contains(fn($value) => ! $accepts || $accepts($value)), "The expected signal [$name] was not sent to the job [$id].");
+        Assert::assertTrue(
+            $values->contains(fn($value) => !$accepts || $accepts($value)),
+            "The expected signal [$name] was not sent to the job [$id].",
+        );
     }
 
     /** Fails if any signal was sent. */

@@ -26,13 +26,15 @@ final class RetryCommand extends Base
         $this->components->info($ids ? 'Pushing failed queue jobs back onto the queue.' : 'No retryable jobs found.');
         foreach ($ids as $id) {
             try {
-                if (! ($row = $failer->find($id)) || ! $this->retry($row)) {
+                if (!($row = $failer->find($id)) || !$this->retry($row)) {
                     $this->components->error("Unable to find failed job with ID [$id].");
                 } else {
                     $this->components->task((string) $id);
                 }
             } catch (DuplicateJob $e) {
-                $this->components->warn("The failed job [$id] was not retried, because the queued job [$e->id] has the same unique key.");
+                $this->components->warn(
+                    "The failed job [$id] was not retried, because the queued job [$e->id] has the same unique key.",
+                );
             }
         }
     }
@@ -41,7 +43,8 @@ final class RetryCommand extends Base
     private function retry(object $row): bool
     {
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
-        if (! isset($row->reason)) { // a row of the table
+        if (!isset($row->reason)) {
+            // a row of the table
             $this->retryJob($row);
             $this->laravel['queue.failer']->forget($row->id);
 

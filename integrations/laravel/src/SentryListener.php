@@ -23,14 +23,25 @@ final class SentryListener
     {
         $events->listen(static function (JobProcessing $event): void {
             if (($job = $event->job) instanceof Job || $job instanceof DeadJob) {
-                $tags = $job->payload()['jobqueue']['tags'] ?? JobOptions::storableTags((array) ($job->payload()['tags'] ?? []));
-                \Sentry\configureScope(fn($scope) => $scope->setTags(['job.name' => $job->resolveName(), 'job.tags' => implode(',', $tags) ?: '-']));
+                $tags =
+                    $job->payload()['jobqueue']['tags'] ??
+                    JobOptions::storableTags((array) ($job->payload()['tags'] ?? []));
+                \Sentry\configureScope(
+                    fn($scope) => $scope->setTags([
+                        'job.name' => $job->resolveName(),
+                        'job.tags' => implode(',', $tags) ?: '-',
+                    ]),
+                );
             }
         });
         $events->listen(static function (JobTimedOut $event): void {
             $job = $event->job;
             // In the excluded cases the worker throws the timeout, so the exception handler reports it.
-            if ($job instanceof Job && (Worker::$killOnTimeout ?? true) && ! ($job->previousAttempt && $job->hasFailed())) {
+            if (
+                $job instanceof Job &&
+                (Worker::$killOnTimeout ?? true) &&
+                !($job->previousAttempt && $job->hasFailed())
+            ) {
                 \Sentry\captureException(TimeoutExceededException::forJob($job));
             }
         });

@@ -15,7 +15,15 @@ use Symfony\Component\Console\Attribute\AsCommand;
 final class ServeCommand extends Command
 {
     /** The options that are passed on to `jobqueue serve`. */
-    private const OPTIONS = ['listen', 'token-file', 'read-only', 'hide-payloads', 'allow-host', 'path-prefix', 'quiet'];
+    private const OPTIONS = [
+        'listen',
+        'token-file',
+        'read-only',
+        'hide-payloads',
+        'allow-host',
+        'path-prefix',
+        'quiet',
+    ];
 
     protected $signature = 'jobqueue:serve
         {connection? : The name of the queue connection}

@@ -39,12 +39,28 @@ final class ServiceProvider extends Base
         });
         $this->callAfterResolving('queue', static function (QueueManager $manager, $app): void {
             $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
-            $app->rebinding('queue', static fn($app, $queue) => $queue::class === StockFake::class && QueueFacade::swap(new QueueFake($queue)));
+            $app->rebinding(
+                'queue',
+                static fn($app, $queue) => $queue::class === StockFake::class &&
+                    QueueFacade::swap(new QueueFake($queue)),
+            );
         });
-        $this->app->singleton(WorkCommand::class, static fn($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
-        $this->app->extend('queue.failer', static fn($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock);
-        $this->app->extend(StockRetryCommand::class, static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock);
-        $this->app->extend(StockWipeCommand::class, static fn($stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock);
+        $this->app->singleton(
+            WorkCommand::class,
+            static fn($app) => new WorkCommand($app['queue.worker'], $app['cache.store']),
+        );
+        $this->app->extend(
+            'queue.failer',
+            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock,
+        );
+        $this->app->extend(
+            StockRetryCommand::class,
+            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock,
+        );
+        $this->app->extend(
+            StockWipeCommand::class,
+            static fn($stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock,
+        );
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
         $this->app['events']->listen(function (JobExceptionOccurred $event): void {
@@ -58,7 +74,10 @@ final class ServiceProvider extends Base
             }
         });
         // The step has reported its original exception.
-        $this->callAfterResolving(ExceptionHandler::class, static fn($handler) => method_exists($handler, 'ignore') && $handler->ignore(StepFailed::class));
+        $this->callAfterResolving(
+            ExceptionHandler::class,
+            static fn($handler) => method_exists($handler, 'ignore') && $handler->ignore(StepFailed::class),
+        );
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
             $this->app->make(DuplicateFailures::class)->listen();
@@ -71,14 +90,23 @@ final class ServiceProvider extends Base
         // Each pause is therefore written to the store, and holds for a pool as long as it is there.
         $this->app['events']->listen(
             QueuePaused::class,
-            fn(QueuePaused $event) => Queue::of($this->app, $event->connection)?->pauseInStore($event->queue, $event->ttl),
+            fn(QueuePaused $event) => Queue::of($this->app, $event->connection)?->pauseInStore(
+                $event->queue,
+                $event->ttl,
+            ),
         );
         $this->app['events']->listen(
             QueueResumed::class,
             fn(QueueResumed $event) => Queue::of($this->app, $event->connection)?->resumeInStore($event->queue),
         );
-        $this->app['events']->listen(QueuesPaused::class, fn() => collect(Queue::all($this->app))->map->native()->each->pause());
-        $this->app['events']->listen(QueuesResumed::class, fn() => collect(Queue::all($this->app))->map->native()->each->resume());
+        $this->app['events']->listen(
+            QueuesPaused::class,
+            fn() => collect(Queue::all($this->app))->map->native()->each->pause(),
+        );
+        $this->app['events']->listen(
+            QueuesResumed::class,
+            fn() => collect(Queue::all($this->app))->map->native()->each->resume(),
+        );
 
         $this->app['events']->listen(function (CommandFinished $event): void {
             if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {
@@ -107,10 +135,17 @@ final class ServiceProvider extends Base
     private function addDashboardRoute(): void
     {
         $dashboard = $this->app['config']['jobqueue.dashboard'];
-        if (is_string($dashboard['path'] ?? null) && ! $this->app->routesAreCached()) {
+        if (is_string($dashboard['path'] ?? null) && !$this->app->routesAreCached()) {
             $this->app['router']->group(
-                ['prefix' => $dashboard['path'], 'domain' => $dashboard['domain'] ?? null, 'middleware' => ['web', ...(array) ($dashboard['middleware'] ?? [])]],
-                static fn($router) => $router->match(['GET', 'POST'], '{path?}', DashboardController::class)->where('path', '.*')->name('jobqueue'),
+                [
+                    'prefix' => $dashboard['path'],
+                    'domain' => $dashboard['domain'] ?? null,
+                    'middleware' => ['web', ...(array) ($dashboard['middleware'] ?? [])],
+                ],
+                static fn($router) => $router
+                    ->match(['GET', 'POST'], '{path?}', DashboardController::class)
+                    ->where('path', '.*')
+                    ->name('jobqueue'),
             );
         }
     }
@@ -118,8 +153,15 @@ final class ServiceProvider extends Base
     /** Telescope recognises a worker by a list in its configuration, and Nightwatch by the name in these events. */
     private function passForQueueWork(): void
     {
-        $this->app->booting(fn() => array_map(fn($name) => $this->app['config']->push('telescope.ignore_commands', $name), self::WORKER_COMMANDS));
-        $this->app['events']->listen([CommandStarting::class, CommandFinished::class], static function (object $event): void {
+        $this->app->booting(
+            fn() => array_map(
+                fn($name) => $this->app['config']->push('telescope.ignore_commands', $name),
+                self::WORKER_COMMANDS,
+            ),
+        );
+        $this->app['events']->listen([CommandStarting::class, CommandFinished::class], static function (
+            object $event,
+        ): void {
             if (in_array($event->command, self::WORKER_COMMANDS, true)) {
                 $event->command = 'queue:work';
             }

@@ -24,25 +24,62 @@ final class Settings
     public const OLD = '-old';
 
     private const CONNECTION_KEYS = [
-        'driver' => 'a string', 'store' => 'a string', 'dsn' => 'a string', 'queue' => 'a string', 'retry_after' => 'a number',
-        'after_commit' => 'a boolean', 'tracing' => 'a boolean', 'options' => 'an array', 'limits' => 'an array',
-        'keep_done' => 'a number', 'long_wait' => 'a number',
+        'driver' => 'a string',
+        'store' => 'a string',
+        'dsn' => 'a string',
+        'queue' => 'a string',
+        'retry_after' => 'a number',
+        'after_commit' => 'a boolean',
+        'tracing' => 'a boolean',
+        'options' => 'an array',
+        'limits' => 'an array',
+        'keep_done' => 'a number',
+        'long_wait' => 'a number',
     ];
-    private const APPLICATION_KEYS = ['replaces' => 'an array', 'pools' => 'an array', 'environments' => 'an array', 'dashboard' => 'an array'];
+    private const APPLICATION_KEYS = [
+        'replaces' => 'an array',
+        'pools' => 'an array',
+        'environments' => 'an array',
+        'dashboard' => 'an array',
+    ];
     private const DASHBOARD_KEYS = [
-        'path' => 'a string', 'domain' => 'a string', 'middleware' => 'an array', 'hide_payloads' => 'a boolean', 'log_channel' => 'a string',
+        'path' => 'a string',
+        'domain' => 'a string',
+        'middleware' => 'an array',
+        'hide_payloads' => 'a boolean',
+        'log_channel' => 'a string',
     ];
     private const LIMIT_KEYS = [
-        'queue' => 'a string', 'group' => 'a string', 'concurrency' => 'a number', 'rate' => 'a number', 'per' => 'a number',
-        'weight' => 'a number', 'ordered' => 'a boolean',
+        'queue' => 'a string',
+        'group' => 'a string',
+        'concurrency' => 'a number',
+        'rate' => 'a number',
+        'per' => 'a number',
+        'weight' => 'a number',
+        'ordered' => 'a boolean',
     ];
 
     /** Except for `queues`, these are options of jobqueue:work. */
     private const POOL_KEYS = [
-        'connection' => 'a string', 'queues' => 'an array', 'weights' => 'an array', 'processes' => 'a number', 'max_processes' => 'a number',
-        'scale_down_after' => 'a number', 'tries' => 'a number', 'timeout' => 'a number', 'backoff' => 'a number or a list',
-        'memory' => 'a number', 'max_jobs' => 'a number', 'max_time' => 'a number', 'sleep' => 'a number', 'rest' => 'a number',
-        'force' => 'a boolean', 'preload' => 'a boolean or "auto"', 'grace' => 'a number', 'drain' => 'a number', 'rolling_restart' => 'a boolean',
+        'connection' => 'a string',
+        'queues' => 'an array',
+        'weights' => 'an array',
+        'processes' => 'a number',
+        'max_processes' => 'a number',
+        'scale_down_after' => 'a number',
+        'tries' => 'a number',
+        'timeout' => 'a number',
+        'backoff' => 'a number or a list',
+        'memory' => 'a number',
+        'max_jobs' => 'a number',
+        'max_time' => 'a number',
+        'sleep' => 'a number',
+        'rest' => 'a number',
+        'force' => 'a boolean',
+        'preload' => 'a boolean or "auto"',
+        'grace' => 'a number',
+        'drain' => 'a number',
+        'rolling_restart' => 'a boolean',
         'ready_file' => 'a string',
     ];
 
@@ -51,7 +88,7 @@ final class Settings
     /** Adds the file's connection to those of config/queue.php. It may run again on a cached configuration, and never throws. */
     public function registerConnection(): void
     {
-        if (! is_array($file = $this->app['config']['jobqueue'])) {
+        if (!is_array($file = $this->app['config']['jobqueue'])) {
             return;
         }
         $own = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
@@ -66,12 +103,21 @@ final class Settings
     /** @return list<string> the existing connections that `replaces` names */
     public function replaced(): array
     {
-        if (! extension_loaded('jobqueue') && $this->app['config']['queue.default'] !== self::CONNECTION && ! $this->app->isProduction()) {
+        if (
+            !extension_loaded('jobqueue') &&
+            $this->app['config']['queue.default'] !== self::CONNECTION &&
+            !$this->app->isProduction()
+        ) {
             return []; // A developer without the extension keeps the stock drivers.
         }
         $others = array_keys(Arr::except($this->app['config']['queue.connections'], self::CONNECTION));
 
-        return array_values(array_filter((array) $this->app['config']['jobqueue.replaces'], fn($name) => in_array($name, $others, true)));
+        return array_values(
+            array_filter(
+                (array) $this->app['config']['jobqueue.replaces'],
+                fn($name) => in_array($name, $others, true),
+            ),
+        );
     }
 
     /** Checks the whole file, including the pools of other environments, so that a mistake shows before it is deployed. */
@@ -81,10 +127,17 @@ final class Settings
         self::checkKeys('jobqueue', $file, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
         $this->dashboard();
         foreach ($file['replaces'] ?? [] as $name) {
-            in_array($name, $this->replaced(), true) || throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
+            in_array($name, $this->replaced(), true) ||
+                throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
         }
-        foreach (['pools' => $file['pools'] ?? [], ...Arr::prependKeysWith($file['environments'] ?? [], 'environments.')] as $path => $pools) {
-            foreach (is_array($pools) ? $pools : throw self::invalid("jobqueue.$path", $pools, 'an array of pools') as $name => $pool) {
+        foreach (
+            ['pools' => $file['pools'] ?? [], ...Arr::prependKeysWith($file['environments'] ?? [], 'environments.')]
+            as $path => $pools
+        ) {
+            foreach (
+                is_array($pools) ? $pools : throw self::invalid("jobqueue.$path", $pools, 'an array of pools')
+                as $name => $pool
+            ) {
                 is_string($name) || throw self::invalid("a key of jobqueue.$path", $name, 'the name of a pool');
                 $pool === false || self::checkKeys("jobqueue.$path.$name", $pool, self::POOL_KEYS);
             }
@@ -106,7 +159,11 @@ final class Settings
     /** @return array<string, mixed> */
     public function dashboard(): array
     {
-        self::checkKeys('jobqueue.dashboard', $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [], self::DASHBOARD_KEYS);
+        self::checkKeys(
+            'jobqueue.dashboard',
+            $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [],
+            self::DASHBOARD_KEYS,
+        );
 
         return $dashboard;
     }
@@ -116,12 +173,23 @@ final class Settings
     {
         $pools = $this->app['config']['jobqueue.pools'] ?? [];
         $environments = $this->app['config']['jobqueue.environments'] ?? [];
-        foreach (Arr::first($environments, fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment()), []) as $name => $changes) {
-            $pools[$name] = $changes === false ? false : $changes + (($pools[$name] ?? null) ?: []);
+        foreach (
+            Arr::first(
+                $environments,
+                fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment()),
+                [],
+            )
+            as $name => $changes
+        ) {
+            $pools[$name] = $changes === false ? false : $changes + ($pools[$name] ?? null ?: []);
         }
 
-        return array_map(Arr::whereNotNull(...), array_filter($pools, is_array(...)))
-            ?: throw self::invalid('jobqueue.pools', [], "at least one pool for the environment [{$this->app->environment()}] (jobqueue:install creates the file)");
+        return array_map(Arr::whereNotNull(...), array_filter($pools, is_array(...))) ?:
+            throw self::invalid(
+                'jobqueue.pools',
+                [],
+                "at least one pool for the environment [{$this->app->environment()}] (jobqueue:install creates the file)",
+            );
     }
 
     public static function invalid(string $key, mixed $value, string $allowed): \InvalidArgumentException
@@ -143,11 +211,17 @@ final class Settings
                 'a boolean or "auto"' => in_array($value, [true, false, 0, 1, '0', '1', 'auto'], true),
                 'an array' => is_array($value),
                 null => throw new \InvalidArgumentException(
-                    "Invalid configuration: $path has the unknown key \"$key\" (allowed: " . implode(', ', array_keys($types)) . ')',
+                    "Invalid configuration: $path has the unknown key \"$key\" (allowed: " .
+                        implode(', ', array_keys($types)) .
+                        ')',
                 ),
             };
-            if (! $isValid && $value !== null) {
-                throw self::invalid("$path.$key", $value, $types[$key] === 'a number' ? 'a number of at least 0' : $types[$key]);
+            if (!$isValid && $value !== null) {
+                throw self::invalid(
+                    "$path.$key",
+                    $value,
+                    $types[$key] === 'a number' ? 'a number of at least 0' : $types[$key],
+                );
             }
         }
     }

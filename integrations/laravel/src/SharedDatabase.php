@@ -37,13 +37,24 @@ final class SharedDatabase
      */
     public function connection(Native $native, ?string $database): ?Connection
     {
-        foreach ($database === null ? $this->busyConnections() : [$this->app['db']->connection($database)] as $connection) {
+        foreach (
+            $database === null ? $this->busyConnections() : [$this->app['db']->connection($database)]
+            as $connection
+        ) {
             // After DB::reconnect(), only the configuration shows that the application has repointed a connection.
-            if ($this->holds($connection->getConfig(), $native) && $this->holds(config("database.connections.{$connection->getName()}") ?? $connection->getConfig(), $native)) {
+            if (
+                $this->holds($connection->getConfig(), $native) &&
+                $this->holds(
+                    config("database.connections.{$connection->getName()}") ?? $connection->getConfig(),
+                    $native,
+                )
+            ) {
                 $connection->reconnectIfMissingConnection();
 
                 // Without autocommit, nothing would commit the next job of a chain.
-                return $connection->transactionLevel() > 0 || TransactionGuard::autocommits($connection->getPdo()) ? $connection : null;
+                return $connection->transactionLevel() > 0 || TransactionGuard::autocommits($connection->getPdo())
+                    ? $connection
+                    : null;
             }
         }
 
@@ -61,7 +72,8 @@ final class SharedDatabase
      */
     public function isResetByTests(Native $native, ?string $database): bool
     {
-        $inTestTransaction = $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
+        $inTestTransaction =
+            $this->app->resolved('db.transactions') && $this->app['db.transactions'] instanceof TestTransactions;
 
         return $database === null
             ? $inTestTransaction && $this->connection($native, null)
@@ -73,8 +85,11 @@ final class SharedDatabase
     {
         $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
 
-        return array_filter($all, self::isInTransaction(...))
-            + array_filter($all, static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO);
+        return array_filter($all, self::isInTransaction(...)) +
+            array_filter(
+                $all,
+                static fn(Connection $db) => $db instanceof SQLiteConnection && $db->getRawPdo() instanceof \PDO,
+            );
     }
 
     private function holds(#[\SensitiveParameter] array $config, Native $native): bool
@@ -101,7 +116,11 @@ final class SharedDatabase
     private function beginImmediately(TransactionBeginning $event): void
     {
         $connection = $event->connection;
-        if ($connection instanceof SQLiteConnection && $connection->transactionLevel() === 1 && $this->queueConnectionsOf($connection->getName())) {
+        if (
+            $connection instanceof SQLiteConnection &&
+            $connection->transactionLevel() === 1 &&
+            $this->queueConnectionsOf($connection->getName())
+        ) {
             $connection->getPdo()->exec('COMMIT');
             try {
                 $connection->getPdo()->exec('BEGIN IMMEDIATE');
@@ -114,9 +133,13 @@ final class SharedDatabase
     /** @return list<string> */
     private function queueConnectionsOf(?string $database): array
     {
-        return array_keys(array_filter(
-            $this->app['config']['queue.connections'],
-            fn($config) => ($config['driver'] ?? null) === 'jobqueue' && $database !== null && $this->store->databaseOf($config) === $database,
-        ));
+        return array_keys(
+            array_filter(
+                $this->app['config']['queue.connections'],
+                fn($config) => ($config['driver'] ?? null) === 'jobqueue' &&
+                    $database !== null &&
+                    $this->store->databaseOf($config) === $database,
+            ),
+        );
     }
 }

@@ -27,9 +27,12 @@ final class StartCommand extends Command
             $pools = collect($settings->pools())->map($this->withDefaults(...));
 
             return WorkCommand::supervise(
-                fn() => Pools::run($pools->map($this->workerOptions(...))->all(), fn(string $name) => $this->work($name, $pools[$name])),
+                fn() => Pools::run(
+                    $pools->map($this->workerOptions(...))->all(),
+                    fn(string $name) => $this->work($name, $pools[$name]),
+                ),
             );
-        } catch (\InvalidArgumentException|\ValueError|\TypeError $e) {
+        } catch (\InvalidArgumentException | \ValueError | \TypeError $e) {
             $this->components->error($e->getMessage());
 
             return self::INVALID;
@@ -39,25 +42,33 @@ final class StartCommand extends Command
     private function withDefaults(array $pool, string $name): array
     {
         $connection = $pool['connection'] ?? Settings::CONNECTION;
-        $driver = Queue::of($this->laravel, $connection)
-            ?? throw Settings::invalid("the connection of the pool [$name]", $connection, 'a connection with the jobqueue driver');
+        $driver =
+            Queue::of($this->laravel, $connection) ??
+            throw Settings::invalid(
+                "the connection of the pool [$name]",
+                $connection,
+                'a connection with the jobqueue driver',
+            );
         $driver->checkLimits();
 
-        return Arr::whereNotNull(['drain' => $this->option('drain')]) + $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
+        return Arr::whereNotNull(['drain' => $this->option('drain')]) +
+            $pool + ['connection' => $connection, 'queues' => [$driver->getQueue()]];
     }
 
     /** The pool under the extension's option names, so that it checks all ranges before any pool starts. */
     private function workerOptions(array $pool): array
     {
-        return Arr::except($pool, ['connection', 'grace'])
-            + Arr::whereNotNull(['timeout_grace' => $pool['grace'] ?? null])
-            + Queue::of($this->laravel, $pool['connection'])->workerOptions();
+        return Arr::except($pool, ['connection', 'grace']) +
+            Arr::whereNotNull(['timeout_grace' => $pool['grace'] ?? null]) +
+            Queue::of($this->laravel, $pool['connection'])->workerOptions();
     }
 
     private function work(string $name, array $pool): int
     {
-        if (! FailedJobs::isConfigured($this->laravel) && ! $this->option('json')) {
-            $this->components->warn('The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".');
+        if (!FailedJobs::isConfigured($this->laravel) && !$this->option('json')) {
+            $this->components->warn(
+                'The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".',
+            );
         }
         $queues = implode(',', $pool['queues']);
         $this->option('json') || $this->components->info("Starting the pool [$name] for the queues [$queues].");

@@ -19,7 +19,18 @@ final class Store
     private const ALLOWED = 'database, database:NAME, redis, redis:NAME or sqlite (a connection string belongs in "dsn")';
 
     /** The settings of a database connection that select the data it sees. */
-    private const LOCATION = ['url', 'host', 'port', 'unix_socket', 'write', 'username', 'database', 'search_path', 'schema', 'prefix'];
+    private const LOCATION = [
+        'url',
+        'host',
+        'port',
+        'unix_socket',
+        'write',
+        'username',
+        'database',
+        'search_path',
+        'schema',
+        'prefix',
+    ];
 
     /** config/database.php before the service providers boot. Tenancy packages change it later, and the store must not follow them. */
     private readonly array $central;
@@ -61,11 +72,21 @@ final class Store
 
         return match (true) {
             // The web server and the worker have different working directories.
-            ! empty($config['dsn']) => preg_replace_callback('~^sqlite:(?![/:])~', fn() => self::sqlite($this->app->basePath() . '/'), $config['dsn']),
+            !empty($config['dsn']) => preg_replace_callback(
+                '~^sqlite:(?![/:])~',
+                fn() => self::sqlite($this->app->basePath() . '/'),
+                $config['dsn'],
+            ),
             ($name = $this->databaseOf($config)) !== null => $this->database($name),
             $store === 'sqlite' => self::sqlite($this->app->databasePath('jobqueue.sqlite')),
-            is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match) === 1 => $this->redis($match[1] ?? 'default'),
-            default => throw Settings::invalid('store', is_string($store) ? preg_replace('~://.*~s', '://…', $store) : $store, self::ALLOWED),
+            is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match) === 1 => $this->redis(
+                $match[1] ?? 'default',
+            ),
+            default => throw Settings::invalid(
+                'store',
+                is_string($store) ? preg_replace('~://.*~s', '://…', $store) : $store,
+                self::ALLOWED,
+            ),
         };
     }
 
@@ -73,7 +94,9 @@ final class Store
     public function busyTimeout(string $database): float
     {
         $config = self::parse($this->central['connections'][$database]);
-        $seconds = isset($config['busy_timeout']) ? (float) $config['busy_timeout'] / 1000 : $config['options'][\PDO::ATTR_TIMEOUT] ?? 60;
+        $seconds = isset($config['busy_timeout'])
+            ? (float) $config['busy_timeout'] / 1000
+            : $config['options'][\PDO::ATTR_TIMEOUT] ?? 60;
 
         return min(max((float) $seconds, 5), 3600);
     }
@@ -83,8 +106,12 @@ final class Store
         $connections = $this->central['connections'];
         $config = self::parse($connections[$name] ?? throw self::unknown('database', $name, $connections));
 
-        return $this->databaseDsn($config)
-            ?? throw Settings::invalid("the driver of the store's connection [$name]", $config['driver'] ?? null, 'sqlite, pgsql, mysql or mariadb');
+        return $this->databaseDsn($config) ??
+            throw Settings::invalid(
+                "the driver of the store's connection [$name]",
+                $config['driver'] ?? null,
+                'sqlite, pgsql, mysql or mariadb',
+            );
     }
 
     /** Returns null if the connection's driver cannot hold a store. */
@@ -119,39 +146,74 @@ final class Store
 
     private static function postgresql(#[\SensitiveParameter] array $config, string $host): string
     {
-        $port = $config['connect_via_port'] ?? $config['port'] ?? null;
+        $port = $config['connect_via_port'] ?? ($config['port'] ?? null);
         $isSocket = $host === '' || $host[0] === '/';
         $addresses = $isSocket ? [] : array_map(fn($one) => self::address($one, $port), explode(',', $host));
-        $parameters = Arr::only($config, ['sslmode', 'sslcert', 'sslkey', 'sslrootcert']) + ($isSocket ? ['host' => $host, 'port' => $port] : []);
+        $parameters =
+            Arr::only($config, ['sslmode', 'sslcert', 'sslkey', 'sslrootcert']) +
+            ($isSocket ? ['host' => $host, 'port' => $port] : []);
 
-        return self::url('postgresql', $config, $addresses, [$config['connect_via_database'] ?? $config['database']], $parameters);
+        return self::url(
+            'postgresql',
+            $config,
+            $addresses,
+            [$config['connect_via_database'] ?? $config['database']],
+            $parameters,
+        );
     }
 
     private static function mysql(#[\SensitiveParameter] array $config, string $host): string
     {
         $option = static function (string $name) use ($config): mixed {
-            $constant = Arr::first(["Pdo\\Mysql::ATTR_SSL_$name", "PDO::MYSQL_ATTR_SSL_$name"], fn($constant) => defined($constant));
+            $constant = Arr::first(
+                ["Pdo\\Mysql::ATTR_SSL_$name", "PDO::MYSQL_ATTR_SSL_$name"],
+                fn($constant) => defined($constant),
+            );
 
             return $constant ? $config['options'][constant($constant)] ?? null : null;
         };
         // For PDO, "localhost" means the default socket.
-        $socket = ($config['unix_socket'] ?? '') ?: ($host === 'localhost' ? ini_get('pdo_mysql.default_socket') : '');
+        $socket = $config['unix_socket'] ?? '' ?: ($host === 'localhost' ? ini_get('pdo_mysql.default_socket') : '');
         $usesTls = array_filter(array_map($option, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
-        $tls = $usesTls ? ['tls' => 'true'] + self::tls($option('VERIFY_SERVER_CERT') ?? true, $option('CA'), $option('CERT'), $option('KEY')) : [];
+        $tls = $usesTls
+            ? ['tls' => 'true'] +
+                self::tls($option('VERIFY_SERVER_CERT') ?? true, $option('CA'), $option('CERT'), $option('KEY'))
+            : [];
 
-        return self::url('mysql', $config, $socket ? [] : [self::address($host, $config['port'] ?? null)], [$config['database']], ['socket' => $socket ?: null] + $tls);
+        return self::url(
+            'mysql',
+            $config,
+            $socket ? [] : [self::address($host, $config['port'] ?? null)],
+            [$config['database']],
+            ['socket' => $socket ?: null] + $tls,
+        );
     }
 
     private function redis(string $name): string
     {
         $all = $this->central['redis'];
-        $isCluster = ! isset($all[$name]);
-        $entry = $all[$name] ?? $all['clusters'][$name]
-            ?? throw self::unknown('redis', $name, Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']));
+        $isCluster = !isset($all[$name]);
+        $entry =
+            $all[$name] ??
+            ($all['clusters'][$name] ??
+                throw self::unknown(
+                    'redis',
+                    $name,
+                    Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']),
+                ));
         $nodes = array_map(self::parse(...), isset($entry[0]) ? Arr::except($entry, 'options') : [$entry]);
         // The order in which Laravel's connectors merge the settings.
-        $options = array_merge($all['options'] ?? [], $isCluster ? $all['clusters']['options'] ?? [] : [], $entry['options'] ?? []);
-        $config = array_merge($options['parameters'] ?? [], Arr::whereNotNull($nodes[0]), $options, Arr::only($nodes[0], 'prefix'));
+        $options = array_merge(
+            $all['options'] ?? [],
+            $isCluster ? $all['clusters']['options'] ?? [] : [],
+            $entry['options'] ?? [],
+        );
+        $config = array_merge(
+            $options['parameters'] ?? [],
+            Arr::whereNotNull($nodes[0]),
+            $options,
+            Arr::only($nodes[0], 'prefix'),
+        );
         if (is_array($config['password'] ?? null)) {
             [$config['username'], $config['password']] = array_pad(array_values($config['password']), -2, null);
         }
@@ -162,16 +224,37 @@ final class Store
 
             return self::url('redis+unix', $config, [], $path, $parameters + ['db' => $config['database'] ?? null]);
         }
-        if (array_intersect([$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', true)], ['tls', 'ssl', 'rediss'])) {
-            $ssl = $config['ssl'] ?? $config['context']['stream'] ?? $config['context']['ssl'] ?? $config['context'] ?? [];
-            $parameters += ['tls' => 'true']
-                + self::tls($ssl['verify_peer'] ?? true, $ssl['cafile'] ?? null, $ssl['local_cert'] ?? null, $ssl['local_pk'] ?? null);
+        if (
+            array_intersect(
+                [$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', true)],
+                ['tls', 'ssl', 'rediss'],
+            )
+        ) {
+            $ssl =
+                $config['ssl'] ??
+                ($config['context']['stream'] ?? ($config['context']['ssl'] ?? ($config['context'] ?? [])));
+            $parameters +=
+                ['tls' => 'true'] +
+                self::tls(
+                    $ssl['verify_peer'] ?? true,
+                    $ssl['cafile'] ?? null,
+                    $ssl['local_cert'] ?? null,
+                    $ssl['local_pk'] ?? null,
+                );
         }
-        $addresses = array_map(fn($node) => self::address(preg_replace('~^\w+://~', '', $node['host'] ?? $host), $node['port'] ?? null), $nodes);
+        $addresses = array_map(
+            fn($node) => self::address(preg_replace('~^\w+://~', '', $node['host'] ?? $host), $node['port'] ?? null),
+            $nodes,
+        );
 
         return match (true) {
-            ($config['replication'] ?? null) === 'sentinel'
-                => self::url('redis-sentinel', $config, $addresses, [$config['service'] ?? 'mymaster', $config['database'] ?? 0], $parameters),
+            ($config['replication'] ?? null) === 'sentinel' => self::url(
+                'redis-sentinel',
+                $config,
+                $addresses,
+                [$config['service'] ?? 'mymaster', $config['database'] ?? 0],
+                $parameters,
+            ),
             $isCluster => self::url('redis-cluster', $config, $addresses, [], $parameters),
             default => self::url('redis', $config, [$addresses[0]], [$config['database'] ?? 0], $parameters),
         };
@@ -186,18 +269,35 @@ final class Store
     {
         $host = filter_var($host, FILTER_VALIDATE_IP, FILTER_FLAG_IPV6) ? "[$host]" : $host;
 
-        return $port && ! preg_match('/:\d+$/', $host) ? "$host:$port" : $host;
+        return $port && !preg_match('/:\d+$/', $host) ? "$host:$port" : $host;
     }
 
-    private static function url(string $scheme, #[\SensitiveParameter] array $config, array $addresses, array $path, array $parameters): string
-    {
+    private static function url(
+        string $scheme,
+        #[\SensitiveParameter] array $config,
+        array $addresses,
+        array $path,
+        array $parameters,
+    ): string {
         $encode = static fn($value) => rawurlencode((string) $value);
         [$user, $password] = [$encode($config['username'] ?? ''), $encode($config['password'] ?? '')];
         // Before a lone name, Redis URLs need the colon that tells a user from a password.
-        $login = $password !== '' || ($user !== '' && str_starts_with($scheme, 'redis')) ? "$user:$password@" : ($user === '' ? '' : "$user@");
-        $query = http_build_query(array_filter($parameters, fn($value) => (string) $value !== ''), '', '&', PHP_QUERY_RFC3986);
+        $login =
+            $password !== '' || ($user !== '' && str_starts_with($scheme, 'redis'))
+                ? "$user:$password@"
+                : ($user === ''
+                    ? ''
+                    : "$user@");
+        $query = http_build_query(
+            array_filter($parameters, fn($value) => (string) $value !== ''),
+            '',
+            '&',
+            PHP_QUERY_RFC3986,
+        );
 
-        return "$scheme://$login" . implode('/', [implode(',', $addresses), ...array_map($encode, $path)]) . ($query ? "?$query" : '');
+        return "$scheme://$login" .
+            implode('/', [implode(',', $addresses), ...array_map($encode, $path)]) .
+            ($query ? "?$query" : '');
     }
 
     private static function parse(#[\SensitiveParameter] array|string $config): array
@@ -205,8 +305,15 @@ final class Store
         return (new ConfigurationUrlParser())->parseConfiguration($config);
     }
 
-    private static function unknown(string $kind, string $name, #[\SensitiveParameter] array $connections): \InvalidArgumentException
-    {
-        return Settings::invalid('store', "$kind:$name", 'a connection in config/database.php: ' . implode(', ', array_keys($connections)));
+    private static function unknown(
+        string $kind,
+        string $name,
+        #[\SensitiveParameter] array $connections,
+    ): \InvalidArgumentException {
+        return Settings::invalid(
+            'store',
+            "$kind:$name",
+            'a connection in config/database.php: ' . implode(', ', array_keys($connections)),
+        );
     }
 }

@@ -36,8 +36,14 @@ final class TransactionGuard
     /** The listeners that are added in booted() run after the application's, and before the one that records a failure. */
     public function listen(): void
     {
-        $listen = fn(array $events, \Closure $step) => $this->app['events']->listen($events, function (object $event) use ($step): void {
-            if (isset($event->job) ? $event->job instanceof Job || $event->job instanceof DeadJob : Queue::of($this->app, $event->connectionName)) {
+        $listen = fn(array $events, \Closure $step) => $this->app['events']->listen($events, function (
+            object $event,
+        ) use ($step): void {
+            if (
+                isset($event->job)
+                    ? $event->job instanceof Job || $event->job instanceof DeadJob
+                    : Queue::of($this->app, $event->connectionName)
+            ) {
                 $step($event);
             }
         });
@@ -45,8 +51,17 @@ final class TransactionGuard
         $listen([Events\JobFailed::class], $this->rollBackAndReport(...));
         $this->app->booted(function () use ($listen): void {
             $listen([Events\JobPopping::class], $this->noteOuterTransactions(...));
-            $listen([Events\JobPopping::class, Events\JobPopped::class, Events\JobProcessed::class, Events\JobExceptionOccurred::class,
-                Events\JobFailed::class, Events\JobAttempted::class], $this->rollBackAndReport(...));
+            $listen(
+                [
+                    Events\JobPopping::class,
+                    Events\JobPopped::class,
+                    Events\JobProcessed::class,
+                    Events\JobExceptionOccurred::class,
+                    Events\JobFailed::class,
+                    Events\JobAttempted::class,
+                ],
+                $this->rollBackAndReport(...),
+            );
             $listen([Events\JobFailed::class], $this->beforeRecordingFailure(...));
         });
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
@@ -124,17 +139,22 @@ final class TransactionGuard
     /** PDO also reports a transaction for a PostgreSQL connection that was lost. Laravel replaces that on the next query. */
     public static function isClientInTransaction(mixed $pdo): bool
     {
-        return $pdo instanceof \PDO && $pdo->inTransaction()
-            && ($pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'pgsql' || $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
+        return $pdo instanceof \PDO &&
+            $pdo->inTransaction() &&
+            ($pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'pgsql' ||
+                $pdo->getAttribute(\PDO::ATTR_CONNECTION_STATUS) !== 'Bad connection.');
     }
 
     /** Without autocommit, nothing would commit the row in failed_jobs. No transaction is open at this point. */
     private function beforeRecordingFailure(Events\JobFailed $event): void
     {
-        if ($event->job instanceof Job && str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')) {
+        if (
+            $event->job instanceof Job &&
+            str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')
+        ) {
             $connection = $this->app['db']->connection($this->app['config']['queue.failed.database']);
             $connection->reconnectIfMissingConnection();
-            if (($pdo = $connection->getPdo()) instanceof \PDO && ! self::autocommits($pdo)) {
+            if (($pdo = $connection->getPdo()) instanceof \PDO && !self::autocommits($pdo)) {
                 $connection->beginTransaction();
                 $this->recording = $connection;
             }
@@ -164,9 +184,13 @@ final class TransactionGuard
     /** @return array<string, Connection> those with a transaction that is not the caller's */
     private function openConnections(): array
     {
-        return array_filter($this->connections(), fn(Connection $connection, $name) => isset($this->outer[$name])
-            ? self::depth($connection) > $this->outer[$name]
-            : $connection->transactionLevel() > 0 || self::clientsInTransaction($connection), ARRAY_FILTER_USE_BOTH);
+        return array_filter(
+            $this->connections(),
+            fn(Connection $connection, $name) => isset($this->outer[$name])
+                ? self::depth($connection) > $this->outer[$name]
+                : $connection->transactionLevel() > 0 || self::clientsInTransaction($connection),
+            ARRAY_FILTER_USE_BOTH,
+        );
     }
 
     /** @return array<string, int> the depth of each connection that is in an explicit transaction */
@@ -178,7 +202,8 @@ final class TransactionGuard
     /** The number of nested explicit transactions. Laravel does not count one that was begun with SQL or on the PDO object. */
     private static function depth(Connection $connection): int
     {
-        return $connection->transactionLevel() ?: (int) (bool) array_filter(self::clientsInTransaction($connection), self::autocommits(...));
+        return $connection->transactionLevel() ?:
+            (int) (bool) array_filter(self::clientsInTransaction($connection), self::autocommits(...));
     }
 
     /** @return array<\PDO> */

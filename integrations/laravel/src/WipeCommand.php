@@ -21,16 +21,25 @@ final class WipeCommand extends Base
     protected function dropAllTables($database)
     {
         $db = $this->laravel['db']->connection($database);
-        $types = $db instanceof SQLiteConnection
-            ? array_column($db->select("SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'"), 'type', 'name')
-            : [];
-        if (! isset($types['jobqueue_schema_version'])) {
+        $types =
+            $db instanceof SQLiteConnection
+                ? array_column(
+                    $db->select(
+                        "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'",
+                    ),
+                    'type',
+                    'name',
+                )
+                : [];
+        if (!isset($types['jobqueue_schema_version'])) {
             return parent::dropAllTables($database);
         }
-        $db->getSchemaBuilder()->withoutForeignKeyConstraints(fn() => $db->transaction(function () use ($db, $types): void {
-            foreach ($types as $name => $type) {
-                $db->statement(sprintf('DROP %s IF EXISTS "%s"', $type, str_replace('"', '""', (string) $name)));
-            }
-        }));
+        $db->getSchemaBuilder()->withoutForeignKeyConstraints(
+            fn() => $db->transaction(function () use ($db, $types): void {
+                foreach ($types as $name => $type) {
+                    $db->statement(sprintf('DROP %s IF EXISTS "%s"', $type, str_replace('"', '""', (string) $name)));
+                }
+            }),
+        );
     }
 }

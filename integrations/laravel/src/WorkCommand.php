@@ -59,21 +59,25 @@ final class WorkCommand extends Base
             $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel['queue']->connection($connection);
             $driver instanceof Queue && $driver->storeLimits();
-        } catch (\InvalidArgumentException|\ValueError $e) {
+        } catch (\InvalidArgumentException | \ValueError $e) {
             // Status 2 tells a process supervisor that a restart will not help.
             $this->components->error($e->getMessage());
 
             return self::INVALID;
         }
-        if (! $driver instanceof Queue) {
-            $this->components->error("The [$connection] connection does not use the jobqueue driver. Use queue:work for it.");
+        if (!($driver instanceof Queue)) {
+            $this->components->error(
+                "The [$connection] connection does not use the jobqueue driver. Use queue:work for it.",
+            );
 
             return self::INVALID;
         }
         if ($this->option('once') || (string) $this->option('processes') === '0') {
             // Laravel's own loop would ignore these options, and a queue could starve unnoticed.
             if ($this->option('weights') !== null || (int) $this->option('max-processes') !== 0) {
-                $this->components->error('--weights and --max-processes cannot be combined with --once or --processes=0.');
+                $this->components->error(
+                    '--weights and --max-processes cannot be combined with --once or --processes=0.',
+                );
 
                 return self::INVALID;
             }
@@ -84,19 +88,31 @@ final class WorkCommand extends Base
         try {
             $worker = new PoolWorker($this->laravel, $this->worker, $driver, $queue, $this->gatherWorkerOptions());
 
-            return self::supervise(fn() => $worker->setName($this->option('name'))->setCache($this->cache)->runPool([
-                'processes' => $this->option('processes'),
-                'maxProcesses' => $this->option('max-processes'),
-                'scaleDownAfter' => $this->option('scale-down-after'),
-                'weights' => $this->option('weights'),
-                'preload' => ($preload = $this->option('preload') ?? true) === 'auto' ? $preload
-                    : filter_var($preload, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
-                        ?? throw new \ValueError("--preload must be auto, true or false, [$preload] given."),
-                'timeoutGrace' => $this->option('grace'),
-                'drain' => $this->option('drain'),
-                'rollingRestart' => $this->option('rolling-restart'),
-                'readyFile' => $this->option('ready-file'),
-            ], $this->writeScaling(...)));
+            return self::supervise(
+                fn() => $worker
+                    ->setName($this->option('name'))
+                    ->setCache($this->cache)
+                    ->runPool(
+                        [
+                            'processes' => $this->option('processes'),
+                            'maxProcesses' => $this->option('max-processes'),
+                            'scaleDownAfter' => $this->option('scale-down-after'),
+                            'weights' => $this->option('weights'),
+                            'preload' =>
+                                ($preload = $this->option('preload') ?? true) === 'auto'
+                                    ? $preload
+                                    : filter_var($preload, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE) ??
+                                        throw new \ValueError(
+                                            "--preload must be auto, true or false, [$preload] given.",
+                                        ),
+                            'timeoutGrace' => $this->option('grace'),
+                            'drain' => $this->option('drain'),
+                            'rollingRestart' => $this->option('rolling-restart'),
+                            'readyFile' => $this->option('ready-file'),
+                        ],
+                        $this->writeScaling(...),
+                    ),
+            );
         } catch (\ValueError $e) {
             $this->components->error($e->getMessage());
 
@@ -124,15 +140,22 @@ final class WorkCommand extends Base
     /** A job that jobqueue has given up on is recorded as a dead job already. */
     protected function logFailedJob(JobFailed $event)
     {
-        if (! $event->job instanceof DeadJob) {
+        if (!($event->job instanceof DeadJob)) {
             parent::logFailedJob($event);
         }
     }
 
     private function writeScaling(Event $event): void
     {
-        $this->output->writeln($this->hasOption('json') && $this->option('json')
-            ? json_encode(['level' => 'info', 'status' => 'scaled', ...$event->data, 'timestamp' => $this->now()->format('Y-m-d\TH:i:s.uP')])
-            : "  <fg=gray>{$this->now()->format('Y-m-d H:i:s')}</> {$event->data['message']}");
+        $this->output->writeln(
+            $this->hasOption('json') && $this->option('json')
+                ? json_encode([
+                    'level' => 'info',
+                    'status' => 'scaled',
+                    ...$event->data,
+                    'timestamp' => $this->now()->format('Y-m-d\TH:i:s.uP'),
+                ])
+                : "  <fg=gray>{$this->now()->format('Y-m-d H:i:s')}</> {$event->data['message']}",
+        );
     }
 }

@@ -8,6 +8,12 @@ declare(strict_types=1);
 use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
 
 return static function (RoutingConfigurator $routes): void {
-    $routes->add('jobqueue_dashboard_home', '/')->controller('jobqueue.dashboard_controller')->defaults(['path' => '']);
-    $routes->add('jobqueue_dashboard', '/{path}')->controller('jobqueue.dashboard_controller')->requirements(['path' => '.+']);
+    $routes
+        ->add('jobqueue_dashboard_home', '/')
+        ->controller('jobqueue.dashboard_controller')
+        ->defaults(['path' => '']);
+    $routes
+        ->add('jobqueue_dashboard', '/{path}')
+        ->controller('jobqueue.dashboard_controller')
+        ->requirements(['path' => '.+']);
 };

@@ -20,7 +20,7 @@ final class AbortMiddleware implements MiddlewareInterface
 {
     public function handle(Envelope $envelope, StackInterface $stack): Envelope
     {
-        if ($envelope->last(ConsumedByWorkerStamp::class) && $abort = $envelope->last(JobStamp::class)?->abort) {
+        if ($envelope->last(ConsumedByWorkerStamp::class) && ($abort = $envelope->last(JobStamp::class)?->abort)) {
             throw $abort;
         }
 

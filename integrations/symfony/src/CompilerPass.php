@@ -33,8 +33,12 @@ final class CompilerPass implements CompilerPassInterface
                 /** @var list<array{id: string}> $middleware */
                 $middleware = $container->getParameter($name);
                 $container->setParameter($name, self::withOwn($middleware));
-                $container->register("jobqueue.handler_tracker.$bus", HandlerTracker::class)
-                    ->setDecoratedService("$bus.messenger.handlers_locator", invalidBehavior: ContainerInterface::IGNORE_ON_INVALID_REFERENCE)
+                $container
+                    ->register("jobqueue.handler_tracker.$bus", HandlerTracker::class)
+                    ->setDecoratedService(
+                        "$bus.messenger.handlers_locator",
+                        invalidBehavior: ContainerInterface::IGNORE_ON_INVALID_REFERENCE,
+                    )
                     ->addArgument(new Reference('.inner'));
             }
         }
@@ -44,7 +48,10 @@ final class CompilerPass implements CompilerPassInterface
             /** @var list<array{messenger?: array{capture_soft_fails?: bool|string}}> $configs */
             $configs = $container->getExtensionConfig('sentry');
             $settings = array_column(array_column($configs, 'messenger'), 'capture_soft_fails');
-            $container->register('jobqueue.sentry', SentryReporter::class)->addArgument(array_pop($settings) ?? true)->addTag('kernel.event_subscriber');
+            $container
+                ->register('jobqueue.sentry', SentryReporter::class)
+                ->addArgument(array_pop($settings) ?? true)
+                ->addTag('kernel.event_subscriber');
         }
     }
 
@@ -54,7 +61,10 @@ final class CompilerPass implements CompilerPassInterface
      */
     private static function withOwn(array $middleware): array
     {
-        foreach (['dispatch_after_current_bus' => 'deferred_dispatch_guard', 'send_message' => 'child_middleware'] as $next => $own) {
+        foreach (
+            ['dispatch_after_current_bus' => 'deferred_dispatch_guard', 'send_message' => 'child_middleware']
+            as $next => $own
+        ) {
             array_splice($middleware, self::positionsOf($next, $middleware)[0] ?? 0, 0, [['id' => "jobqueue.$own"]]);
         }
         if ($positions = self::positionsOf('handle_message', $middleware)) {
@@ -76,11 +86,19 @@ final class CompilerPass implements CompilerPassInterface
 
     private function addFailureTransports(ContainerBuilder $container): void
     {
-        if ($container->hasDefinition($sender = 'messenger.failure.send_failed_message_to_failure_transport_listener')) {
+        if (
+            $container->hasDefinition($sender = 'messenger.failure.send_failed_message_to_failure_transport_listener')
+        ) {
             /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
             $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
-            $container->getDefinition('jobqueue.transports')
-                ->addArgument(array_column(array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false), 'alias'))
+            $container
+                ->getDefinition('jobqueue.transports')
+                ->addArgument(
+                    array_column(
+                        array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false),
+                        'alias',
+                    ),
+                )
                 ->addArgument($container->getDefinition($sender)->getArgument(0));
         }
     }
@@ -91,17 +109,24 @@ final class CompilerPass implements CompilerPassInterface
         /** @var array<string, string> $ids */
         $ids = $container->hasParameter('doctrine.connections') ? $container->getParameter('doctrine.connections') : [];
         foreach ($ids as $name => $id) {
-            $container->register("jobqueue.schema_filter.$name", SchemaFilter::class)
+            $container
+                ->register("jobqueue.schema_filter.$name", SchemaFilter::class)
                 ->addTag('doctrine.dbal.schema_filter', ['connection' => $name]);
-            $container->register("jobqueue.observer.$name", TransactionObserver::class)
+            $container
+                ->register("jobqueue.observer.$name", TransactionObserver::class)
                 ->addArgument(new ServiceClosureArgument(new Reference($id)));
             // DoctrineBundle instantiates a tagged middleware again for each connection, so the tag goes on a factory.
-            $container->register("jobqueue.observer_middleware.$name", TransactionObserver::class)
-                ->setFactory('current')->addArgument([$observers[$name] = new Reference("jobqueue.observer.$name")])
+            $container
+                ->register("jobqueue.observer_middleware.$name", TransactionObserver::class)
+                ->setFactory('current')
+                ->addArgument([($observers[$name] = new Reference("jobqueue.observer.$name"))])
                 ->addTag('doctrine.middleware', ['connection' => $name, 'priority' => self::OUTERMOST]);
-            $container->register("jobqueue.configured_connection.$name", Connection::class)
+            $container
+                ->register("jobqueue.configured_connection.$name", Connection::class)
                 ->setFactory([new Reference('doctrine.dbal.connection_factory'), 'createConnection'])
-                ->addArgument(array_diff_key((array) $container->findDefinition($id)->getArgument(0), ['wrapperClass' => null]));
+                ->addArgument(
+                    array_diff_key((array) $container->findDefinition($id)->getArgument(0), ['wrapperClass' => null]),
+                );
             $configured[$name] = new ServiceClosureArgument(new Reference("jobqueue.configured_connection.$name"));
         }
         $container->getDefinition('jobqueue.connections')->addArgument($observers);

@@ -18,16 +18,37 @@ final class Configuration
     /** @param ArrayNodeDefinition<*> $root */
     public static function define(ArrayNodeDefinition $root): void
     {
-        self::pool($root->children()->arrayNode('pools')->info('What jobqueue:work starts without arguments')
-            ->normalizeKeys(false)->useAttributeAsKey('name')->arrayPrototype()->children());
-        self::limit($root->children()->arrayNode('limits')->info('Saved in the store when a worker starts')->arrayPrototype()->children());
+        self::pool(
+            $root
+                ->children()
+                ->arrayNode('pools')
+                ->info('What jobqueue:work starts without arguments')
+                ->normalizeKeys(false)
+                ->useAttributeAsKey('name')
+                ->arrayPrototype()
+                ->children(),
+        );
+        self::limit(
+            $root
+                ->children()
+                ->arrayNode('limits')
+                ->info('Saved in the store when a worker starts')
+                ->arrayPrototype()
+                ->children(),
+        );
         self::dashboard($root->children()->arrayNode('dashboard')->addDefaultsIfNotSet()->children());
     }
 
     /** @param NodeBuilder<*> $pool */
     private static function pool(NodeBuilder $pool): void
     {
-        $pool->arrayNode('transports')->info('Highest priority first')->isRequired()->requiresAtLeastOneElement()->performNoDeepMerging()->stringPrototype();
+        $pool
+            ->arrayNode('transports')
+            ->info('Highest priority first')
+            ->isRequired()
+            ->requiresAtLeastOneElement()
+            ->performNoDeepMerging()
+            ->stringPrototype();
         $pool->arrayNode('weights')->info('One for each transport')->performNoDeepMerging()->integerPrototype();
         $pool->integerNode('processes')->min(1);
         foreach (['max_processes', 'limit', 'failure_limit'] as $name) {
@@ -59,10 +80,22 @@ final class Configuration
     /** @param NodeBuilder<*> $dashboard */
     private static function dashboard(NodeBuilder $dashboard): void
     {
-        $dashboard->stringNode('transport')->info('Whose store is shown; by default the first jobqueue transport')->defaultNull();
-        $dashboard->stringNode('view_role')->info('If null, access is denied outside the environment "dev"')->defaultNull();
-        $dashboard->stringNode('change_role')->info('If null, access is read-only outside the environment "dev"')->defaultNull();
+        $dashboard
+            ->stringNode('transport')
+            ->info('Whose store is shown; by default the first jobqueue transport')
+            ->defaultNull();
+        $dashboard
+            ->stringNode('view_role')
+            ->info('If null, access is denied outside the environment "dev"')
+            ->defaultNull();
+        $dashboard
+            ->stringNode('change_role')
+            ->info('If null, access is read-only outside the environment "dev"')
+            ->defaultNull();
         $dashboard->booleanNode('hide_payloads')->defaultFalse();
-        $dashboard->stringNode('logger')->info('The service that logs changes; by default they go to the error log of PHP')->defaultValue('jobqueue.audit_log');
+        $dashboard
+            ->stringNode('logger')
+            ->info('The service that logs changes; by default they go to the error log of PHP')
+            ->defaultValue('jobqueue.audit_log');
     }
 }

@@ -40,24 +40,50 @@ final class DashboardController
 
     public function __invoke(Request $request): Response
     {
-        if (! $this->isGranted($this->config['view_role'])) {
+        if (!$this->isGranted($this->config['view_role'])) {
             // The firewall answers AccessDeniedException with its login page.
             throw $this->config['view_role'] !== null && $this->authorization
                 ? new AccessDeniedException("The dashboard needs the role {$this->config['view_role']}.")
-                : new AccessDeniedHttpException('The dashboard needs SecurityBundle and a role in jobqueue.dashboard.view_role.');
+                : new AccessDeniedHttpException(
+                    'The dashboard needs SecurityBundle and a role in jobqueue.dashboard.view_role.',
+                );
         }
-        $csrf = $this->csrf ?? throw new \LogicException('The dashboard needs framework.session and framework.csrf_protection. Enable both.');
-        $changes = ! $request->isMethodSafe();
-        if ($changes && ! $csrf->isTokenValid(new CsrfToken(self::CSRF_ID, $request->headers->get(self::CSRF_HEADER)))) {
-            return new JsonResponse(['error' => ['code' => 'forbidden', 'message' => 'The CSRF token is invalid. Reload the page.']], Response::HTTP_FORBIDDEN);
+        $csrf =
+            $this->csrf ??
+            throw new \LogicException(
+                'The dashboard needs framework.session and framework.csrf_protection. Enable both.',
+            );
+        $changes = !$request->isMethodSafe();
+        if ($changes && !$csrf->isTokenValid(new CsrfToken(self::CSRF_ID, $request->headers->get(self::CSRF_HEADER)))) {
+            return new JsonResponse(
+                ['error' => ['code' => 'forbidden', 'message' => 'The CSRF token is invalid. Reload the page.']],
+                Response::HTTP_FORBIDDEN,
+            );
         }
-        $transport = $this->config['transport'] === null ? $this->transports->first() : $this->transports->get($this->config['transport']);
-        $dashboard = new Dashboard($transport->store, readOnly: ! $this->isGranted($this->config['change_role']), hidePayloads: $this->config['hide_payloads']);
+        $transport =
+            $this->config['transport'] === null
+                ? $this->transports->first()
+                : $this->transports->get($this->config['transport']);
+        $dashboard = new Dashboard(
+            $transport->store,
+            readOnly: !$this->isGranted($this->config['change_role']),
+            hidePayloads: $this->config['hide_payloads'],
+        );
         [$basePath, $path] = self::split($request);
-        [$status, $headers, $body] = $dashboard->handle($request->getMethod(), $path, $basePath, self::CSRF_HEADER, $csrf->getToken(self::CSRF_ID)->getValue(), $request->getContent());
+        [$status, $headers, $body] = $dashboard->handle(
+            $request->getMethod(),
+            $path,
+            $basePath,
+            self::CSRF_HEADER,
+            $csrf->getToken(self::CSRF_ID)->getValue(),
+            $request->getContent(),
+        );
         if ($changes) {
             $user = $this->tokens?->getToken()?->getUserIdentifier() ?? 'anonymous';
-            $this->auditLog->notice('jobqueue dashboard: {user} requested {method} {path} (status {status})', compact('user', 'path', 'status') + ['method' => $request->getMethod()]);
+            $this->auditLog->notice(
+                'jobqueue dashboard: {user} requested {method} {path} (status {status})',
+                compact('user', 'path', 'status') + ['method' => $request->getMethod()],
+            );
         }
 
         return new Response($body, $status, $headers);

@@ -21,7 +21,11 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * A jobqueue transport that is configured as a failure transport. It lists the dead jobs of the transports that it serves, and stores
  * no copy of them. Messages from other kinds of transport have no dead job, so they wait in its own queue.
  */
-final class FailureView implements TransportInterface, ListableReceiverInterface, MessageCountAwareInterface, SetupableTransportInterface
+final class FailureView implements
+    TransportInterface,
+    ListableReceiverInterface,
+    MessageCountAwareInterface,
+    SetupableTransportInterface
 {
     /** @var array<string, true> The jobs that this process has retried or skipped. If it listed them again, retrying all would never end. */
     private array $visited = [];
@@ -82,7 +86,7 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
     {
         $envelopes = function (): \Generator {
             foreach ($this->own->jobs(State::Ready) as $info) {
-                if (! isset($this->visited[$info->id])) {
+                if (!isset($this->visited[$info->id])) {
                     yield $this->own->inspect($info);
                 }
             }
@@ -107,7 +111,8 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
 
     public function getMessageCount(): int
     {
-        return $this->own->getMessageCount() + array_sum(array_map(static fn(Transport $source) => $source->stats()->dead, ($this->sources)()));
+        return $this->own->getMessageCount() +
+            array_sum(array_map(static fn(Transport $source) => $source->stats()->dead, ($this->sources)()));
     }
 
     public function setup(): void
@@ -120,7 +125,7 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
     {
         foreach (($this->sources)() as $name => $source) {
             foreach ($source->jobs(State::Dead) as $info) {
-                if (! isset($this->visited[$info->id])) {
+                if (!isset($this->visited[$info->id])) {
                     yield $name => [$source, $info];
                 }
             }
@@ -136,7 +141,10 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
         }
         $error = self::errorOf($info);
 
-        return $envelope->with(new RedeliveryStamp(0, $info->diedAt), new ErrorDetailsStamp($error->getClass(), $error->getCode(), $error->getMessage(), $error));
+        return $envelope->with(
+            new RedeliveryStamp(0, $info->diedAt),
+            new ErrorDetailsStamp($error->getClass(), $error->getCode(), $error->getMessage(), $error),
+        );
     }
 
     /** The store has the stack trace in the format of Throwable::getTraceAsString(). */
@@ -145,13 +153,28 @@ final class FailureView implements TransportInterface, ListableReceiverInterface
         preg_match('/^(.*):(\d+)$/', $info->lastError['location'] ?? '', $origin);
         [$file, $line] = [$origin[1] ?? '', (int) ($origin[2] ?? 0)];
         preg_match_all('/^#\d+ (.+?)\((\d+)\): ([^(\n]+)/m', $info->lastError['trace'] ?? '', $frames, PREG_SET_ORDER);
-        $code = preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match) ? json_decode($match[1]) : 0;
+        $code = preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match)
+            ? json_decode($match[1])
+            : 0;
 
-        return FlattenException::createFromThrowable(new \Exception($info->lastError['message'] ?? (string) $info->reason))
+        return FlattenException::createFromThrowable(
+            new \Exception($info->lastError['message'] ?? (string) $info->reason),
+        )
             ->setClass($info->lastError['class'] ?? (string) $info->reason)
             ->setCode(is_int($code) || is_string($code) ? $code : 0)
             ->setFile($file)
             ->setLine($line)
-            ->setTrace(array_map(static fn(array $frame) => ['file' => $frame[1], 'line' => (int) $frame[2], 'function' => $frame[3]], $frames), $file, $line);
+            ->setTrace(
+                array_map(
+                    static fn(array $frame) => [
+                        'file' => $frame[1],
+                        'line' => (int) $frame[2],
+                        'function' => $frame[3],
+                    ],
+                    $frames,
+                ),
+                $file,
+                $line,
+            );
     }
 }

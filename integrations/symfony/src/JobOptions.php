@@ -40,7 +40,12 @@ final class JobOptions implements StampInterface
             throw new InvalidArgumentException("JobOptions: priority must be 0 to 9, got $priority.");
         }
         if ($debounce < 0 || $maxWait < 0) {
-            throw new InvalidArgumentException(sprintf('JobOptions: debounce and maxWait must be at least 0 seconds, got %s.', min($debounce ?? 0, $maxWait ?? 0)));
+            throw new InvalidArgumentException(
+                sprintf(
+                    'JobOptions: debounce and maxWait must be at least 0 seconds, got %s.',
+                    min($debounce ?? 0, $maxWait ?? 0),
+                ),
+            );
         }
     }
 
@@ -49,9 +54,19 @@ final class JobOptions implements StampInterface
     {
         $message = $envelope->getMessage();
         $options = new self();
-        foreach ([...array_values(class_implements($message)), ...array_reverse(array_values(class_parents($message))), $message::class] as $class) {
+        foreach (
+            [
+                ...array_values(class_implements($message)),
+                ...array_reverse(array_values(class_parents($message))),
+                $message::class,
+            ]
+            as $class
+        ) {
             foreach ((new \ReflectionClass($class))->getAttributes(self::class) as $attribute) {
-                $options = $options->with($attribute->newInstance(), static fn(string $text) => self::fillIn($text, $message, $class));
+                $options = $options->with(
+                    $attribute->newInstance(),
+                    static fn(string $text) => self::fillIn($text, $message, $class),
+                );
             }
         }
         foreach ($envelope->all(self::class) as $stamp) {
@@ -85,23 +100,31 @@ final class JobOptions implements StampInterface
     /** @param class-string $class the class with the attribute, whose properties may be private */
     private static function fillIn(string $text, object $message, string $class): string
     {
-        return (string) preg_replace_callback('/\{(\w+)\}/', static function (array $match) use ($text, $message, $class): string {
-            $owner = property_exists($class, $match[1]) ? $class : $message;
-            if (! property_exists($owner, $match[1])) {
-                throw new InvalidArgumentException("JobOptions of $class: \"$text\" names the property \"$match[1]\", which does not exist.");
-            }
-            $value = (new \ReflectionProperty($owner, $match[1]))->getValue($message);
+        return (string) preg_replace_callback(
+            '/\{(\w+)\}/',
+            static function (array $match) use ($text, $message, $class): string {
+                $owner = property_exists($class, $match[1]) ? $class : $message;
+                if (!property_exists($owner, $match[1])) {
+                    throw new InvalidArgumentException(
+                        "JobOptions of $class: \"$text\" names the property \"$match[1]\", which does not exist.",
+                    );
+                }
+                $value = (new \ReflectionProperty($owner, $match[1]))->getValue($message);
 
-            return match (true) {
-                $value instanceof \BackedEnum => (string) $value->value,
-                is_scalar($value), $value instanceof \Stringable => (string) $value,
-                default => throw new InvalidArgumentException(sprintf(
-                    'JobOptions of %s: the property "%s" must be a scalar, a backed enum or Stringable, got %s.',
-                    $class,
-                    $match[1],
-                    get_debug_type($value),
-                )),
-            };
-        }, $text);
+                return match (true) {
+                    $value instanceof \BackedEnum => (string) $value->value,
+                    is_scalar($value), $value instanceof \Stringable => (string) $value,
+                    default => throw new InvalidArgumentException(
+                        sprintf(
+                            'JobOptions of %s: the property "%s" must be a scalar, a backed enum or Stringable, got %s.',
+                            $class,
+                            $match[1],
+                            get_debug_type($value),
+                        ),
+                    ),
+                };
+            },
+            $text,
+        );
     }
 }

@@ -47,101 +47,112 @@ final class JobQueueSymfonyBundle extends AbstractBundle
     public function loadExtension(array $config, ContainerConfigurator $container, ContainerBuilder $builder): void
     {
         /** @var array{pools: array<mixed>, limits: array<mixed>, dashboard: array{logger: string}} $config */
-        $container->services()
+        $container
+            ->services()
             ->set('jobqueue.store_connections', StoreConnections::class)
-                ->args([service('jobqueue.connections')])
+            ->args([service('jobqueue.connections')])
             ->set('jobqueue.abort_middleware', AbortMiddleware::class)
             ->set(Steps::class)
-                ->args([
-                    service('jobqueue.step_middleware'),
-                    service('jobqueue.step_retries'),
-                    service('jobqueue.transports'),
-                    service('jobqueue.store_connections'),
-                    service('messenger.routable_message_bus'),
-                    service('messenger.senders_locator'),
-                ])
+            ->args([
+                service('jobqueue.step_middleware'),
+                service('jobqueue.step_retries'),
+                service('jobqueue.transports'),
+                service('jobqueue.store_connections'),
+                service('messenger.routable_message_bus'),
+                service('messenger.senders_locator'),
+            ])
             ->set('jobqueue.step_retries', StepRetries::class)
-                ->args([service('messenger.retry_strategy_locator'), service('jobqueue.connections'), service('logger'), service('jobqueue.sentry')->nullOnInvalid()])
-                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([
+                service('messenger.retry_strategy_locator'),
+                service('jobqueue.connections'),
+                service('logger'),
+                service('jobqueue.sentry')->nullOnInvalid(),
+            ])
+            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.suspension_boundary', SuspensionBoundary::class)
-                ->args([service('jobqueue.step_middleware')])
+            ->args([service('jobqueue.step_middleware')])
             ->set('jobqueue.step_middleware', StepMiddleware::class)
-                ->args([service('jobqueue.transports'), service('jobqueue.connections'), service('logger')])
-                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([service('jobqueue.transports'), service('jobqueue.connections'), service('logger')])
+            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.child_middleware', ChildMiddleware::class)
             ->set('jobqueue.deferred_dispatch_guard', DeferredDispatchGuard::class)
-                ->args([service('jobqueue.step_middleware')])
+            ->args([service('jobqueue.step_middleware')])
             ->set(MessageRunner::class)
-                ->public()
-                ->args([service('jobqueue.transports'), service('messenger.routable_message_bus'), service('event_dispatcher')])
+            ->public()
+            ->args([
+                service('jobqueue.transports'),
+                service('messenger.routable_message_bus'),
+                service('event_dispatcher'),
+            ])
             ->set('jobqueue.limits', Limits::class)
-                ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
-                ->tag('monolog.logger', ['channel' => 'messenger'])
-                ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
+            ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
+            ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
             // By default, the application's logger drops everything below an error in production.
             ->set('jobqueue.audit_log', Logger::class)
-                ->args([LogLevel::NOTICE])
+            ->args([LogLevel::NOTICE])
             ->set('jobqueue.dashboard_controller', DashboardController::class)
-                ->public()
-                ->args([
-                    service('jobqueue.transports'),
-                    $config['dashboard'],
-                    $container->env(),
-                    service($config['dashboard']['logger']),
-                    service('security.authorization_checker')->nullOnInvalid(),
-                    service('security.token_storage')->nullOnInvalid(),
-                    service('security.csrf.token_manager')->nullOnInvalid(),
-                ])
+            ->public()
+            ->args([
+                service('jobqueue.transports'),
+                $config['dashboard'],
+                $container->env(),
+                service($config['dashboard']['logger']),
+                service('security.authorization_checker')->nullOnInvalid(),
+                service('security.token_storage')->nullOnInvalid(),
+                service('security.csrf.token_manager')->nullOnInvalid(),
+            ])
             ->set('jobqueue.transport_factory', TransportFactory::class)
-                ->args([service('logger'), service('jobqueue.transports'), service('jobqueue.store_connections')])
-                ->tag('messenger.transport_factory')
-                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([service('logger'), service('jobqueue.transports'), service('jobqueue.store_connections')])
+            ->tag('messenger.transport_factory')
+            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
             ->set('jobqueue.transaction_guard', TransactionGuard::class)
-                ->args([service('jobqueue.connections'), service('jobqueue.transports'), service('logger')])
-                ->tag('kernel.event_subscriber')
-                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([service('jobqueue.connections'), service('jobqueue.transports'), service('logger')])
+            ->tag('kernel.event_subscriber')
+            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.connections', Connections::class)
-                ->args([service('doctrine')->nullOnInvalid()])
+            ->args([service('doctrine')->nullOnInvalid()])
             ->set('jobqueue.outcome_listener', OutcomeListener::class)
-                ->args([service('jobqueue.transports'), service('logger')])
-                ->tag('kernel.event_subscriber')
-                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([service('jobqueue.transports'), service('logger')])
+            ->tag('kernel.event_subscriber')
+            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)
-                ->args([service('messenger.receiver_locator')])
+            ->args([service('messenger.receiver_locator')])
             ->set('jobqueue.serve_command', ServeCommand::class)
-                ->args([service('jobqueue.transports')])
-                ->tag('console.command')
+            ->args([service('jobqueue.transports')])
+            ->tag('console.command')
             ->set('jobqueue.stop_workers_listener', StopWorkersListener::class)
-                ->args([service('jobqueue.transports'), service('logger')])
-                ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
-                ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->args([service('jobqueue.transports'), service('logger')])
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
+            ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.worker_mode', WorkerMode::class)
             ->set('jobqueue.work_command', WorkCommand::class)
-                ->args([
-                    service('messenger.routable_message_bus'),
-                    service('jobqueue.transports'),
-                    service('event_dispatcher'),
-                    service('logger'),
-                    service('messenger.listener.reset_services'),
-                    service('cache.messenger.restart_workers_signal'),
-                    service('jobqueue.connections'),
-                    service('jobqueue.worker_mode'),
-                    service('messenger.rate_limiter_locator')->nullOnInvalid(),
-                    $config['pools'],
-                    '%kernel.project_dir%',
-                ])
-                ->tag('console.command')
-                ->tag('monolog.logger', ['channel' => 'messenger']);
+            ->args([
+                service('messenger.routable_message_bus'),
+                service('jobqueue.transports'),
+                service('event_dispatcher'),
+                service('logger'),
+                service('messenger.listener.reset_services'),
+                service('cache.messenger.restart_workers_signal'),
+                service('jobqueue.connections'),
+                service('jobqueue.worker_mode'),
+                service('messenger.rate_limiter_locator')->nullOnInvalid(),
+                $config['pools'],
+                '%kernel.project_dir%',
+            ])
+            ->tag('console.command')
+            ->tag('monolog.logger', ['channel' => 'messenger']);
 
         if (interface_exists(Middleware::class)) {
-            $container->services()
+            $container
+                ->services()
                 ->set('jobqueue.disconnect_check', DisconnectCheck::class)
-                    ->args([service('jobqueue.worker_mode')])
-                    ->tag('doctrine.middleware')
+                ->args([service('jobqueue.worker_mode')])
+                ->tag('doctrine.middleware')
                 ->set('jobqueue.schema_commands', SchemaCommands::class)
-                    ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'onCommand'])
-                    ->tag('doctrine.event_listener', ['event' => 'postGenerateSchema']);
+                ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'onCommand'])
+                ->tag('doctrine.event_listener', ['event' => 'postGenerateSchema']);
         }
     }
 }

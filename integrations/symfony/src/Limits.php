@@ -20,7 +20,11 @@ final class Limits
     private const COMMANDS = ['jobqueue:work', 'messenger:consume'];
 
     /** @param list<array{transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool}> $limits */
-    public function __construct(private readonly Transports $transports, private readonly array $limits, private readonly LoggerInterface $logger) {}
+    public function __construct(
+        private readonly Transports $transports,
+        private readonly array $limits,
+        private readonly LoggerInterface $logger,
+    ) {}
 
     public function __invoke(ConsoleCommandEvent $event): void
     {
@@ -32,7 +36,7 @@ final class Limits
                 return;
             } catch (QueueException $e) {
                 // A pool waits for a store that is down, whereas messenger:consume ends.
-                if ($command !== 'jobqueue:work' || ! $e->isRetryable()) {
+                if ($command !== 'jobqueue:work' || !$e->isRetryable()) {
                     throw $e;
                 }
                 $this->logger->error('Cannot save the limits yet: {error}', ['error' => $e->getMessage()]);
@@ -48,7 +52,7 @@ final class Limits
                 $transport = $this->transports->get($limit['transport']);
                 unset($limit['transport']);
                 $transport->store->limit($transport->queue, ...$limit);
-            } catch (\ValueError|InvalidArgumentException $e) {
+            } catch (\ValueError | InvalidArgumentException $e) {
                 throw new InvalidArgumentException("jobqueue.limits.$index: {$e->getMessage()}");
             }
         }

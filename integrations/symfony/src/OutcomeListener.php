@@ -43,11 +43,14 @@ final class OutcomeListener implements EventSubscriberInterface
         if ($stamp?->dead) {
             // Only one client can requeue a dead job. Handling it in this process could repeat a retry from the dashboard.
             if ($event->shouldHandle() && $stamp->transport->requeue($stamp->id)) {
-                $this->logger->warning('Message {id} is back in the queue "{queue}", where a worker will handle it.', ['id' => $stamp->id, 'queue' => $stamp->transport->queue]);
+                $this->logger->warning('Message {id} is back in the queue "{queue}", where a worker will handle it.', [
+                    'id' => $stamp->id,
+                    'queue' => $stamp->transport->queue,
+                ]);
             }
             $event->shouldHandle(false);
             $this->transports->view($event->getReceiverName())?->visit($stamp);
-        } elseif ($stamp && ! $event->shouldHandle()) {
+        } elseif ($stamp && !$event->shouldHandle()) {
             $stamp->transport->postpone($stamp);
         }
     }
@@ -61,7 +64,7 @@ final class OutcomeListener implements EventSubscriberInterface
     public function beforeRetry(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
-        if (! $stamp || $stamp->settled) {
+        if (!$stamp || $stamp->settled) {
             return;
         }
         $stamp->error = $stamp->retrying = $event->getThrowable();
@@ -77,7 +80,10 @@ final class OutcomeListener implements EventSubscriberInterface
         } catch (LeaseLost) {
             // Another worker has the job now. The transport logs that when it rejects the message.
         } catch (QueueException $e) {
-            $this->logger->error('Cannot store which handlers of message {id} have succeeded: {error}', ['id' => $stamp->id, 'error' => $e->getMessage()]);
+            $this->logger->error('Cannot store which handlers of message {id} have succeeded: {error}', [
+                'id' => $stamp->id,
+                'error' => $e->getMessage(),
+            ]);
         }
     }
 
@@ -91,10 +97,10 @@ final class OutcomeListener implements EventSubscriberInterface
     public function onFailed(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
-        if (! $stamp || $stamp->settled || $event->willRetry()) {
+        if (!$stamp || $stamp->settled || $event->willRetry()) {
             return;
         }
-        if (! $this->transports->copiesFailuresOf($event->getReceiverName())) {
+        if (!$this->transports->copiesFailuresOf($event->getReceiverName())) {
             $stamp->failure = $event->getThrowable();
         } elseif ($stamp->transport->mustKeep($stamp)) {
             $stamp->failure = $event->getThrowable();

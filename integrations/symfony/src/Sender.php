@@ -48,7 +48,7 @@ final class Sender
     public function push(string $name, mixed $payload, array $options, bool $independent): string
     {
         $queue = $independent ? $this->store : $this->view();
-        if ($queue || ! $this->afterCommit) {
+        if ($queue || !$this->afterCommit) {
             return $this->pushTo($queue ?? $this->store, $name, $payload, $options);
         }
         $id = bin2hex(random_bytes(16));
@@ -66,19 +66,24 @@ final class Sender
     /** Returns whether a push waits for the commit of Doctrine's open transactions. */
     public function waitsForCommit(): bool
     {
-        return $this->afterCommit && ! $this->view();
+        return $this->afterCommit && !$this->view();
     }
 
     /** Returns the number of waiting jobs as the open transaction on the store's database sees it, or null if there is no transaction. */
     public function countInTransaction(string $queue): ?int
     {
         $db = $this->connections->find($this->store, $this->connectionName);
-        if (! $db || ! StoreConnections::inTransaction($db)) {
+        if (!$db || !StoreConnections::inTransaction($db)) {
             return null;
         }
-        $view = ($db->getDatabasePlatform() instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '') . 'jobqueue_jobs';
+        $view =
+            ($db->getDatabasePlatform() instanceof PostgreSQLPlatform ? "\"$this->schema\"." : '') . 'jobqueue_jobs';
         /** @var list<array{int|numeric-string}> $rows */
-        $rows = StoreConnections::query($db, "SELECT COUNT(*) FROM $view WHERE queue = ? AND state IN ('ready', 'blocked')", [$queue]);
+        $rows = StoreConnections::query(
+            $db,
+            "SELECT COUNT(*) FROM $view WHERE queue = ? AND state IN ('ready', 'blocked')",
+            [$queue],
+        );
 
         return (int) $rows[0][0];
     }
@@ -88,17 +93,19 @@ final class Sender
     {
         $db = $this->connections->find($this->store, $this->connectionName);
 
-        return ! $db ? null : $this->views[spl_object_id($db)] ??= $this->store->using(
-            static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters),
-            static fn() => StoreConnections::inTransaction($db),
-        );
+        return !$db
+            ? null
+            : ($this->views[spl_object_id($db)] ??= $this->store->using(
+                static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters),
+                static fn() => StoreConnections::inTransaction($db),
+            ));
     }
 
     /** @param array<string, mixed> $options */
     private function pushTo(Queue $queue, string $name, mixed $payload, array $options): string
     {
         // A retry stays in the trace of the first dispatch, so it needs no span of its own.
-        if ($this->tracing && ! isset(((array) $options['context'])['traceparent'])) {
+        if ($this->tracing && !isset(((array) $options['context'])['traceparent'])) {
             $queue = $this->traced[spl_object_id($queue)] ??= new TracedQueue($queue);
         }
 

@@ -40,7 +40,7 @@ final class SentryReporter implements EventSubscriberInterface
 
     public function reportStep(Envelope $envelope, \Throwable $error, bool $willRetry): void
     {
-        if ($this->captureSoftFails || ! $willRetry) {
+        if ($this->captureSoftFails || !$willRetry) {
             \Sentry\withScope(static function (Scope $scope) use ($envelope, $error): void {
                 $scope->setTags(self::tagsOf($envelope));
                 \Sentry\captureException($error);
@@ -51,6 +51,9 @@ final class SentryReporter implements EventSubscriberInterface
     /** @return array<string, string> */
     private static function tagsOf(Envelope $envelope): array
     {
-        return ['job.name' => $envelope->getMessage()::class, 'job.tags' => implode(',', JobOptions::of($envelope)->tags) ?: '-'];
+        return [
+            'job.name' => $envelope->getMessage()::class,
+            'job.tags' => implode(',', JobOptions::of($envelope)->tags) ?: '-',
+        ];
     }
 }

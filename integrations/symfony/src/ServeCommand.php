@@ -19,23 +19,26 @@ final class ServeCommand
 
     /** @param list<string> $allowHost */
     public function __invoke(
-        #[Argument('The name of a transport. All queues of its store are shown')]
-        string $transport,
-        #[Option('The address to listen on (127.0.0.1:8079 if omitted)')]
-        ?string $listen = null,
+        #[Argument('The name of a transport. All queues of its store are shown')] string $transport,
+        #[Option('The address to listen on (127.0.0.1:8079 if omitted)')] ?string $listen = null,
         #[Option('A file that contains the access token (required unless the address is a loopback address)')]
         ?string $tokenFile = null,
-        #[Option('Reject requests that change jobs, queues, schedules or flows')]
-        bool $readOnly = false,
-        #[Option('Do not show or search the data of jobs')]
-        bool $hidePayloads = false,
-        #[Option('A host name to accept besides localhost and IP addresses')]
-        array $allowHost = [],
-        #[Option('Serve everything under this path, for a reverse proxy')]
-        ?string $pathPrefix = null,
+        #[Option('Reject requests that change jobs, queues, schedules or flows')] bool $readOnly = false,
+        #[Option('Do not show or search the data of jobs')] bool $hidePayloads = false,
+        #[Option('A host name to accept besides localhost and IP addresses')] array $allowHost = [],
+        #[Option('Serve everything under this path, for a reverse proxy')] ?string $pathPrefix = null,
     ): int {
-        $arguments = ['jobqueue', 'serve', ...array_keys(array_filter(['--read-only' => $readOnly, '--hide-payloads' => $hidePayloads]))];
-        $options = ['listen' => $listen, 'token-file' => $tokenFile, 'allow-host' => $allowHost, 'path-prefix' => $pathPrefix];
+        $arguments = [
+            'jobqueue',
+            'serve',
+            ...array_keys(array_filter(['--read-only' => $readOnly, '--hide-payloads' => $hidePayloads])),
+        ];
+        $options = [
+            'listen' => $listen,
+            'token-file' => $tokenFile,
+            'allow-host' => $allowHost,
+            'path-prefix' => $pathPrefix,
+        ];
         foreach ($options as $name => $values) {
             foreach ((array) $values as $value) {
                 $arguments[] = "--$name=$value";

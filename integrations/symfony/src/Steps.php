@@ -66,8 +66,12 @@ final class Steps
      * @return T
      * @throws StepFailed after the last try. Unless it is caught, it fails the message without a retry.
      */
-    public function step(string $name, callable $function, ?int $tries = null, int|float|array|null $backoff = null): mixed
-    {
+    public function step(
+        string $name,
+        callable $function,
+        ?int $tries = null,
+        int|float|array|null $backoff = null,
+    ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $call = static fn(Step $step) => $function(...array_slice([$step], 0, (int) $takesStep));
         if ($this->runsInPlace()) {
@@ -96,7 +100,7 @@ final class Steps
     /** Suspends the message until $seconds after it first reached this step. */
     public function sleep(string $name, int|float $seconds): void
     {
-        if (! $this->runsInPlace()) {
+        if (!$this->runsInPlace()) {
             $this->job()->sleep($name, $seconds);
         }
     }
@@ -172,16 +176,24 @@ final class Steps
     public function signal(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): void
     {
         $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
-        if (! is_string($id)) {
-            throw new InvalidArgumentException("Cannot send the signal \"$name\": the envelope was not sent to a jobqueue transport.");
+        if (!is_string($id)) {
+            throw new InvalidArgumentException(
+                "Cannot send the signal \"$name\": the envelope was not sent to a jobqueue transport.",
+            );
         }
         $now = $later = [];
         foreach (array_filter(array_map($this->transports->find(...), $this->transports->names())) as $transport) {
-            $transport->waitsForCommit() ? $later[$transport->storeKey] = $transport : $now[$transport->storeKey] = $transport;
+            $transport->waitsForCommit()
+                ? ($later[$transport->storeKey] = $transport)
+                : ($now[$transport->storeKey] = $transport);
         }
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
         if ($error = self::sendToFirst(array_diff_key($now, $later), $send)) {
-            $later ? $this->connections->afterCommit(static fn() => ($error = self::sendToFirst($later, $send)) && throw $error) : throw $error;
+            $later
+                ? $this->connections->afterCommit(
+                    static fn() => ($error = self::sendToFirst($later, $send)) && throw $error,
+                )
+                : throw $error;
         }
     }
 
@@ -207,19 +219,24 @@ final class Steps
 
     private function runsInPlace(): bool
     {
-        return ! ($this->current->innermost ?? $this->current->envelope)?->last(ConsumedByWorkerStamp::class);
+        return !($this->current->innermost ?? $this->current->envelope)?->last(ConsumedByWorkerStamp::class);
     }
 
     private function envelope(): Envelope
     {
-        return ($this->runsInPlace() ? null : $this->current->envelope) ?? throw new LogicException(
-            'The message has no job, because no worker received it from a jobqueue transport. Route the message to such a transport.',
-        );
+        return ($this->runsInPlace() ? null : $this->current->envelope) ??
+            throw new LogicException(
+                'The message has no job, because no worker received it from a jobqueue transport. Route the message to such a transport.',
+            );
     }
 
     private static function timedOut(string ...$names): SignalTimedOut
     {
-        return new SignalTimedOut('The wait for "' . implode('", "', $names) . '" timed out at once, because the message is handled without a worker.');
+        return new SignalTimedOut(
+            'The wait for "' .
+                implode('", "', $names) .
+                '" timed out at once, because the message is handled without a worker.',
+        );
     }
 
     /**
@@ -288,12 +305,14 @@ final class Steps
         $names = $this->routesOf($child);
         $transport = count($names) === 1 ? $this->transports->find($names[0]) : null;
         if ($transport?->storeKey !== Transport::stampOf($parent)->transport->storeKey) {
-            throw new InvalidArgumentException(sprintf(
-                'Step "%s": %s is routed to %s, but a child needs exactly one jobqueue transport with the same store as its parent.',
-                $name,
-                $child->getMessage()::class,
-                $names ? '"' . implode('", "', $names) . '"' : 'no transport',
-            ));
+            throw new InvalidArgumentException(
+                sprintf(
+                    'Step "%s": %s is routed to %s, but a child needs exactly one jobqueue transport with the same store as its parent.',
+                    $name,
+                    $child->getMessage()::class,
+                    $names ? '"' . implode('", "', $names) . '"' : 'no transport',
+                ),
+            );
         }
 
         return [$transport, $child];

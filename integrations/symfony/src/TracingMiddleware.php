@@ -26,8 +26,13 @@ final class TracingMiddleware implements MiddlewareInterface
         $next = static fn() => $stack->next()->handle($envelope, $stack);
 
         // To flush a batch handler, Messenger dispatches the batch's last message again.
-        return $stamp?->job && $stamp->transport->tracing && ! $envelope->last(FlushBatchHandlersStamp::class)
-            ? WorkerTracing::run($stamp->job, RedeliveryStamp::getRetryCountFromEnvelope($envelope) + 1, $next, HandlerFailedException::class)
+        return $stamp?->job && $stamp->transport->tracing && !$envelope->last(FlushBatchHandlersStamp::class)
+            ? WorkerTracing::run(
+                $stamp->job,
+                RedeliveryStamp::getRetryCountFromEnvelope($envelope) + 1,
+                $next,
+                HandlerFailedException::class,
+            )
             : $next();
     }
 }

@@ -49,7 +49,11 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
             WorkerRunningEvent::class => [['afterListeners', PHP_INT_MIN], ['keepAlive', PHP_INT_MIN]],
             WorkerMessageHandledEvent::class => ['afterListeners', PHP_INT_MIN],
             // Messenger sends the message to the failure transport at -100, which may use the same connection.
-            WorkerMessageFailedEvent::class => [['afterListeners', -99], ['afterFailureTransport', -101], ['afterListeners', PHP_INT_MIN]],
+            WorkerMessageFailedEvent::class => [
+                ['afterListeners', -99],
+                ['afterFailureTransport', -101],
+                ['afterListeners', PHP_INT_MIN],
+            ],
         ];
     }
 
@@ -73,20 +77,25 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     public function afterListeners(object $event): bool
     {
         // After a message, a batch handler may still hold objects that it has not flushed.
-        return $this->active && $this->rollBack(clear: ! $event instanceof WorkerRunningEvent || $event->isWorkerIdle());
+        return $this->active &&
+            $this->rollBack(clear: !($event instanceof WorkerRunningEvent) || $event->isWorkerIdle());
     }
 
     /** A rollback may discard the copy in the failure transport, so the message then stays as a dead job. */
     public function afterFailureTransport(WorkerMessageFailedEvent $event): void
     {
-        if ($this->afterListeners($event) && ! $event->willRetry() && $stamp = $event->getEnvelope()->last(JobStamp::class)) {
+        if (
+            $this->afterListeners($event) &&
+            !$event->willRetry() &&
+            ($stamp = $event->getEnvelope()->last(JobStamp::class))
+        ) {
             $stamp->failure = $event->getThrowable();
         }
     }
 
     public function handle(Envelope $envelope, StackInterface $stack): Envelope
     {
-        if (! $this->active || $this->heldAcks !== null || ! $envelope->last(ConsumedByWorkerStamp::class)) {
+        if (!$this->active || $this->heldAcks !== null || !$envelope->last(ConsumedByWorkerStamp::class)) {
             return $stack->next()->handle($envelope, $stack);
         }
         $this->heldAcks = [];
@@ -103,16 +112,20 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
             $result = $stack->next()->handle($this->holdAcks($envelope), $stack);
         } catch (\Throwable $e) {
             $rolledBack = in_array(true, $this->rollBack(clear: true), true);
-            $this->releaseAcks($rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null);
+            $this->releaseAcks(
+                $rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null,
+            );
 
             // A retry skips the handlers that have a HandledStamp, but the rollback may have undone the writes of this attempt's.
-            throw $rolledBack && $e instanceof HandlerFailedException ? new HandlerFailedException($envelope, $e->getWrappedExceptions()) : $e;
+            throw $rolledBack && $e instanceof HandlerFailedException
+                ? new HandlerFailedException($envelope, $e->getWrappedExceptions())
+                : $e;
         }
         $names = array_keys(array_filter($this->rollBack(clear: false)));
         $cause = $names ? new UncommittedTransaction(implode(', ', $names)) : null;
         $error = $cause ? new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause) : null;
         // A batch handler has reported the outcome of its messages already, so throwing would fail one of them twice.
-        if (! $this->releaseAcks($error) && $error) {
+        if (!$this->releaseAcks($error) && $error) {
             throw $error;
         }
 
@@ -128,7 +141,9 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         $ended = $this->connections->rollBack();
         $this->connections->resetManagers($clear || array_filter($ended));
         foreach (array_keys(array_filter($ended)) as $name) {
-            $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', ['connection' => $name]);
+            $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', [
+                'connection' => $name,
+            ]);
         }
 
         return $ended;
@@ -139,13 +154,17 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     {
         $stamp = $envelope->last(AckStamp::class);
 
-        return ! $stamp ? $envelope : $envelope->with(new AckStamp(function (Envelope $acked, ?\Throwable $e = null) use ($stamp): void {
-            if ($this->heldAcks === null) {
-                $stamp->ack($acked, $e);
-            } else {
-                $this->heldAcks[] = [$stamp, $acked, $e];
-            }
-        }));
+        return !$stamp
+            ? $envelope
+            : $envelope->with(
+                new AckStamp(function (Envelope $acked, ?\Throwable $e = null) use ($stamp): void {
+                    if ($this->heldAcks === null) {
+                        $stamp->ack($acked, $e);
+                    } else {
+                        $this->heldAcks[] = [$stamp, $acked, $e];
+                    }
+                }),
+            );
     }
 
     /** Passes the held acknowledgements to the worker, and returns whether there were any. An error turns them into failures. */

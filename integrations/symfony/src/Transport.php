@@ -46,7 +46,11 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
-final class Transport implements TransportInterface, ListableReceiverInterface, MessageCountAwareInterface, SetupableTransportInterface
+final class Transport implements
+    TransportInterface,
+    ListableReceiverInterface,
+    MessageCountAwareInterface,
+    SetupableTransportInterface
 {
     /** Job names are this prefix and the message's class, such as symfony:App\Message\SendInvoice. */
     public const PREFIX = 'symfony:';
@@ -64,8 +68,13 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
 
     /** The stamps that differ between attempts but need not be stored, because receive() or the bus adds them again. */
     private const ATTEMPT_STAMPS = [
-        BusNameStamp::class, DelayStamp::class, ErrorDetailsStamp::class, HandledStamp::class, RedeliveryStamp::class,
-        SerializedMessageStamp::class, TransportMessageIdStamp::class,
+        BusNameStamp::class,
+        DelayStamp::class,
+        ErrorDetailsStamp::class,
+        HandledStamp::class,
+        RedeliveryStamp::class,
+        SerializedMessageStamp::class,
+        TransportMessageIdStamp::class,
     ];
 
     /**
@@ -92,9 +101,17 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $stamp = $envelope->last(JobStamp::class);
         $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
         $delay = max(0, $milliseconds) / 1000;
-        if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job) && ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp))) {
+        if (
+            $stamp?->retrying &&
+            $stamp->transport === $this &&
+            ($job = $stamp->job) &&
+            ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp))
+        ) {
             // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has counted an abort.
-            $this->settle($stamp, static fn() => $job->release($delay, $stamp->abort ? null : self::causeOf($stamp->retrying)));
+            $this->settle(
+                $stamp,
+                static fn() => $job->release($delay, $stamp->abort ? null : self::causeOf($stamp->retrying)),
+            );
 
             return $envelope;
         }
@@ -103,9 +120,13 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
         $retry = $stamp?->retrying !== null;
-        $options += $failed ? ['delay' => $delay] : self::pushOptions(JobOptions::of($envelope), $class, $delay, $retry);
+        $options += $failed
+            ? ['delay' => $delay]
+            : self::pushOptions(JobOptions::of($envelope), $class, $delay, $retry);
         $options['priority'] ??= $milliseconds < 0 ? 1 : null; // On the Doctrine transport, a negative delay puts a message ahead.
-        $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed || $retry));
+        $id = $this->call(
+            fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed || $retry),
+        );
 
         return $envelope->with(new TransportMessageIdStamp($id));
     }
@@ -118,7 +139,10 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     {
         [$class, $payload] = $this->encode($envelope);
         $delay = max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000;
-        $options = array_filter(self::pushOptions(JobOptions::of($envelope), $class, $delay, retry: false), static fn(mixed $value) => $value !== null);
+        $options = array_filter(
+            self::pushOptions(JobOptions::of($envelope), $class, $delay, retry: false),
+            static fn(mixed $value) => $value !== null,
+        );
 
         return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
     }
@@ -147,14 +171,18 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $encoded = $this->serializer->encode($envelope);
 
         // The name of an anonymous class contains a NUL byte.
-        return [explode("\0", $envelope->getMessage()::class)[0], ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []]];
+        return [
+            explode("\0", $envelope->getMessage()::class)[0],
+            ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []],
+        ];
     }
 
     /** @internal Returns whether a copy cannot replace the job, because the job has steps or signals, or a parent waits for it. */
     public function mustKeep(JobStamp $stamp): bool
     {
         try {
-            return $stamp->job && ($stamp->stepHandler !== null || $stamp->job->flowId !== null || $this->store->steps($stamp->id));
+            return $stamp->job &&
+                ($stamp->stepHandler !== null || $stamp->job->flowId !== null || $this->store->steps($stamp->id));
         } catch (QueueException) {
             return true;
         }
@@ -167,9 +195,17 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
 
         return match (true) {
             // The running job has the key. With "replace", its copy waits for the key instead of being dropped.
-            $job->debounce === null => $options + ['unique' => $key = $job->key($class), 'onDuplicate' => $retry && $key !== null ? 'replace' : null],
+            $job->debounce === null => $options + [
+                'unique' => ($key = $job->key($class)),
+                'onDuplicate' => $retry && $key !== null ? 'replace' : null,
+            ],
             $retry => $options, // It must not replace a newer message.
-            default => ['delay' => max($delay, $job->debounce), 'unique' => $job->key($class), 'onDuplicate' => 'replace', 'maxWait' => $job->maxWait] + $options,
+            default => [
+                'delay' => max($delay, $job->debounce),
+                'unique' => $job->key($class),
+                'onDuplicate' => 'replace',
+                'maxWait' => $job->maxWait,
+            ] + $options,
         };
     }
 
@@ -177,12 +213,17 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     private function isUnchanged(Envelope $envelope, Job $job): bool
     {
         $encode = fn(Envelope $whole) => $this->serializer->encode(
-            array_reduce(self::ATTEMPT_STAMPS, static fn(Envelope $rest, string $class) => $rest->withoutAll($class), $whole),
+            array_reduce(
+                self::ATTEMPT_STAMPS,
+                static fn(Envelope $rest, string $class) => $rest->withoutAll($class),
+                $whole,
+            ),
         );
         $stored = $this->decode($job);
 
-        return strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES && ! array_diff(self::handlersOf($stored), self::handlersOf($envelope))
-            && $encode($envelope) === $encode($stored);
+        return strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES &&
+            !array_diff(self::handlersOf($stored), self::handlersOf($envelope)) &&
+            $encode($envelope) === $encode($stored);
     }
 
     /** @internal Returns the progress note that lists the handlers that have succeeded. */
@@ -190,25 +231,31 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     {
         $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
 
-        return ($code ? self::ERROR_CODE . json_encode($code) . "\n" : '') . (($handlers = self::handlersOf($envelope)) ? self::HANDLED_BY . implode("\n", $handlers) : '');
+        return ($code ? self::ERROR_CODE . json_encode($code) . "\n" : '') .
+            (($handlers = self::handlersOf($envelope)) ? self::HANDLED_BY . implode("\n", $handlers) : '');
     }
 
     /** @return array<string> */
     private static function handlersOf(Envelope $envelope): array
     {
-        return array_map(static fn(HandledStamp $handled) => $handled->getHandlerName(), $envelope->all(HandledStamp::class));
+        return array_map(
+            static fn(HandledStamp $handled) => $handled->getHandlerName(),
+            $envelope->all(HandledStamp::class),
+        );
     }
 
     /** The handler's own exception has the useful class and stack trace. */
     private static function causeOf(?\Throwable $error): ?\Throwable
     {
-        if (! $error instanceof HandlerFailedException) {
+        if (!($error instanceof HandlerFailedException)) {
             return $error;
         }
         $cause = $error->getPrevious() ?? $error;
 
         // See SuspensionBoundary.
-        return $cause instanceof UnrecoverableMessageHandlingException && $cause->getPrevious() instanceof NotRetryable ? $cause->getPrevious() : $cause;
+        return $cause instanceof UnrecoverableMessageHandlingException && $cause->getPrevious() instanceof NotRetryable
+            ? $cause->getPrevious()
+            : $cause;
     }
 
     /**
@@ -239,7 +286,11 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         try {
             $envelope = $this->decode($job)->with($stamp = new JobStamp($this, $job->id, $job));
         } catch (\Throwable $e) {
-            $this->logger->critical('Cannot decode message {id}: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
+            $this->logger->critical('Cannot decode message {id}: {error}', [
+                'id' => $job->id,
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
             $job->fail($e);
 
             return null;
@@ -250,14 +301,23 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         $stamp->abort = $this->abortOf($job, $info);
         $retries = $job->failures - ($stamp->abort instanceof AttemptAbortedException ? 1 : 0);
         if ($requeued || $retries) {
-            $envelope = $envelope->with(new RedeliveryStamp($retries + ($requeued ? 0 : RedeliveryStamp::getRetryCountFromEnvelope($envelope))));
+            $envelope = $envelope->with(
+                new RedeliveryStamp($retries + ($requeued ? 0 : RedeliveryStamp::getRetryCountFromEnvelope($envelope))),
+            );
         }
-        if ($retries && $error = $info?->lastError) {
-            $envelope = $envelope->with(new ErrorDetailsStamp($error['class'] ?? AttemptAbortedException::class, 0, (string) $error['message']));
+        if ($retries && ($error = $info?->lastError)) {
+            $envelope = $envelope->with(
+                new ErrorDetailsStamp($error['class'] ?? AttemptAbortedException::class, 0, (string) $error['message']),
+            );
         }
         $handlers = array_slice(explode("\n", (string) strstr($info->progress['note'] ?? '', self::HANDLED_BY)), 1);
 
-        return $envelope->with(...array_map(static fn(string $name) => new HandledStamp(null, $name), array_diff($handlers, self::handlersOf($envelope))));
+        return $envelope->with(
+            ...array_map(
+                static fn(string $name) => new HandledStamp(null, $name),
+                array_diff($handlers, self::handlersOf($envelope)),
+            ),
+        );
     }
 
     /** Returns the error of earlier attempts that ended their process, unless Messenger has seen it. */
@@ -266,7 +326,12 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         if ($this->maxCrashes && $job->crashes >= $this->maxCrashes) {
             return new MessageCrashedException("The process that handled the message crashed $job->crashes times.");
         }
-        $outcomes = array_intersect(array_column($job->failures ? $info->history ?? [] : [], 'outcome'), ['failed', 'released', 'timed_out', 'exited']);
+        $outcomes = array_intersect(array_column($job->failures ? $info->history ?? [] : [], 'outcome'), [
+            'failed',
+            'released',
+            'timed_out',
+            'exited',
+        ]);
 
         return match (end($outcomes)) {
             'timed_out' => new AttemptAbortedException('The handler exceeded the timeout of jobqueue:work.'),
@@ -279,20 +344,26 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     {
         $stamp = self::stampOf($envelope);
         $failure = self::causeOf($stamp->failure);
-        $this->settle($stamp, fn() => match (true) {
-            $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
-            $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
-            $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
-            $stamp->dead => $this->store->forget($stamp->id),
-            // The store deletes only dead jobs by id, and cancelling a waiting job makes it dead.
-            default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),
-        });
+        $this->settle(
+            $stamp,
+            fn() => match (true) {
+                $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
+                $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
+                $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
+                $stamp->dead => $this->store->forget($stamp->id),
+                // The store deletes only dead jobs by id, and cancelling a waiting job makes it dead.
+                default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),
+            },
+        );
     }
 
     /** @internal Returns the first result of a handler that is not null. */
     public static function resultOf(Envelope $envelope): mixed
     {
-        return array_reduce($envelope->all(HandledStamp::class), static fn(mixed $result, HandledStamp $handled) => $result ?? $handled->getResult());
+        return array_reduce(
+            $envelope->all(HandledStamp::class),
+            static fn(mixed $result, HandledStamp $handled) => $result ?? $handled->getResult(),
+        );
     }
 
     /** Stores the result for the parent. A child that was rejected must not look successful. */
@@ -305,7 +376,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
                 $stamp->inPool => $job->delete(),
                 default => $job->done($stamp->result),
             };
-        } catch (PayloadException|InvalidStepValue $e) {
+        } catch (PayloadException | InvalidStepValue $e) {
             $job->fail($e);
         }
     }
@@ -342,7 +413,10 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
             } catch (NotFound) {
                 return false;
             } catch (DuplicateJob $e) {
-                $this->logger->error('Message {id} was not retried: {error}', ['id' => $id, 'error' => $e->getMessage()]);
+                $this->logger->error('Message {id} was not retried: {error}', [
+                    'id' => $id,
+                    'error' => $e->getMessage(),
+                ]);
 
                 return false;
             }
@@ -377,7 +451,7 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     {
         $info = $this->info($id);
 
-        return $info && ! in_array($info->state, [State::Done, State::Dead], true) ? $this->inspect($info) : null;
+        return $info && !in_array($info->state, [State::Done, State::Dead], true) ? $this->inspect($info) : null;
     }
 
     public function setup(): void
@@ -411,7 +485,11 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     {
         $after = null;
         // Messenger's interactive commands start a new listing for each message, so the first page is small.
-        while ($page = $this->call(fn() => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after))) {
+        while (
+            $page = $this->call(
+                fn() => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after),
+            )
+        ) {
             foreach ($page as $info) {
                 yield $info;
                 $after = $info->cursor;
@@ -426,7 +504,10 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
             $envelope = $this->decode($info);
         } catch (\Throwable $e) {
             $message = new UndecodableMessage($info->name, $e->getMessage());
-            $envelope = new Envelope($message, [new MessageDecodingFailedStamp(), new TransportMessageIdStamp($info->id)]);
+            $envelope = new Envelope($message, [
+                new MessageDecodingFailedStamp(),
+                new TransportMessageIdStamp($info->id),
+            ]);
         }
 
         return $envelope->with(new JobStamp($this, $info->id, dead: $info->state === State::Dead));
@@ -435,14 +516,19 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     private function decode(Job|JobInfo $job): Envelope
     {
         $payload = $job->payload;
-        if (! is_array($payload) || ! is_string($payload['body'] ?? null) || ! is_array($payload['headers'] ?? [])) {
-            throw new MessageDecodingFailedException("Job $job->id ($job->name) is not a message: its payload must be {body, headers}.");
+        if (!is_array($payload) || !is_string($payload['body'] ?? null) || !is_array($payload['headers'] ?? [])) {
+            throw new MessageDecodingFailedException(
+                "Job $job->id ($job->name) is not a message: its payload must be {body, headers}.",
+            );
         }
 
         /** @var array{body: string, headers?: array<string, string>} $payload */
         $envelope = $this->serializer->decode($payload);
         // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what Messenger has sent here.
-        if (($error = $envelope->getMessage()) instanceof MessageDecodingFailedException && ! $envelope->last(RedeliveryStamp::class)) {
+        if (
+            ($error = $envelope->getMessage()) instanceof MessageDecodingFailedException &&
+            !$envelope->last(RedeliveryStamp::class)
+        ) {
             throw $error;
         }
 
@@ -453,18 +539,23 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     private function settle(JobStamp $stamp, \Closure $operation): void
     {
         $deadline = microtime(true) + ($stamp->job ? $this->redeliverTimeout : 0);
-        while (! $stamp->settled) {
+        while (!$stamp->settled) {
             try {
                 $operation();
             } catch (NotFound) {
                 // Another client has received, requeued or deleted the job in the meantime.
             } catch (LeaseLost) {
-                $this->logger->warning('Message {id} was delivered again, because its lease could not be renewed.', ['id' => $stamp->id]);
+                $this->logger->warning('Message {id} was delivered again, because its lease could not be renewed.', [
+                    'id' => $stamp->id,
+                ]);
             } catch (QueueException $e) {
-                if (! $e->isRetryable() || microtime(true) > $deadline) {
+                if (!$e->isRetryable() || microtime(true) > $deadline) {
                     throw new TransportException($e->getMessage(), 0, $e);
                 }
-                $this->logger->error('Cannot store the outcome of message {id} yet: {error}', ['id' => $stamp->id, 'error' => $e->getMessage()]);
+                $this->logger->error('Cannot store the outcome of message {id} yet: {error}', [
+                    'id' => $stamp->id,
+                    'error' => $e->getMessage(),
+                ]);
                 sleep(1);
                 continue;
             }
@@ -475,7 +566,8 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
     /** @internal */
     public static function stampOf(Envelope $envelope): JobStamp
     {
-        return $envelope->last(JobStamp::class) ?? throw new LogicException('The envelope was not received from a jobqueue transport.');
+        return $envelope->last(JobStamp::class) ??
+            throw new LogicException('The envelope was not received from a jobqueue transport.');
     }
 
     /**
@@ -488,7 +580,11 @@ final class Transport implements TransportInterface, ListableReceiverInterface, 
         try {
             return $operation();
         } catch (QueueException $e) {
-            throw new TransportException(str_replace('jobqueue migrate', 'messenger:setup-transports', $e->getMessage()), 0, $e);
+            throw new TransportException(
+                str_replace('jobqueue migrate', 'messenger:setup-transports', $e->getMessage()),
+                0,
+                $e,
+            );
         }
     }
 }

@@ -19,8 +19,16 @@ final class TransportDsn
 
     /** Options that tune how Messenger's own transports read their table or stream. */
     private const IGNORED = [
-        'use_notify', 'check_delayed_interval', 'get_notify_timeout',
-        'group', 'consumer', 'claim_interval', 'delete_after_ack', 'delete_after_reject', 'stream_max_entries', 'serializer',
+        'use_notify',
+        'check_delayed_interval',
+        'get_notify_timeout',
+        'group',
+        'consumer',
+        'claim_interval',
+        'delete_after_ack',
+        'delete_after_reject',
+        'stream_max_entries',
+        'serializer',
     ];
 
     /** The Doctrine connection, if the DSN names one. */
@@ -42,9 +50,15 @@ final class TransportDsn
     {
         [$address, $query] = explode('?', $dsn, 2) + [1 => ''];
         if ($address === '') {
-            throw new InvalidArgumentException('The DSN "jobqueue:" names no store. Write, for example, "jobqueue:doctrine://default" or "jobqueue:redis://localhost".');
+            throw new InvalidArgumentException(
+                'The DSN "jobqueue:" names no store. Write, for example, "jobqueue:doctrine://default" or "jobqueue:redis://localhost".',
+            );
         } elseif (str_starts_with($address, 'doctrine://')) {
-            [$address, $inherited] = explode('?', $dsnOfConnection($this->connectionName = substr($address, strlen('doctrine://'))), 2) + [1 => ''];
+            [$address, $inherited] = explode(
+                '?',
+                $dsnOfConnection($this->connectionName = substr($address, strlen('doctrine://'))),
+                2,
+            ) + [1 => ''];
             $query = "$inherited&$query";
         } elseif (preg_match('~^(?:redis|valkey)://((?:[^/]*@)?/.+)$~', $address, $match)) {
             $address = "redis+unix://$match[1]";
@@ -60,17 +74,21 @@ final class TransportDsn
         $this->parameters = self::translate($this->parameters);
         $this->options = array_diff_key(self::translate($options), $this->parameters);
         if ($table = $this->take('table_name')) {
-            throw new InvalidArgumentException(sprintf(
-                'The option "table_name" (%s) is not supported. Remove it, and give transports that need to be separate different values of "queue".',
-                json_encode($table),
-            ));
+            throw new InvalidArgumentException(
+                sprintf(
+                    'The option "table_name" (%s) is not supported. Remove it, and give transports that need to be separate different values of "queue".',
+                    json_encode($table),
+                ),
+            );
         }
     }
 
     /** Removes an option and returns its value, or null if it is not set. */
     public function take(string $name): mixed
     {
-        $value = isset($this->parameters[$name]) ? rawurldecode($this->parameters[$name]) : $this->options[$name] ?? null;
+        $value = isset($this->parameters[$name])
+            ? rawurldecode($this->parameters[$name])
+            : $this->options[$name] ?? null;
         unset($this->parameters[$name], $this->options[$name]);
 
         return $value;
@@ -80,7 +98,11 @@ final class TransportDsn
     public function storeDsn(): string
     {
         ksort($this->parameters);
-        $pairs = array_map(static fn($name, $value) => "$name=$value", array_keys($this->parameters), $this->parameters);
+        $pairs = array_map(
+            static fn($name, $value) => "$name=$value",
+            array_keys($this->parameters),
+            $this->parameters,
+        );
 
         return $pairs ? $this->address . '?' . implode('&', $pairs) : $this->address;
     }

@@ -56,15 +56,18 @@ final class TransportFactory implements TransportFactoryInterface
      *     `after_commit` and `tracing` (default false), and the library's connection options, such as `prefix`
      * @throws InvalidArgumentException if the DSN or an option is invalid
      */
-    public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): Transport|FailureView
-    {
+    public function createTransport(
+        #[\SensitiveParameter] string $dsn,
+        array $options,
+        SerializerInterface $serializer,
+    ): Transport|FailureView {
         self::requireExtension();
         $name = is_string($options['transport_name'] ?? null) ? $options['transport_name'] : null;
         unset($options['transport_name']);
         try {
             $parsed = new TransportDsn(substr($dsn, strlen(self::SCHEME)), $options, $this->connections->dsnOf(...));
             $transport = $this->create($parsed, $name ?? 'default', $serializer);
-        } catch (\ValueError|\TypeError|InvalidArgumentException $e) {
+        } catch (\ValueError | \TypeError | InvalidArgumentException $e) {
             throw new InvalidArgumentException(sprintf('Invalid jobqueue transport "%s": %s', $name, $e->getMessage()));
         }
 
@@ -74,46 +77,75 @@ final class TransportFactory implements TransportFactoryInterface
     /** @internal */
     public static function requireExtension(): void
     {
-        if (! extension_loaded('jobqueue')) {
-            throw new InvalidArgumentException('The PHP extension jobqueue is not loaded. Run "pecl install jobqueue" and add '
-                . '"extension=jobqueue" to php.ini, or use messenger:consume with another DSN, such as doctrine://default.');
+        if (!extension_loaded('jobqueue')) {
+            throw new InvalidArgumentException(
+                'The PHP extension jobqueue is not loaded. Run "pecl install jobqueue" and add ' .
+                    '"extension=jobqueue" to php.ini, or use messenger:consume with another DSN, such as doctrine://default.',
+            );
         }
     }
 
     private function create(TransportDsn $dsn, string $name, SerializerInterface $serializer): Transport
     {
         $queue = $dsn->take('queue') ?? $name;
-        if (! is_string($queue)) {
-            throw new InvalidArgumentException(sprintf('The option "queue" must be a string, got %s.', json_encode($queue)));
+        if (!is_string($queue)) {
+            throw new InvalidArgumentException(
+                sprintf('The option "queue" must be a string, got %s.', json_encode($queue)),
+            );
         }
         $timeout = self::number($dsn, 'redeliver_timeout', 1, self::MAX_REDELIVER_SECONDS) ?? 30;
         $maxCrashes = (int) (self::number($dsn, 'max_crashes', 0, self::MAX_CRASHES) ?? 3);
         $afterCommit = self::flag($dsn, 'after_commit');
         $tracing = self::flag($dsn, 'tracing');
-        if ($tracing && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {
-            throw new InvalidArgumentException('The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.');
+        if ($tracing && !(class_exists(TracedQueue::class) && class_exists(Globals::class))) {
+            throw new InvalidArgumentException(
+                'The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.',
+            );
         }
         // Transports that differ only in whether they may create the tables can share a pool.
         $migrate = self::flag($dsn, 'migrate', true);
         $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
         $schema = $dsn->take('schema');
-        $storeOptions = ['maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload, 'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0] + $dsn->storeOptions();
+        $storeOptions =
+            [
+                'maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload,
+                'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0,
+            ] + $dsn->storeOptions();
         $storeOptions += $schema === null ? [] : ['schema' => $schema];
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
         if (str_starts_with($dsn->storeDsn(), 'memory:')) {
             $store = $this->memoryStores[$storeKey] ??= $store;
         }
-        $sender = new Sender($store, $this->connections, $dsn->connectionName, is_string($schema) ? $schema : 'jobqueue', $afterCommit, $tracing);
+        $sender = new Sender(
+            $store,
+            $this->connections,
+            $dsn->connectionName,
+            is_string($schema) ? $schema : 'jobqueue',
+            $afterCommit,
+            $tracing,
+        );
 
-        return new Transport($store, $storeKey, $queue, $timeout, $maxCrashes, $sender, $serializer, $this->logger, $tracing);
+        return new Transport(
+            $store,
+            $storeKey,
+            $queue,
+            $timeout,
+            $maxCrashes,
+            $sender,
+            $serializer,
+            $this->logger,
+            $tracing,
+        );
     }
 
     private static function number(TransportDsn $dsn, string $name, int $min, int $max): ?float
     {
         $value = $dsn->take($name);
-        if ($value !== null && (! is_numeric($value) || $value < $min || $value > $max)) {
-            throw new InvalidArgumentException(sprintf('The option "%s" must be %d to %d, got %s.', $name, $min, $max, json_encode($value)));
+        if ($value !== null && (!is_numeric($value) || $value < $min || $value > $max)) {
+            throw new InvalidArgumentException(
+                sprintf('The option "%s" must be %d to %d, got %s.', $name, $min, $max, json_encode($value)),
+            );
         }
 
         return $value === null ? null : (float) $value;
@@ -123,7 +155,9 @@ final class TransportFactory implements TransportFactoryInterface
     {
         $value = $dsn->take($name) ?? $default;
 
-        return filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
-            ?? throw new InvalidArgumentException(sprintf('The option "%s" must be true or false, got %s.', $name, json_encode($value)));
+        return filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE) ??
+            throw new InvalidArgumentException(
+                sprintf('The option "%s" must be true or false, got %s.', $name, json_encode($value)),
+            );
     }
 }

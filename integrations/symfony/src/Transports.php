@@ -44,7 +44,7 @@ final class Transports
         $this->created[$name] = $transport;
 
         return in_array($name, $this->failureNames, true)
-            ? $this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name))
+            ? ($this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name)))
             : $transport;
     }
 
@@ -52,7 +52,10 @@ final class Transports
     public function names(): array
     {
         // The locator also lists each transport under its service id.
-        return array_filter(array_keys($this->receivers->getProvidedServices()), static fn(string $id) => ! str_starts_with($id, 'messenger.transport.'));
+        return array_filter(
+            array_keys($this->receivers->getProvidedServices()),
+            static fn(string $id) => !str_starts_with($id, 'messenger.transport.'),
+        );
     }
 
     /** Returns null if there is no such transport, or if it is of another kind. */
@@ -70,21 +73,28 @@ final class Transports
     {
         $receiver = $this->receiver($name);
 
-        return $receiver instanceof Transport ? $receiver : throw new InvalidArgumentException(
-            "The DSN of the transport \"$name\" does not start with \"jobqueue:\".",
-        );
+        return $receiver instanceof Transport
+            ? $receiver
+            : throw new InvalidArgumentException(
+                "The DSN of the transport \"$name\" does not start with \"jobqueue:\".",
+            );
     }
 
     /** @throws InvalidArgumentException if there is no such transport, or if it cannot be consumed */
     public function receiver(string $name): ReceiverInterface
     {
-        if (! $this->receivers->has($name)) {
-            throw new InvalidArgumentException(sprintf('The transport "%s" does not exist. Use: %s.', $name, implode(', ', $this->names())));
+        if (!$this->receivers->has($name)) {
+            throw new InvalidArgumentException(
+                sprintf('The transport "%s" does not exist. Use: %s.', $name, implode(', ', $this->names())),
+            );
         }
         $receiver = $this->find($name) ?? $this->receivers->get($name);
 
-        return $receiver instanceof ReceiverInterface && ! $receiver instanceof SyncTransport ? $receiver
-            : throw new InvalidArgumentException("The transport \"$name\" is synchronous, so it has no messages to consume.");
+        return $receiver instanceof ReceiverInterface && !($receiver instanceof SyncTransport)
+            ? $receiver
+            : throw new InvalidArgumentException(
+                "The transport \"$name\" is synchronous, so it has no messages to consume.",
+            );
     }
 
     /** Returns the first jobqueue transport of the configuration. */
@@ -108,10 +118,12 @@ final class Transports
     /** @return list<string> the names of all transports that a worker can consume, except the failure transports */
     public function consumable(): array
     {
-        return array_values(array_filter(
-            array_diff($this->names(), $this->failureNames),
-            fn(string $name) => $this->find($name) || ! $this->receivers->get($name) instanceof SyncTransport,
-        ));
+        return array_values(
+            array_filter(
+                array_diff($this->names(), $this->failureNames),
+                fn(string $name) => $this->find($name) || !($this->receivers->get($name) instanceof SyncTransport),
+            ),
+        );
     }
 
     /** Closes the connections of the loaded transports of other kinds. They reconnect on their next use. */
@@ -134,7 +146,7 @@ final class Transports
     {
         $failureName = $this->failureNameOf($name);
 
-        return $failureName !== null && ! $this->find($failureName);
+        return $failureName !== null && !$this->find($failureName);
     }
 
     /** @return array<string, Transport> by name, one for each queue, including that of the failure transport itself */
@@ -142,8 +154,11 @@ final class Transports
     {
         $sources = $queues = [];
         foreach ([...array_keys($this->failureTransports?->getProvidedServices() ?? []), $failureName] as $name) {
-            if (($name === $failureName || $this->failureNameOf($name) === $failureName) && $source = $this->find($name)) {
-                $sources[$queues[$source->storeKey][$source->queue] ??= $name] ??= $source;
+            if (
+                ($name === $failureName || $this->failureNameOf($name) === $failureName) &&
+                ($source = $this->find($name))
+            ) {
+                $sources[($queues[$source->storeKey][$source->queue] ??= $name)] ??= $source;
             }
         }
 

@@ -58,43 +58,40 @@ final class WorkCommand
      */
     public function __invoke(
         SymfonyStyle $io,
-        #[Argument('Names of the transports to consume, highest priority first. Without names, the configured pools are started')]
+        #[Argument(
+            'Names of the transports to consume, highest priority first. Without names, the configured pools are started',
+        )]
         array $receivers = [],
-        #[Option('Consume all transports except the failure transports')]
-        bool $all = false,
-        #[Option('With --all, a transport to leave out')]
-        array $excludeReceivers = [],
-        #[Option('Number of child processes (1 if omitted)')]
-        ?int $processes = null,
+        #[Option('Consume all transports except the failure transports')] bool $all = false,
+        #[Option('With --all, a transport to leave out')] array $excludeReceivers = [],
+        #[Option('Number of child processes (1 if omitted)')] ?int $processes = null,
         #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')]
         ?int $maxProcesses = null,
         #[Option('Idle seconds after which an added child process is removed (30 if omitted)')]
         ?float $scaleDownAfter = null,
         #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')]
         ?string $weights = null,
-        #[Option('Seconds that one message may take; 0 is unlimited')]
-        ?float $timeout = null,
-        #[Option('Replace a child after this many messages; 0 is unlimited', shortcut: 'l')]
-        ?int $limit = null,
+        #[Option('Seconds that one message may take; 0 is unlimited')] ?float $timeout = null,
+        #[Option('Replace a child after this many messages; 0 is unlimited', shortcut: 'l')] ?int $limit = null,
         #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')]
         ?int $failureLimit = null,
-        #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')]
-        ?float $timeLimit = null,
+        #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')] ?float $timeLimit = null,
         #[Option('Replace a child that uses more memory than this (128M if omitted); 0 is unlimited', shortcut: 'm')]
         ?string $memoryLimit = null,
-        #[Option('Stop when no message is ready, without waiting for delayed ones')]
-        bool $stopWhenEmpty = false,
-        #[Option('Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)')]
+        #[Option('Stop when no message is ready, without waiting for delayed ones')] bool $stopWhenEmpty = false,
+        #[Option(
+            'Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)',
+        )]
         ?float $sleep = null,
         #[Option('Seconds that running messages may continue after a stop request; 0 is unlimited')]
         ?float $drain = null,
         #[Option('Seconds that a message may wait before LongWaitEvent is dispatched (60 if omitted); 0 is never')]
         ?float $longWait = null,
-        #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')]
-        ?string $bus = null,
-        #[Option('Reset the container\'s services after each message')]
-        ?bool $reset = null,
-        #[Option('Boot the application once and fork it (if omitted, unless it connects while booting), instead of booting it in each child')]
+        #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')] ?string $bus = null,
+        #[Option('Reset the container\'s services after each message')] ?bool $reset = null,
+        #[Option(
+            'Boot the application once and fork it (if omitted, unless it connects while booting), instead of booting it in each child',
+        )]
         ?bool $preload = null,
         #[Option('A file that exists while the worker accepts messages, for readiness probes')]
         ?string $readyFile = null,
@@ -102,48 +99,71 @@ final class WorkCommand
         bool $rollingRestart = false,
     ): int {
         TransportFactory::requireExtension();
-        $given = array_filter(compact(
-            'processes',
-            'maxProcesses',
-            'scaleDownAfter',
-            'weights',
-            'timeout',
-            'limit',
-            'failureLimit',
-            'timeLimit',
-            'memoryLimit',
-            'sleep',
-            'drain',
-            'longWait',
-            'bus',
-            'reset',
-            'preload',
-            'readyFile',
-        ), static fn(mixed $value) => $value !== null) + array_filter(compact('stopWhenEmpty', 'rollingRestart'));
+        $given =
+            array_filter(
+                compact(
+                    'processes',
+                    'maxProcesses',
+                    'scaleDownAfter',
+                    'weights',
+                    'timeout',
+                    'limit',
+                    'failureLimit',
+                    'timeLimit',
+                    'memoryLimit',
+                    'sleep',
+                    'drain',
+                    'longWait',
+                    'bus',
+                    'reset',
+                    'preload',
+                    'readyFile',
+                ),
+                static fn(mixed $value) => $value !== null,
+            ) + array_filter(compact('stopWhenEmpty', 'rollingRestart'));
         if (($processes ?? 1) < 1) {
-            throw new InvalidOptionException("--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.");
+            throw new InvalidOptionException(
+                "--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.",
+            );
         }
         if ($all ? $receivers : $excludeReceivers) {
-            throw new InvalidOptionException('--all cannot be combined with names of transports, and --exclude-receivers needs --all.');
+            throw new InvalidOptionException(
+                '--all cannot be combined with names of transports, and --exclude-receivers needs --all.',
+            );
         }
-        $configured = ! $all && ! $receivers;
-        $unopened = array_filter($this->connections->all(), static fn(Connection $db) => ! $db->isConnected());
+        $configured = !$all && !$receivers;
+        $unopened = array_filter($this->connections->all(), static fn(Connection $db) => !$db->isConnected());
         $pools = $workers = [];
-        foreach ($all ? $this->poolsOfAll($excludeReceivers) : ($receivers ? ['default' => ['transports' => $receivers]] : $this->configuredPools) as $name => $pool) {
+        foreach (
+            $all
+                ? $this->poolsOfAll($excludeReceivers)
+                : ($receivers
+                    ? ['default' => ['transports' => $receivers]]
+                    : $this->configuredPools)
+            as $name => $pool
+        ) {
             try {
-                foreach ($this->split((string) $name, (new PoolSettings($pool['transports']))->with($pool)->with($given)) as $part => $settings) {
+                foreach (
+                    $this->split((string) $name, (new PoolSettings($pool['transports']))->with($pool)->with($given))
+                    as $part => $settings
+                ) {
                     $pools[$part] = $settings;
-                    $queues = array_map(fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME, $settings->transports);
+                    $queues = array_map(
+                        fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME,
+                        $settings->transports,
+                    );
                     $workers[$part] = ['queues' => $queues] + $settings->workerOptions();
                 }
             } catch (InvalidArgumentException $e) {
                 throw $configured ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}") : $e;
             }
         }
-        if (! $pools) {
-            throw new InvalidArgumentException('There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.');
+        if (!$pools) {
+            throw new InvalidArgumentException(
+                'There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.',
+            );
         }
-        $polls = array_filter($pools, fn(PoolSettings $pool) => ! $this->receivers->find($pool->transports[0]));
+        $polls = array_filter($pools, fn(PoolSettings $pool) => !$this->receivers->find($pool->transports[0]));
         $stores = $polls ? array_column($this->receivers->onePerStore(), 'store') : [];
         // Messenger's Doctrine and Redis transports may connect when they are created, which would prevent preloading.
         $this->receivers->close();
@@ -152,9 +172,18 @@ final class WorkCommand
         }
 
         try {
-            $status = $configured || count($pools) > 1
-                ? Pools::run($workers, fn(string $name, array $queues, array $options) => $this->work($io, $pools[$name], $options, $stores))
-                : $this->work($io, reset($pools), reset($pools)->workerOptions(), $stores);
+            $status =
+                $configured || count($pools) > 1
+                    ? Pools::run(
+                        $workers,
+                        fn(string $name, array $queues, array $options) => $this->work(
+                            $io,
+                            $pools[$name],
+                            $options,
+                            $stores,
+                        ),
+                    )
+                    : $this->work($io, reset($pools), reset($pools)->workerOptions(), $stores);
         } catch (\ValueError $e) {
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
         }
@@ -170,7 +199,10 @@ final class WorkCommand
     private function work(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
     {
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
-        $receivers = array_combine($settings->transports, array_map($this->receivers->receiver(...), $settings->transports));
+        $receivers = array_combine(
+            $settings->transports,
+            array_map($this->receivers->receiver(...), $settings->transports),
+        );
         $messenger = new SteppedWorker(
             $receivers,
             $settings->bus === null ? $this->buses : $this->buses->getMessageBus($settings->bus),
@@ -185,8 +217,18 @@ final class WorkCommand
             $this->events->addSubscriber(new StopWorkerOnFailureLimitListener($settings->failureLimit, $this->logger));
         }
         $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
-        $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->logger, $settings, $options, $transports ? [] : $stores);
-        $io->getErrorStyle()->writeln(sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)));
+        $pool = new Pool(
+            $transports,
+            $messenger,
+            $this->restartSignalCache,
+            $this->logger,
+            $settings,
+            $options,
+            $transports ? [] : $stores,
+        );
+        $io->getErrorStyle()->writeln(
+            sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $settings->transports)),
+        );
 
         return $pool->run(static function (Event $event) use ($io): void {
             assert(is_string($event->data['message']));
@@ -202,7 +244,7 @@ final class WorkCommand
     {
         $pools = $first = [];
         foreach (array_diff($this->receivers->consumable(), $excluded) as $name) {
-            $pools[$first[$this->receivers->find($name)->storeKey ?? ''] ??= $name]['transports'][] = $name;
+            $pools[($first[$this->receivers->find($name)->storeKey ?? ''] ??= $name)]['transports'][] = $name;
         }
 
         return $pools;
@@ -217,9 +259,15 @@ final class WorkCommand
     {
         $pools = $own = [];
         foreach (array_unique($settings->transports) as $name) {
-            if (! ($transport = $this->receivers->receiver($name)) instanceof Transport) {
+            if (!(($transport = $this->receivers->receiver($name)) instanceof Transport)) {
                 $pools["$pool.$name"] = $settings->with([
-                    'transports' => [$name], 'processes' => 1, 'maxProcesses' => 0, 'weights' => null, 'limit' => 0, 'longWait' => 0, 'readyFile' => null,
+                    'transports' => [$name],
+                    'processes' => 1,
+                    'maxProcesses' => 0,
+                    'weights' => null,
+                    'limit' => 0,
+                    'longWait' => 0,
+                    'readyFile' => null,
                 ]);
                 continue;
             }

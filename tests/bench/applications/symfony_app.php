@@ -18,7 +18,10 @@ use Symfony\Component\Messenger\Bridge\Redis\Transport\RedisTransportFactory;
 
 $loader = require getenv('BENCH_APP') . '/vendor/autoload.php';
 /* The test application has no Redis transport, so it comes from Debian's php-symfony-redis-messenger. */
-$loader->addPsr4('Symfony\\Component\\Messenger\\Bridge\\Redis\\', '/usr/share/php/Symfony/Component/Messenger/Bridge/Redis');
+$loader->addPsr4(
+    'Symfony\\Component\\Messenger\\Bridge\\Redis\\',
+    '/usr/share/php/Symfony/Component/Messenger/Bridge/Redis',
+);
 
 final class SleepMessage
 {
@@ -57,22 +60,29 @@ final class BenchKernel extends Kernel
         } elseif (getenv('BENCH_TRANSPORT') === 'redis') {
             $container->services()->set(RedisTransportFactory::class)->tag('messenger.transport_factory');
         }
-        $container->extension('framework', ['messenger' => [
-            'transports' => ['async' => '%env(MESSENGER_TRANSPORT_DSN)%'],
-            'routing' => [SleepMessage::class => 'async'],
-        ]]);
+        $container->extension('framework', [
+            'messenger' => [
+                'transports' => ['async' => '%env(MESSENGER_TRANSPORT_DSN)%'],
+                'routing' => [SleepMessage::class => 'async'],
+            ],
+        ]);
     }
 }
 
 [$transport, $dsn] = [getenv('BENCH_TRANSPORT'), getenv('BENCH_DSN')];
 $_ENV['MESSENGER_TRANSPORT_DSN'] = match ($transport) {
     'jobqueue' => "jobqueue:$dsn",
-    'redis' => dirname($dsn) . '/messages?delete_after_ack=true&dbindex=' . basename($dsn) . '&consumer=worker' . getmypid(),
+    'redis' => dirname($dsn) .
+        '/messages?delete_after_ack=true&dbindex=' .
+        basename($dsn) .
+        '&consumer=worker' .
+        getmypid(),
     'doctrine' => 'doctrine://default',
 };
 $kernel = new BenchKernel('prod', false);
 if ($argv[1] === 'work') {
-    $command = $transport === 'jobqueue' ? "jobqueue:work async --processes=$argv[2]" : 'messenger:consume async --quiet';
+    $command =
+        $transport === 'jobqueue' ? "jobqueue:work async --processes=$argv[2]" : 'messenger:consume async --quiet';
     exit((new Application($kernel))->run(new StringInput($command)));
 }
 $kernel->boot();

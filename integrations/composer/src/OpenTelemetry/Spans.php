@@ -18,15 +18,23 @@ final class Spans
     /** @param 'send'|'process' $operation */
     public static function builder(TracerProviderInterface $provider, string $operation): SpanBuilderInterface
     {
-        return $provider->getTracer('jobqueue', phpversion('jobqueue') ?: null)->spanBuilder($operation)->setAttributes([
-            'messaging.system' => 'jobqueue',
-            'messaging.operation.name' => $operation,
-            'messaging.operation.type' => $operation,
-        ]);
+        return $provider
+            ->getTracer('jobqueue', phpversion('jobqueue') ?: null)
+            ->spanBuilder($operation)
+            ->setAttributes([
+                'messaging.system' => 'jobqueue',
+                'messaging.operation.name' => $operation,
+                'messaging.operation.type' => $operation,
+            ]);
     }
 
-    public static function describeJob(SpanInterface $span, string $operation, string $queue, string $id, string $name): void
-    {
+    public static function describeJob(
+        SpanInterface $span,
+        string $operation,
+        string $queue,
+        string $id,
+        string $name,
+    ): void {
         $span->updateName("$operation $queue")->setAttributes([
             'messaging.destination.name' => $queue,
             'messaging.message.id' => $id,

@@ -34,14 +34,22 @@ final class TracedQueue
      *
      * @param TracerProviderInterface|null $tracerProvider defaults to the global one
      */
-    public function __construct(public readonly Queue $queue, private readonly ?TracerProviderInterface $tracerProvider = null)
-    {
+    public function __construct(
+        public readonly Queue $queue,
+        private readonly ?TracerProviderInterface $tracerProvider = null,
+    ) {
         $this->target = $queue;
         // The id, and a queue name that comes from a default, are known only after the push.
         $queue->on('job.pushed', function (Event $event): void {
             if ($this->pushSpan) {
                 assert(is_string($event->data['id']) && is_string($event->data['name']));
-                Spans::describeJob($this->pushSpan, 'send', (string) $event->queue, $event->data['id'], $event->data['name']);
+                Spans::describeJob(
+                    $this->pushSpan,
+                    'send',
+                    (string) $event->queue,
+                    $event->data['id'],
+                    $event->data['name'],
+                );
                 $this->pushSpan = null;
             }
         });
@@ -83,7 +91,9 @@ final class TracedQueue
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array
     {
-        return $this->inSpan(fn(SpanInterface $span) => $this->target->pushMany(self::tracedJobs($span, $jobs), $onChunk));
+        return $this->inSpan(
+            fn(SpanInterface $span) => $this->target->pushMany(self::tracedJobs($span, $jobs), $onChunk),
+        );
     }
 
     /**

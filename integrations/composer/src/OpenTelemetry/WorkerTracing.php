@@ -39,7 +39,8 @@ final class WorkerTracing
     {
         $tracing = new self($tracerProvider ?? Globals::tracerProvider());
 
-        return $tracing->addFlushListeners($worker)
+        return $tracing
+            ->addFlushListeners($worker)
             ->on('job.processing', fn(Event $event) => $tracing->startUntilCleanup($event->job))
             ->on('job.processed', $tracing->recordOutcome(...))
             ->on('job.released', $tracing->recordOutcome(...))
@@ -120,7 +121,11 @@ final class WorkerTracing
     private function recordOutcome(Event $event): void
     {
         $this->hasOutcome = true;
-        if ($this->span && in_array($event->name, ['job.exception', 'job.suspended'], true) && isset($event->data['exception'])) {
+        if (
+            $this->span &&
+            in_array($event->name, ['job.exception', 'job.suspended'], true) &&
+            isset($event->data['exception'])
+        ) {
             $error = $event->data['exception'];
             Spans::recordError($this->span, $error instanceof \Throwable ? $error : null);
         }
@@ -128,7 +133,8 @@ final class WorkerTracing
 
     private function end(): void
     {
-        if ($this->span && !$this->hasOutcome) { // fail(), exit(), a fatal error or an ignored timeout
+        if ($this->span && !$this->hasOutcome) {
+            // fail(), exit(), a fatal error or an ignored timeout
             Spans::recordError($this->span, null);
         }
         $this->scope?->detach();
@@ -144,7 +150,8 @@ final class WorkerTracing
 
     private function flush(): void
     {
-        if (method_exists($this->provider, 'forceFlush')) { // only the SDK's provider has it
+        if (method_exists($this->provider, 'forceFlush')) {
+            // only the SDK's provider has it
             $this->provider->forceFlush();
         }
     }

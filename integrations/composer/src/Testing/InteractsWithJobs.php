@@ -67,7 +67,9 @@ trait InteractsWithJobs
         $attempts = 0;
         while ($this->jobRunner()->runNext()) {
             if (++$attempts > $limit) {
-                Assert::fail("Jobs are still ready after $limit attempts. Raise the limit of runPendingJobs() if that is expected.");
+                Assert::fail(
+                    "Jobs are still ready after $limit attempts. Raise the limit of runPendingJobs() if that is expected.",
+                );
             }
         }
 
@@ -105,12 +107,14 @@ trait InteractsWithJobs
         $name = $job === null ? null : self::jobName($job);
         $payload = is_object($job) ? self::serializedPayload($job) : null;
 
-        return array_values(array_filter(
-            $this->pushedJobs,
-            fn(JobInfo $info): bool => ($name === null || $info->name === $name)
-                && ($payload === null || serialize($info->payload) === $payload)
-                && ($where === null || $where($info)),
-        ));
+        return array_values(
+            array_filter(
+                $this->pushedJobs,
+                fn(JobInfo $info): bool => ($name === null || $info->name === $name) &&
+                    ($payload === null || serialize($info->payload) === $payload) &&
+                    ($where === null || $where($info)),
+            ),
+        );
     }
 
     /**
@@ -121,13 +125,16 @@ trait InteractsWithJobs
     protected function assertJobPushed(string|object $job, ?callable $where = null, ?int $times = null): void
     {
         $count = count($this->pushedJobs($job, $where));
-        Assert::assertTrue($times === null ? $count > 0 : $count === $times, sprintf(
-            "Expected %s matching \"%s\" job(s), found %d.\n%s",
-            $times ?? 'at least 1',
-            self::jobName($job),
-            $count,
-            $this->describePushedJobs(),
-        ));
+        Assert::assertTrue(
+            $times === null ? $count > 0 : $count === $times,
+            sprintf(
+                "Expected %s matching \"%s\" job(s), found %d.\n%s",
+                $times ?? 'at least 1',
+                self::jobName($job),
+                $count,
+                $this->describePushedJobs(),
+            ),
+        );
     }
 
     /**
@@ -166,7 +173,11 @@ trait InteractsWithJobs
 
     private function describePushedJobs(): string
     {
-        $flags = JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_INVALID_UTF8_SUBSTITUTE | JSON_PARTIAL_OUTPUT_ON_ERROR;
+        $flags =
+            JSON_UNESCAPED_SLASHES |
+            JSON_UNESCAPED_UNICODE |
+            JSON_INVALID_UTF8_SUBSTITUTE |
+            JSON_PARTIAL_OUTPUT_ON_ERROR;
         $lines = array_map(
             fn(JobInfo $info): string => "\n  $info->name on $info->queue: " . json_encode($info->payload, $flags),
             $this->pushedJobs,
@@ -177,12 +188,15 @@ trait InteractsWithJobs
 
     private static function jobName(string|object $job): string
     {
-        $attributes = is_object($job) || class_exists($job) ? (new \ReflectionClass($job))->getAttributes(AsJob::class) : [];
+        $attributes =
+            is_object($job) || class_exists($job) ? (new \ReflectionClass($job))->getAttributes(AsJob::class) : [];
         if ($attributes !== []) {
             return $attributes[0]->newInstance()->name;
         }
 
-        return is_string($job) ? $job : throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
+        return is_string($job)
+            ? $job
+            : throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
     }
 
     /** Returns the payload as it is read back from a queue, in a form that compares dates by value and scalars strictly. */

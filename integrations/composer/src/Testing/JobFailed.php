@@ -16,6 +16,8 @@ final class JobFailed extends \RuntimeException
     public function __construct(public readonly JobInfo $job)
     {
         $cause = implode(': ', array_filter([$job->reason, $job->lastError['message'] ?? null]));
-        parent::__construct("job $job->name failed: " . ($cause ?: "the worker has no handler for this name and version $job->version"));
+        parent::__construct(
+            "job $job->name failed: " . ($cause ?: "the worker has no handler for this name and version $job->version"),
+        );
     }
 }

@@ -31,7 +31,8 @@ final class JobRunner
         $worker->on('job.processing', function (Event $event): void {
             $this->started = $event->job;
         });
-        foreach (['job.exception', 'job.suspended'] as $name) { // a failed try of a step suspends the job
+        foreach (['job.exception', 'job.suspended'] as $name) {
+            // a failed try of a step suspends the job
             $worker->on($name, function (Event $event): void {
                 $error = $event->data['exception'] ?? null;
                 $this->exception = $error instanceof \Throwable ? $error : null;

@@ -8,5 +8,9 @@ namespace JobQueue\Laravel\Events;
 /** The oldest ready job of a queue has waited longer than the setting `long_wait`. It repeats after five times that duration. */
 final class LongWaitDetected
 {
-    public function __construct(public readonly string $connection, public readonly string $queue, public readonly float $seconds) {}
+    public function __construct(
+        public readonly string $connection,
+        public readonly string $queue,
+        public readonly float $seconds,
+    ) {}
 }

@@ -33,7 +33,10 @@ final class Connections
     /** @return array<string, Connection> by name */
     public function all(): array
     {
-        return array_filter($this->registry?->getConnections() ?? [], static fn(object $db) => $db instanceof Connection);
+        return array_filter(
+            $this->registry?->getConnections() ?? [],
+            static fn(object $db) => $db instanceof Connection,
+        );
     }
 
     /** Makes rollBack() leave the explicit transactions that are open now, such as the one that wraps a test. */
@@ -58,20 +61,21 @@ final class Connections
             if ($this->ignored[$name] = $explicit && ($this->ignored[$name] ?? false)) {
                 continue;
             }
-            if ($explicit || ! $db->isAutoCommit() && $db->isTransactionActive()) {
+            if ($explicit || (!$db->isAutoCommit() && $db->isTransactionActive())) {
                 $ended[$name] = $explicit;
             }
-            $native = $explicit && $db->isConnected() && ! $db->isTransactionActive() ? $db->getNativeConnection() : null;
+            $native =
+                $explicit && $db->isConnected() && !$db->isTransactionActive() ? $db->getNativeConnection() : null;
             try {
                 if ($native instanceof \PDO) {
                     $native->rollBack();
-                } elseif ($explicit && ! $db->isConnected()) {
+                } elseif ($explicit && !$db->isConnected()) {
                     $db->beginTransaction(); // Only a rollback clears the flag of setRollbackOnly().
                 }
                 for ($level = $db->getTransactionNestingLevel(); $level > 0; $level--) {
                     $db->rollBack();
                 }
-            } catch (Exception|\PDOException) {
+            } catch (Exception | \PDOException) {
                 $this->close($name, $db);
                 if ($native) {
                     unset($ended[$name]); // On PostgreSQL, PDO also reports a transaction after an idle connection was lost.
@@ -94,7 +98,7 @@ final class Connections
     {
         foreach (time() === $this->keptAliveAt ? [] : $this->all() as $name => $db) {
             try {
-                if ($db->isConnected() && ! $db->isTransactionActive()) {
+                if ($db->isConnected() && !$db->isTransactionActive()) {
                     $db->fetchOne($db->getDatabasePlatform()->getDummySelectSQL());
                 }
             } catch (Exception) {
@@ -114,7 +118,7 @@ final class Connections
     public function resetManagers(bool $clear): void
     {
         foreach ($this->registry?->getManagers() ?? [] as $name => $manager) {
-            if (method_exists($manager, 'isOpen') && ! $manager->isOpen()) {
+            if (method_exists($manager, 'isOpen') && !$manager->isOpen()) {
                 $this->registry->resetManager($name);
             } elseif ($clear) {
                 $manager->clear();
@@ -124,16 +128,18 @@ final class Connections
 
     private function inExplicitTransaction(string $name, Connection $db): bool
     {
-        if (! $db->isAutoCommit()) {
+        if (!$db->isAutoCommit()) {
             return $db->getTransactionNestingLevel() > 1; // Doctrine begins the first level by itself.
         }
-        if (! $db->isConnected()) {
+        if (!$db->isConnected()) {
             return $this->observers[$name]->current !== null; // Doctrine forgets a transaction when it loses the connection.
         }
         $native = $db->getNativeConnection();
 
         // PDO also knows of transactions that Doctrine did not begin, and that MySQL has committed one because of a schema change.
-        return $native instanceof \PDO && ! $this->observers[$name]->inOuterTransaction ? $native->inTransaction() : $db->isTransactionActive();
+        return $native instanceof \PDO && !$this->observers[$name]->inOuterTransaction
+            ? $native->inTransaction()
+            : $db->isTransactionActive();
     }
 
     private function close(string $name, Connection $db): void

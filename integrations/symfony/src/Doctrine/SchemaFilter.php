@@ -23,6 +23,6 @@ final class SchemaFilter
     {
         $parts = explode('.', str_replace(['"', '`'], '', is_string($asset) ? $asset : $asset->getName()));
 
-        return ! str_starts_with(array_pop($parts), 'jobqueue_');
+        return !str_starts_with(array_pop($parts), 'jobqueue_');
     }
 }

@@ -34,14 +34,19 @@ final class StoreConnections
     /** Returns the DSN of a store in the configured database of a connection. */
     public function dsnOf(string $name): string
     {
-        if (! isset($this->configured[$name])) {
-            throw new InvalidArgumentException("Doctrine has no connection \"$name\". "
-                . ($this->configured ? 'Use: ' . implode(', ', array_keys($this->configured)) . '.' : 'Install doctrine/doctrine-bundle.'));
+        if (!isset($this->configured[$name])) {
+            throw new InvalidArgumentException(
+                "Doctrine has no connection \"$name\". " .
+                    ($this->configured
+                        ? 'Use: ' . implode(', ', array_keys($this->configured)) . '.'
+                        : 'Install doctrine/doctrine-bundle.'),
+            );
         }
 
-        return StoreDsn::of($this->configured[$name]()) ?? throw new InvalidArgumentException(
-            "The Doctrine connection \"$name\" must be to PostgreSQL, MySQL, MariaDB or an SQLite file.",
-        );
+        return StoreDsn::of($this->configured[$name]()) ??
+            throw new InvalidArgumentException(
+                "The Doctrine connection \"$name\" must be to PostgreSQL, MySQL, MariaDB or an SQLite file.",
+            );
     }
 
     /**
@@ -53,7 +58,12 @@ final class StoreConnections
     {
         $found = null;
         foreach ($this->connections->all() as $other => $db) {
-            if (($name ?? $other) == $other && (! $found || self::inTransaction($db)) && ($dsn = StoreDsn::of($db)) && $store->usesDatabase($dsn)) {
+            if (
+                ($name ?? $other) == $other &&
+                (!$found || self::inTransaction($db)) &&
+                ($dsn = StoreDsn::of($db)) &&
+                $store->usesDatabase($dsn)
+            ) {
                 $found = $db;
             }
         }
@@ -79,7 +89,9 @@ final class StoreConnections
     {
         $native = $db->isConnected() ? $db->getNativeConnection() : null;
 
-        return $db->isTransactionActive() || ! $db->isAutoCommit() || $native instanceof \PDO && $native->inTransaction();
+        return $db->isTransactionActive() ||
+            !$db->isAutoCommit() ||
+            ($native instanceof \PDO && $native->inTransaction());
     }
 
     /**
@@ -90,7 +102,10 @@ final class StoreConnections
      */
     public static function query(Connection $db, string $sql, array $parameters): array
     {
-        $types = array_map(static fn(mixed $value) => is_int($value) ? ParameterType::INTEGER : ParameterType::STRING, $parameters);
+        $types = array_map(
+            static fn(mixed $value) => is_int($value) ? ParameterType::INTEGER : ParameterType::STRING,
+            $parameters,
+        );
         try {
             if ($db instanceof PrimaryReadReplicaConnection) {
                 $db->ensureConnectedToPrimary();

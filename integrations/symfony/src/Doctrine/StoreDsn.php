@@ -18,8 +18,14 @@ final class StoreDsn
 
     /** The names of PDO's constants, whose values depend on the client library, and mysqli's parameters. */
     private const MYSQL_PARAMETERS = [
-        'unix_socket' => 'socket', 'ssl_ca' => 'ssl_ca', 'ssl_cert' => 'ssl_cert', 'ssl_key' => 'ssl_key',
-        'SSL_CA' => 'ssl_ca', 'SSL_CERT' => 'ssl_cert', 'SSL_KEY' => 'ssl_key', 'SSL_VERIFY_SERVER_CERT' => 'ssl_verify_cert',
+        'unix_socket' => 'socket',
+        'ssl_ca' => 'ssl_ca',
+        'ssl_cert' => 'ssl_cert',
+        'ssl_key' => 'ssl_key',
+        'SSL_CA' => 'ssl_ca',
+        'SSL_CERT' => 'ssl_cert',
+        'SSL_KEY' => 'ssl_key',
+        'SSL_VERIFY_SERVER_CERT' => 'ssl_verify_cert',
     ];
 
     /** Does not connect. Returns null if no store can use the database. */
@@ -33,7 +39,9 @@ final class StoreDsn
         switch ($text('driver')) {
             case 'pdo_sqlite':
             case 'sqlite3':
-                return in_array($text('path'), ['', ':memory:'], true) ? null : 'sqlite:' . str_replace('%2F', '/', rawurlencode($text('path')));
+                return in_array($text('path'), ['', ':memory:'], true)
+                    ? null
+                    : 'sqlite:' . str_replace('%2F', '/', rawurlencode($text('path')));
             case 'pdo_pgsql':
             case 'pgsql':
                 $scheme = 'postgresql';
@@ -52,7 +60,7 @@ final class StoreDsn
                     $query[$own] ??= is_int($key) ? $driverOptions[$key] ?? null : $params[$name] ?? null;
                 }
                 // PDO ignores the verification flag without TLS, whereas in a DSN the flag turns TLS on.
-                if (! $query['ssl_ca'] && ! $query['ssl_cert']) {
+                if (!$query['ssl_ca'] && !$query['ssl_cert']) {
                     unset($query['ssl_verify_cert']);
                 }
                 $host = $query['socket'] ? '' : $host;
@@ -63,8 +71,17 @@ final class StoreDsn
         $user = rawurlencode($text('user')) . ($text('password') === '' ? '' : ':' . rawurlencode($text('password')));
         $host = str_contains($host, ':') && $host[0] !== '[' ? "[$host]" : $host;
         $port = $host === '' || $text('port') === '' ? '' : ":{$text('port')}";
-        $query = http_build_query(array_filter($query, static fn(mixed $value) => $value !== ''), '', '&', PHP_QUERY_RFC3986);
+        $query = http_build_query(
+            array_filter($query, static fn(mixed $value) => $value !== ''),
+            '',
+            '&',
+            PHP_QUERY_RFC3986,
+        );
 
-        return "$scheme://" . ($user === '' ? '' : "$user@") . "$host$port/" . rawurlencode($text('dbname')) . ($query === '' ? '' : "?$query");
+        return "$scheme://" .
+            ($user === '' ? '' : "$user@") .
+            "$host$port/" .
+            rawurlencode($text('dbname')) .
+            ($query === '' ? '' : "?$query");
     }
 }

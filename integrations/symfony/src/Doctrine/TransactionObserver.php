@@ -32,9 +32,11 @@ final class TransactionObserver implements Middleware
      */
     public function lockSqliteStore(mixed $native): void
     {
-        $isSqlite = $native instanceof \SQLite3 || $native instanceof \PDO && $native->getAttribute(\PDO::ATTR_DRIVER_NAME) === 'sqlite';
+        $isSqlite =
+            $native instanceof \SQLite3 ||
+            ($native instanceof \PDO && $native->getAttribute(\PDO::ATTR_DRIVER_NAME) === 'sqlite');
         // Without auto-commit a transaction is always open, so workers would never get the lock.
-        if ($isSqlite && ! $this->inOuterTransaction && ($this->connection)()->isAutoCommit()) {
+        if ($isSqlite && !$this->inOuterTransaction && ($this->connection)()->isAutoCommit()) {
             try {
                 $native->exec('DELETE FROM jobqueue_queue WHERE 0');
             } catch (\Exception) {

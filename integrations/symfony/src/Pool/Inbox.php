@@ -19,7 +19,10 @@ final class Inbox implements ReceiverInterface
     /** @var (\Closure(ReceiverInterface): iterable<Envelope>)|null gives the result of the next get(); null ends the turn (see SteppedWorker) */
     public ?\Closure $source = null;
 
-    public function __construct(private readonly ReceiverInterface $transport, private readonly IsolatingDispatcher $events) {}
+    public function __construct(
+        private readonly ReceiverInterface $transport,
+        private readonly IsolatingDispatcher $events,
+    ) {}
 
     public function get(int $fetchSize = 1): iterable
     {

@@ -30,13 +30,17 @@ final class IsolatingDispatcher implements EventDispatcherInterface
 
     private bool $started = false;
 
-    public function __construct(private readonly Listeners $events, private readonly SingleMessageBus $bus, private readonly LoggerInterface $logger) {}
+    public function __construct(
+        private readonly Listeners $events,
+        private readonly SingleMessageBus $bus,
+        private readonly LoggerInterface $logger,
+    ) {}
 
     public function dispatch(object $event): object
     {
         if ($event instanceof WorkerStartedEvent) {
             // Messenger's worker dispatches this in every turn.
-            [$first, $this->started] = [! $this->started, true];
+            [$first, $this->started] = [!$this->started, true];
 
             return $first ? $this->events->dispatch($event) : $event;
         }
@@ -45,7 +49,11 @@ final class IsolatingDispatcher implements EventDispatcherInterface
             try {
                 $listener($event, $event::class, $this->events);
             } catch (\Throwable $e) {
-                $this->logger->error('A listener of {event} failed: {error}', ['event' => $event::class, 'error' => $e->getMessage(), 'exception' => $e]);
+                $this->logger->error('A listener of {event} failed: {error}', [
+                    'event' => $event::class,
+                    'error' => $e->getMessage(),
+                    'exception' => $e,
+                ]);
                 $this->recover($event, is_array($listener) ? $listener[0] : $listener, $e);
             }
         }
@@ -58,19 +66,23 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         if ($event instanceof WorkerMessageReceivedEvent) {
             $this->bus->failure ??= $e; // The handlers may depend on what the listener prepares, such as the tenant.
         }
-        if (! $event instanceof WorkerMessageFailedEvent) {
+        if (!($event instanceof WorkerMessageFailedEvent)) {
             return;
         }
         $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($stamp && $listener instanceof SendFailedMessageToFailureTransportListener) {
             $stamp->failure = $event->getThrowable();
-        } elseif ($stamp && ! $stamp->settled && $listener instanceof SendFailedMessageForRetryListener) {
+        } elseif ($stamp && !$stamp->settled && $listener instanceof SendFailedMessageForRetryListener) {
             if ($event->willRetry()) {
                 $this->keep($event, $e);
             } else {
                 $stamp->failure = $event->getThrowable();
             }
-        } elseif (! $stamp && ($listener instanceof SendFailedMessageForRetryListener || $listener instanceof SendFailedMessageToFailureTransportListener)) {
+        } elseif (
+            !$stamp &&
+            ($listener instanceof SendFailedMessageForRetryListener ||
+                $listener instanceof SendFailedMessageToFailureTransportListener)
+        ) {
             $this->keep($event, $e); // A transport of another kind has no dead jobs.
         }
     }

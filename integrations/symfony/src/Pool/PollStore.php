@@ -26,8 +26,14 @@ final class PollStore
     public function __construct()
     {
         $this->owner = posix_getpid();
-        (new Filesystem())->mkdir($this->directory = sys_get_temp_dir() . '/jobqueue-' . bin2hex(random_bytes(8)), 0700);
-        $this->queue = new Queue("sqlite:$this->directory/poll.db?synchronous=normal", ['queue' => self::NAME, 'maxCrashes' => 0]);
+        (new Filesystem())->mkdir(
+            $this->directory = sys_get_temp_dir() . '/jobqueue-' . bin2hex(random_bytes(8)),
+            0700,
+        );
+        $this->queue = new Queue("sqlite:$this->directory/poll.db?synchronous=normal", [
+            'queue' => self::NAME,
+            'maxCrashes' => 0,
+        ]);
         $this->queue->push(self::NAME);
     }
 

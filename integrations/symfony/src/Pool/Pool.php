@@ -69,7 +69,10 @@ final class Pool
         $this->restartRequestedInOtherStores();
         $store = $transports ? reset($transports)->store : ($this->pollStore = new PollStore())->queue;
         // @phpstan-ignore argument.type (the extension validates the options)
-        $this->native = new NativeWorker($store, ...$options + ['tries' => 0, 'backoff' => $transports ? self::REDELIVERY_BACKOFF : 1, 'output' => 'quiet']);
+        $this->native = new NativeWorker(
+            $store,
+            ...$options + ['tries' => 0, 'backoff' => $transports ? self::REDELIVERY_BACKOFF : 1, 'output' => 'quiet'],
+        );
     }
 
     /**
@@ -92,7 +95,10 @@ final class Pool
             ->on('queue.long_wait', $this->reportLongWait(...))
             ->on('job.crashed', $this->logCrash(...))
             ->on('job.timed_out', $this->logTimeout(...))
-            ->on('store.error', fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
+            ->on(
+                'store.error',
+                fn(Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data),
+            )
             ->run(array_column($this->transports, 'queue'));
         if ($status !== 0 && $this->transports) {
             try {
@@ -116,19 +122,22 @@ final class Pool
             // This error concerns no message, and also ends messenger:consume.
             $this->messenger->stopped = true;
             $this->native->stop(1);
-            $this->logger->critical('Stopping jobqueue:work after an error: {error}', ['error' => $e->getMessage(), 'exception' => $e]);
+            $this->logger->critical('Stopping jobqueue:work after an error: {error}', [
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
         }
     }
 
     /** The pool calls this before each job, and periodically while idle. Returns whether this child may start a job. */
     private function beforeNextJob(): bool
     {
-        if ($this->waiting && $this->transports && ! $this->messenger->stopped) {
+        if ($this->waiting && $this->transports && !$this->messenger->stopped) {
             $this->step($this->messenger->idle(...));
         }
         $this->waiting = true;
 
-        return ! $this->messenger->stopped;
+        return !$this->messenger->stopped;
     }
 
     /** Returns the result of a child message. */
@@ -137,7 +146,7 @@ final class Pool
         // End the process without unwinding, so that no catch block, finally block or destructor commits partial work.
         $job->onInterrupt(static fn() => posix_kill(posix_getpid(), self::SIGKILL));
         $this->waiting = false;
-        if (! $this->transports) {
+        if (!$this->transports) {
             $this->restartRequestedInOtherStores() ? $this->native->restart() : $this->poll($job);
 
             return null;
@@ -145,7 +154,7 @@ final class Pool
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
         try {
-            if (! $envelope = $transport->receive($job)) {
+            if (!($envelope = $transport->receive($job))) {
                 return null;
             }
             $stamp = Transport::stampOf($envelope);
@@ -154,7 +163,11 @@ final class Pool
 
             return $stamp->result;
         } catch (\Throwable $e) {
-            $this->logger->error('Message {id} will be delivered again: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
+            $this->logger->error('Message {id} will be delivered again: {error}', [
+                'id' => $job->id,
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
 
             throw $e;
         }
@@ -165,12 +178,16 @@ final class Pool
         try {
             $this->step(function () use ($job): void {
                 $received = $this->messenger->poll();
-                if ($received || ! $this->settings->stopWhenEmpty) {
+                if ($received || !$this->settings->stopWhenEmpty) {
                     $job->release($received ? 0 : $this->settings->sleep);
                 }
             });
         } catch (\Throwable $e) {
-            $this->logger->error('The transport "{name}" failed: {error}', ['name' => $this->settings->transports[0], 'error' => $e->getMessage(), 'exception' => $e]);
+            $this->logger->error('The transport "{name}" failed: {error}', [
+                'name' => $this->settings->transports[0],
+                'error' => $e->getMessage(),
+                'exception' => $e,
+            ]);
 
             throw $e;
         }
@@ -179,7 +196,9 @@ final class Pool
     private function reportLongWait(Event $event): void
     {
         assert(is_numeric($event->data['wait']));
-        $this->messenger->events->dispatch(new LongWaitEvent($this->transportNames[(string) $event->queue], (float) $event->data['wait']));
+        $this->messenger->events->dispatch(
+            new LongWaitEvent($this->transportNames[(string) $event->queue], (float) $event->data['wait']),
+        );
     }
 
     /** Runs a turn of Messenger's worker, and stops the whole pool if that worker stops. */
@@ -194,7 +213,9 @@ final class Pool
     /** Returns whether messenger:stop-workers was run after the application was booted. */
     private function restartRequested(): bool
     {
-        return $this->restartSignal->getItem(StopWorkerOnRestartSignalListener::RESTART_REQUESTED_TIMESTAMP_KEY)->get() > $this->startedAt;
+        return $this->restartSignal
+            ->getItem(StopWorkerOnRestartSignalListener::RESTART_REQUESTED_TIMESTAMP_KEY)
+            ->get() > $this->startedAt;
     }
 
     private function restartRequestedInOtherStores(): bool

@@ -55,27 +55,32 @@ final class PoolSettings
     /** @return array<string, mixed> the options of JobQueue\Worker */
     public function workerOptions(): array
     {
-        if (! preg_match('/^(\d+[KMG]?)B?$/i', (string) $this->memoryLimit, $memory)) {
-            throw new InvalidOptionException("The memory limit must be a number of bytes with an optional K, M or G, got \"$this->memoryLimit\".");
+        if (!preg_match('/^(\d+[KMG]?)B?$/i', (string) $this->memoryLimit, $memory)) {
+            throw new InvalidOptionException(
+                "The memory limit must be a number of bytes with an optional K, M or G, got \"$this->memoryLimit\".",
+            );
         }
 
-        return array_filter([
-            'processes' => $this->processes,
-            'maxProcesses' => $this->maxProcesses,
-            'scaleDownAfter' => $this->scaleDownAfter,
-            'weights' => $this->weights ?: null,
-            'timeout' => $this->timeout,
-            'recycleJobs' => $this->limit,
-            'recycleTime' => $this->timeLimit,
-            'memory' => (int) ceil(ini_parse_quantity($memory[1]) / (1 << 20)),
-            'stopWhenEmpty' => $this->stopWhenEmpty,
-            'sleep' => $this->sleep,
-            'drain' => $this->drain,
-            'longWait' => $this->longWait,
-            'preload' => $this->preload ?? 'auto',
-            'readyFile' => $this->readyFile,
-            'rollingRestart' => $this->rollingRestart,
-            'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,
-        ], static fn(mixed $value) => $value !== null);
+        return array_filter(
+            [
+                'processes' => $this->processes,
+                'maxProcesses' => $this->maxProcesses,
+                'scaleDownAfter' => $this->scaleDownAfter,
+                'weights' => $this->weights ?: null,
+                'timeout' => $this->timeout,
+                'recycleJobs' => $this->limit,
+                'recycleTime' => $this->timeLimit,
+                'memory' => (int) ceil(ini_parse_quantity($memory[1]) / (1 << 20)),
+                'stopWhenEmpty' => $this->stopWhenEmpty,
+                'sleep' => $this->sleep,
+                'drain' => $this->drain,
+                'longWait' => $this->longWait,
+                'preload' => $this->preload ?? 'auto',
+                'readyFile' => $this->readyFile,
+                'rollingRestart' => $this->rollingRestart,
+                'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,
+            ],
+            static fn(mixed $value) => $value !== null,
+        );
     }
 }

@@ -29,7 +29,7 @@ final class SingleMessageBus implements MessageBusInterface
     {
         $envelope = Envelope::wrap($message, $stamps);
         // A flush concerns an earlier message, which is suspended. See StepMiddleware.
-        if ($this->failure && ! $envelope->last(FlushBatchHandlersStamp::class)) {
+        if ($this->failure && !$envelope->last(FlushBatchHandlersStamp::class)) {
             throw $this->failure;
         }
 

@@ -47,7 +47,10 @@ final class SteppedWorker
     ) {
         $this->bus = new SingleMessageBus($bus);
         $this->events = new IsolatingDispatcher($events, $this->bus, $logger);
-        $this->inboxes = array_map(fn(ReceiverInterface $transport) => new Inbox($transport, $this->events), $transports);
+        $this->inboxes = array_map(
+            fn(ReceiverInterface $transport) => new Inbox($transport, $this->events),
+            $transports,
+        );
         $this->worker = new Worker($this->inboxes, $this->bus, $this->events, $logger, $rateLimiters);
     }
 
@@ -91,7 +94,7 @@ final class SteppedWorker
     /** Dispatches WorkerStoppedEvent, unless the worker has stopped already. */
     public function stop(): void
     {
-        if (! $this->stopped) {
+        if (!$this->stopped) {
             $this->worker->stop();
             $this->turn(null);
         }

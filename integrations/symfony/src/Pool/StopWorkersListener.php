@@ -25,14 +25,20 @@ final class StopWorkersListener
     public function __invoke(ConsoleTerminateEvent $event): void
     {
         $restarted = [];
-        foreach ($event->getCommand()?->getName() === 'messenger:stop-workers' ? $this->transports->names() : [] as $name) {
+        foreach (
+            $event->getCommand()?->getName() === 'messenger:stop-workers' ? $this->transports->names() : []
+            as $name
+        ) {
             try {
-                if (($transport = $this->transports->find($name)) && ! isset($restarted[$transport->storeKey])) {
+                if (($transport = $this->transports->find($name)) && !isset($restarted[$transport->storeKey])) {
                     $restarted[$transport->storeKey] = true;
                     $transport->store->restartWorkers(name: self::WORKER_NAME);
                 }
             } catch (\Exception $e) {
-                $this->logger->warning('Cannot restart the workers of the transport "{name}" through its store: {error}', ['name' => $name, 'error' => $e->getMessage()]);
+                $this->logger->warning(
+                    'Cannot restart the workers of the transport "{name}" through its store: {error}',
+                    ['name' => $name, 'error' => $e->getMessage()],
+                );
             }
         }
     }

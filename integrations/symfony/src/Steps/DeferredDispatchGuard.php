@@ -26,12 +26,14 @@ final class DeferredDispatchGuard implements MiddlewareInterface
         if ($envelope->last(ChildStamp::class)) {
             $envelope = $envelope->withoutAll(DispatchAfterCurrentBusStamp::class);
         } elseif ($this->current->step !== null && $envelope->last(DispatchAfterCurrentBusStamp::class)) {
-            throw new UnrecoverableMessageHandlingException(sprintf(
-                'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, because a later failure would lose it. '
-                    . 'Remove the stamp, or dispatch it after the last step.',
-                $this->current->step,
-                $envelope->getMessage()::class,
-            ));
+            throw new UnrecoverableMessageHandlingException(
+                sprintf(
+                    'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, because a later failure would lose it. ' .
+                        'Remove the stamp, or dispatch it after the last step.',
+                    $this->current->step,
+                    $envelope->getMessage()::class,
+                ),
+            );
         }
 
         return $stack->next()->handle($envelope, $stack);

@@ -21,11 +21,12 @@ final class HandlerTracker implements HandlersLocatorInterface
     public function getHandlers(Envelope $envelope): iterable
     {
         $stamp = $envelope->last(JobStamp::class);
-        if (! $stamp?->takesOneHandler) {
+        if (!$stamp?->takesOneHandler) {
             return $this->handlers->getHandlers($envelope);
         }
         $stamp->takesOneHandler = false;
-        $stamp->nextHandlers = $stamp->nextHandlers ?: iterator_to_array($this->handlers->getHandlers($envelope), false);
+        $stamp->nextHandlers =
+            $stamp->nextHandlers ?: iterator_to_array($this->handlers->getHandlers($envelope), false);
         $stamp->handler = array_shift($stamp->nextHandlers);
 
         return $stamp->handler ? [$stamp->handler] : [];

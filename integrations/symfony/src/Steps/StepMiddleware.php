@@ -40,7 +40,11 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     /** The message whose handler is running. It may come from any transport, or from a dispatch in another handler. */
     public ?Envelope $innermost = null;
 
-    public function __construct(private readonly Transports $transports, private readonly Connections $connections, private readonly LoggerInterface $logger) {}
+    public function __construct(
+        private readonly Transports $transports,
+        private readonly Connections $connections,
+        private readonly LoggerInterface $logger,
+    ) {}
 
     public function handle(Envelope $envelope, StackInterface $stack): Envelope
     {
@@ -48,7 +52,11 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if ($envelope->last(NoAutoAckStamp::class)?->getHandlerDescriptor()->getBatchHandler() === $this) {
             return $envelope;
         }
-        if ($this->envelope || ! $envelope->last(ConsumedByWorkerStamp::class) || $envelope->last(FlushBatchHandlersStamp::class)) {
+        if (
+            $this->envelope ||
+            !$envelope->last(ConsumedByWorkerStamp::class) ||
+            $envelope->last(FlushBatchHandlersStamp::class)
+        ) {
             return $stack->next()->handle($envelope, $stack);
         }
         if ($dead = $envelope->last(DeadJobStamp::class)) {
@@ -56,7 +64,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 
             return $envelope;
         }
-        if (! $stamp?->job) {
+        if (!$stamp?->job) {
             return $stack->next()->handle($envelope, $stack);
         }
         $this->envelope = $envelope;
@@ -78,13 +86,16 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             $result = $stack->next()->handle($envelope, $stack);
         } catch (\Throwable $e) {
             $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
-            if (! $job->isSuspended()) {
+            if (!$job->isSuspended()) {
                 throw $e;
             }
             $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
-            $this->logger->error('A handler of the suspended message {id} failed, and will run again when the message continues: {error}', $context);
+            $this->logger->error(
+                'A handler of the suspended message {id} failed, and will run again when the message continues: {error}',
+                $context,
+            );
         }
-        if (! $job->isSuspended()) {
+        if (!$job->isSuspended()) {
             return $result;
         }
         $stamp->transport->suspend($stamp, $result);
@@ -103,14 +114,22 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     {
         $stamp = $this->envelope?->last(JobStamp::class);
         $handler = $stamp?->handler;
-        $open = array_keys(array_filter($this->connections->nestingLevels(), static fn(int $level, string $name) => $level > $levels[$name], ARRAY_FILTER_USE_BOTH));
+        $open = array_keys(
+            array_filter(
+                $this->connections->nestingLevels(),
+                static fn(int $level, string $name) => $level > $levels[$name],
+                ARRAY_FILTER_USE_BOTH,
+            ),
+        );
         $problem = match (true) {
-            ! $stamp || ! $handler => 'only a message handler can use steps',
+            !$stamp || !$handler => 'only a message handler can use steps',
             $handler->getBatchHandler() !== null => 'a batch handler cannot use steps',
-            ($stamp->stepHandler ??= $handler->getName()) !== $handler->getName() => "only one handler of a message can use steps, but both $stamp->stepHandler "
-                . "and {$handler->getName()} do. Dispatch a separate message for each",
-            $open !== [] => "a transaction is open on the connection \"$open[0]\", and a rollback would not undo the stored step. "
-                . 'Use a bus without the middleware doctrine_transaction, and begin and commit each transaction inside a step',
+            ($stamp->stepHandler ??= $handler->getName()) !== $handler->getName()
+                => "only one handler of a message can use steps, but both $stamp->stepHandler " .
+                "and {$handler->getName()} do. Dispatch a separate message for each",
+            $open !== []
+                => "a transaction is open on the connection \"$open[0]\", and a rollback would not undo the stored step. " .
+                'Use a bus without the middleware doctrine_transaction, and begin and commit each transaction inside a step',
             default => null,
         };
         if ($problem !== null) {
@@ -122,7 +141,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     {
         $transport = $this->transports->find($dead->transportName);
         $this->logger->warning(
-            $transport?->requeue($dead->id) ? 'Message {id} is back in the transport "{name}", where a worker will handle it.'
+            $transport?->requeue($dead->id)
+                ? 'Message {id} is back in the transport "{name}", where a worker will handle it.'
                 : 'Message {id} was not returned to the transport "{name}". It may have been retried or deleted already.',
             ['id' => $dead->id, 'name' => $dead->transportName],
         );

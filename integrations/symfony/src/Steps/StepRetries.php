@@ -56,15 +56,29 @@ final class StepRetries
             $tries !== null => $tries === 0 || $step->failures + 1 < $tries,
             default => $error instanceof RecoverableExceptionInterface || $strategy?->isRetryable($envelope, $wrapped),
         };
-        $context = ['step' => $step->name, 'class' => $envelope->getMessage()::class, 'error' => $error->getMessage(), 'exception' => $error];
-        $this->logger->warning('Step "{step}" of {class} failed ' . ($retry ? 'and will be retried' : 'for good') . ': {error}', $context);
+        $context = [
+            'step' => $step->name,
+            'class' => $envelope->getMessage()::class,
+            'error' => $error->getMessage(),
+            'exception' => $error,
+        ];
+        $this->logger->warning(
+            'Step "{step}" of {class} failed ' . ($retry ? 'and will be retried' : 'for good') . ': {error}',
+            $context,
+        );
         $this->sentry?->reportStep($envelope, $error, $retry);
-        if (! $retry) {
+        if (!$retry) {
             return new StepFailed($step->name, $error);
         }
-        $milliseconds = $error instanceof RecoverableExceptionInterface && method_exists($error, 'getRetryDelay') ? $error->getRetryDelay() : null;
-        $milliseconds ??= $hasBackoff || $error instanceof RetryAfter ? null : $strategy?->getWaitingTime($envelope, $wrapped);
+        $milliseconds =
+            $error instanceof RecoverableExceptionInterface && method_exists($error, 'getRetryDelay')
+                ? $error->getRetryDelay()
+                : null;
+        $milliseconds ??=
+            $hasBackoff || $error instanceof RetryAfter ? null : $strategy?->getWaitingTime($envelope, $wrapped);
 
-        return $milliseconds === null ? $error : new RetryAfter(max(0, $milliseconds) / 1000, $error::class . ": {$error->getMessage()}", $error);
+        return $milliseconds === null
+            ? $error
+            : new RetryAfter(max(0, $milliseconds) / 1000, $error::class . ": {$error->getMessage()}", $error);
     }
 }

@@ -33,18 +33,27 @@ final class StepValues
             return isset($value[self::OBJECT]) || isset($value[self::ESCAPED]) ? [self::ESCAPED => $value] : $value;
         }
         try {
-            return is_object($value) ? [self::OBJECT => $this->serializer->encode(Envelope::wrap($value)), 'envelope' => $value instanceof Envelope] : $value;
+            return is_object($value)
+                ? [
+                    self::OBJECT => $this->serializer->encode(Envelope::wrap($value)),
+                    'envelope' => $value instanceof Envelope,
+                ]
+                : $value;
         } catch (\Throwable $e) {
-            throw new InvalidStepValue(sprintf('Cannot store a result of type %s: %s', get_debug_type($value), $e->getMessage()), 0, $e);
+            throw new InvalidStepValue(
+                sprintf('Cannot store a result of type %s: %s', get_debug_type($value), $e->getMessage()),
+                0,
+                $e,
+            );
         }
     }
 
     public function unpack(mixed $value): mixed
     {
-        if (! is_array($value)) {
+        if (!is_array($value)) {
             return $value;
         }
-        if (! isset($value[self::OBJECT])) {
+        if (!isset($value[self::OBJECT])) {
             return array_map($this->unpack(...), (array) ($value[self::ESCAPED] ?? $value));
         }
         /** @var array{body: string, headers?: array<string, string>} $encoded */

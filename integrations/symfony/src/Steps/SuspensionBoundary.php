@@ -29,7 +29,7 @@ final class SuspensionBoundary implements MiddlewareInterface
         $stamp = $envelope->last(JobStamp::class);
         [$outer, $this->current->innermost] = [$this->current->innermost, $envelope];
         try {
-            if ($stamp && ! $stamp->handler && $stamp === $this->current->envelope?->last(JobStamp::class)) {
+            if ($stamp && !$stamp->handler && $stamp === $this->current->envelope?->last(JobStamp::class)) {
                 $envelope = self::callHandlers($envelope, $stack->next(), $stamp);
             }
 
@@ -39,19 +39,31 @@ final class SuspensionBoundary implements MiddlewareInterface
         }
     }
 
-    private static function callHandlers(Envelope $envelope, MiddlewareInterface $handleMessage, JobStamp $stamp): Envelope
-    {
+    private static function callHandlers(
+        Envelope $envelope,
+        MiddlewareInterface $handleMessage,
+        JobStamp $stamp,
+    ): Envelope {
         $errors = [];
         do {
             $stamp->takesOneHandler = true;
             try {
-                $envelope = $stamp->job?->untilSuspended(static fn() => $handleMessage->handle($envelope, new StackMiddleware())) ?? $envelope;
+                $envelope =
+                    $stamp->job?->untilSuspended(
+                        static fn() => $handleMessage->handle($envelope, new StackMiddleware()),
+                    ) ?? $envelope;
             } catch (HandlerFailedException $e) {
                 $envelope = $e->getEnvelope();
                 foreach ($e->getWrappedExceptions() as $handler => $error) {
                     // A retry would only replay the stored failure.
-                    $errors[$handler] = $handler === $stamp->stepHandler && $error instanceof NotRetryable
-                        ? new UnrecoverableMessageHandlingException($error->getMessage(), (int) $error->getCode(), $error) : $error;
+                    $errors[$handler] =
+                        $handler === $stamp->stepHandler && $error instanceof NotRetryable
+                            ? new UnrecoverableMessageHandlingException(
+                                $error->getMessage(),
+                                (int) $error->getCode(),
+                                $error,
+                            )
+                            : $error;
                 }
             }
             $stamp->handler = null;

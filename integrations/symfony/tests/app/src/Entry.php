@@ -13,10 +13,8 @@ use Doctrine\ORM\Mapping as ORM;
 class Entry
 {
     public function __construct(
-        #[ORM\Column]
-        public string $label,
-        #[ORM\Id, ORM\Column(length: 40)]
-        public string $id = '',
+        #[ORM\Column] public string $label,
+        #[ORM\Id, ORM\Column(length: 40)] public string $id = '',
     ) {
         $this->id = $id ?: bin2hex(random_bytes(16));
     }

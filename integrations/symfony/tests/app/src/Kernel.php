@@ -19,14 +19,20 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
 
     public function registerBundles(): iterable
     {
-        return [new FrameworkBundle(), new DoctrineBundle(), new DoctrineMigrationsBundle(), new DAMADoctrineTestBundle(), new JobQueueSymfonyBundle()];
+        return [
+            new FrameworkBundle(),
+            new DoctrineBundle(),
+            new DoctrineMigrationsBundle(),
+            new DAMADoctrineTestBundle(),
+            new JobQueueSymfonyBundle(),
+        ];
     }
 
     public function boot(): void
     {
-        $first = ! $this->booted;
+        $first = !$this->booted;
         parent::boot();
-        if ($first && $code = getenv('TEST_ON_BOOT')) {
+        if ($first && ($code = getenv('TEST_ON_BOOT'))) {
             $this->container->get(Script::class)->run($code);
         }
     }

@@ -14,7 +14,11 @@ final class Ledger
 {
     public static function write(string $kind, mixed $value): void
     {
-        file_put_contents(getenv('TEST_DIRECTORY') . '/ledger', json_encode([$kind, $value]) . "\n", FILE_APPEND | LOCK_EX);
+        file_put_contents(
+            getenv('TEST_DIRECTORY') . '/ledger',
+            json_encode([$kind, $value]) . "\n",
+            FILE_APPEND | LOCK_EX,
+        );
     }
 
     #[AsEventListener(Event\WorkerStartedEvent::class)]
@@ -29,7 +33,11 @@ final class Ledger
     {
         $entry = [preg_replace('/.*\\\\Worker(?:Message)?(\w+)Event/', '$1', $event::class)];
         if ($event instanceof Event\AbstractWorkerMessageEvent) {
-            array_push($entry, $event->getReceiverName(), RedeliveryStamp::getRetryCountFromEnvelope($event->getEnvelope()));
+            array_push(
+                $entry,
+                $event->getReceiverName(),
+                RedeliveryStamp::getRetryCountFromEnvelope($event->getEnvelope()),
+            );
         }
         if ($event instanceof Event\WorkerMessageFailedEvent) {
             array_push($entry, $event->willRetry(), $event->getThrowable()->getMessage());

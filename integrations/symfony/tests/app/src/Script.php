@@ -30,14 +30,11 @@ final class Script implements ResetInterface
     public function __construct(
         private readonly MessageBusInterface $bus,
         private readonly Connection $db,
-        #[Autowire(service: 'doctrine.dbal.postgres_connection')]
-        private readonly Connection $postgres,
-        #[Autowire(service: 'doctrine.dbal.messages_connection')]
-        private readonly Connection $messages,
+        #[Autowire(service: 'doctrine.dbal.postgres_connection')] private readonly Connection $postgres,
+        #[Autowire(service: 'doctrine.dbal.messages_connection')] private readonly Connection $messages,
         private readonly EntityManagerInterface $entities,
         private readonly EventDispatcherInterface $events,
-        #[Autowire(service: 'messenger.receiver_locator')]
-        private readonly ContainerInterface $transports,
+        #[Autowire(service: 'messenger.receiver_locator')] private readonly ContainerInterface $transports,
         private readonly Steps $steps,
         private readonly MessageRunner $runner,
     ) {}
@@ -66,7 +63,9 @@ final class Script implements ResetInterface
 
     public function run(string $code): mixed
     {
-        return eval("use App\\{Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;");
+        return eval(
+            "use App\\{Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;"
+        );
     }
 
     public function reset(): void
@@ -88,7 +87,7 @@ final class Script implements ResetInterface
     /** Blocks until the test calls proceed(). */
     private function await(): void
     {
-        while (! file_exists(getenv('TEST_DIRECTORY') . '/proceed')) {
+        while (!file_exists(getenv('TEST_DIRECTORY') . '/proceed')) {
             usleep(20_000);
         }
     }

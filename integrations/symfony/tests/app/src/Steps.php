@@ -60,13 +60,21 @@ final class Steps implements MiddlewareInterface
                 'select' => $this->db->fetchAllAssociative('SELECT * FROM entries'),
                 'begin' => $this->db->beginTransaction(),
                 // Without auto-commit, a transaction is open already, and only Doctrine can nest another in it.
-                'raw_begin' => $this->db->isAutoCommit() ? $this->db->executeStatement('BEGIN') : $this->db->beginTransaction(),
-                'native_begin' => ($this->db->isAutoCommit() ? $this->db->getNativeConnection() : $this->db)->beginTransaction(),
+                'raw_begin' => $this->db->isAutoCommit()
+                    ? $this->db->executeStatement('BEGIN')
+                    : $this->db->beginTransaction(),
+                'native_begin' => ($this->db->isAutoCommit()
+                    ? $this->db->getNativeConnection()
+                    : $this->db
+                )->beginTransaction(),
                 'caught_error' => $this->ignoringErrors("INSERT INTO entries (id, label) VALUES ('x', NULL)"),
                 'add' => $this->entities->persist(new Entry($job->label)),
                 'failed_flush' => $this->write($job->label, id: 'taken'),
-                'kill_session' => $this->ignoringErrors($this->db->getDatabasePlatform() instanceof PostgreSQLPlatform
-                    ? 'SELECT pg_terminate_backend(pg_backend_pid())' : 'KILL CONNECTION_ID()'),
+                'kill_session' => $this->ignoringErrors(
+                    $this->db->getDatabasePlatform() instanceof PostgreSQLPlatform
+                        ? 'SELECT pg_terminate_backend(pg_backend_pid())'
+                        : 'KILL CONNECTION_ID()',
+                ),
                 'alarm' => pcntl_alarm(1),
                 'pause' => time_nanosleep(1, 200_000_000) === true || throw new \RuntimeException('woken early'),
                 'throw' => throw new \RuntimeException('boom'),
