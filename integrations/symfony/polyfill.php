@@ -2,8 +2,9 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * The extension's types that jobs use when they run without a worker. Composer loads this file only if the extension is missing.
- * The Laravel and Symfony packages are installed separately, so both have it. tools/check-version checks that they are equal.
+ * The extension's types that jobs use when they run without a worker. Composer loads this file only if the extension is
+ * missing. The Laravel and Symfony packages are installed separately, so both have it. tools/check-version checks that
+ * they are equal.
  */
 declare(strict_types=1);
 

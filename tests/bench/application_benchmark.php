@@ -102,7 +102,10 @@ abstract class ApplicationBenchmark extends Benchmark
         return ($after - $before) / ($end - $start);
     }
 
-    /* Waits until the ledger meets the condition, for at most MAX_SECONDS. Returns the time and the number of finished jobs. */
+    /*
+     * Waits until the ledger meets the condition, for at most MAX_SECONDS. Returns the time and the number of finished
+     * jobs.
+     */
     private function sampleWhen(callable $condition): array
     {
         $deadline = microtime(true) + self::MAX_SECONDS;

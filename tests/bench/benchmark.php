@@ -391,7 +391,10 @@ abstract class Benchmark
         )['seconds'];
     }
 
-    /* Runs a Python worker until its queues are empty. Returns its 'attempts', and its 'seconds' including start and shutdown. */
+    /*
+     * Runs a Python worker until its queues are empty. Returns its 'attempts', and its 'seconds' including start and
+     * shutdown.
+     */
     protected function timeWorker(string $dsn, string $handler, array $queues, array $options = []): array
     {
         return $this->call('python_time_worker', $dsn, $handler, implode(',', $queues), json_encode((object) $options));

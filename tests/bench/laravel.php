@@ -2,7 +2,8 @@
 
 /* SPDX-License-Identifier: MIT
  *
- * Compares jobqueue:work with queue:work and Laravel's own driver, on the same server and in the same skeleton application.
+ * Compares jobqueue:work with queue:work and Laravel's own driver, on the same server and in the same skeleton
+ * application.
  */
 final class Laravel extends Benchmark
 {

@@ -112,7 +112,10 @@ final class Peers extends ApplicationBenchmark
         ];
     }
 
-    /* Runs a script of peers/ on an empty store with each setting as its last argument, and returns the highest rate that it prints. */
+    /*
+     * Runs a script of peers/ on an empty store with each setting as its last argument, and returns the highest rate
+     * that it prints.
+     */
     private function bestRate(string $script, array $arguments, array $settings, ?Proxy $proxy = null): float
     {
         $rates = [];

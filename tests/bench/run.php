@@ -54,7 +54,8 @@ const STORES = [
     'mariadb' => [MariadbStore::class, 'mysql'],
 ];
 /* measurement => [description, unit, baseline measurement, comparison, target or one per entry of STORES].
- * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are informational. */
+ * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are
+ * informational. */
 const TARGETS = [
     'against_laravel' => [
         'Laravel, 5 ms jobs, against queue:work',

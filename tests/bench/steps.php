@@ -89,7 +89,9 @@ final class Steps extends Benchmark
         }
     }
 
-    /* Suspending a million jobs takes many minutes on the SQL stores, so JOBQUEUE_BENCH_WAITING can set another number. */
+    /*
+     * Suspending a million jobs takes many minutes on the SQL stores, so JOBQUEUE_BENCH_WAITING can set another number.
+     */
     private function waitingJobs(): void
     {
         $waiting = (int) getenv('JOBQUEUE_BENCH_WAITING') ?: ($this->quick ? 1_000 : 1_000_000);

@@ -70,7 +70,8 @@ final class SqliteStore extends Store
     public function bytes(string $name): float
     {
         $sql =
-            'SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size';
+            'SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, ' .
+            'pragma_page_size';
         return (float) shell_exec(
             'sqlite3 ' . escapeshellarg("$this->directory/$name.db") . ' ' . escapeshellarg($sql),
         );
@@ -120,7 +121,10 @@ abstract class Server extends Store
         $this->pid = (int) strtok((string) file_get_contents("$this->directory/pid"), ' ');
     }
 
-    /* The number of commands or statements that the server has executed. Call trackCommands(true) before clients connect. */
+    /*
+     * The number of commands or statements that the server has executed. Call trackCommands(true) before clients
+     * connect.
+     */
     abstract public function commands(): float;
 
     public function trackCommands(bool $on): void {}
@@ -367,7 +371,8 @@ final class MariadbStore extends Server
     public function bytes(string $name): float
     {
         return (float) $this->query("SELECT count(*) * @@innodb_page_size FROM information_schema.innodb_buffer_page
-            WHERE space IN (SELECT space FROM information_schema.innodb_sys_tablespaces WHERE name LIKE 'bench_$name/%')");
+            WHERE space IN (SELECT space FROM information_schema.innodb_sys_tablespaces
+                WHERE name LIKE 'bench_$name/%')");
     }
 
     public function baselineAddress(): string

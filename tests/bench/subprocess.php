@@ -207,7 +207,10 @@ function log_starts(string $dsn, string $ledger, string $microseconds): array
     );
 }
 
-/* Runs $n jobs that become due at $at. Records the delay of the first start, the rate, and the total and distinct job counts. */
+/*
+ * Runs $n jobs that become due at $at. Records the delay of the first start, the rate, and the total and distinct job
+ * counts.
+ */
 function burst(string $dsn, string $n, string $at, string $ledger): array
 {
     $seen = str_repeat("\0", (int) $n);

@@ -197,7 +197,8 @@ $programs += match ($driver) {
             $table,
             function (PDO $db, int $n) {
                 $db->exec(
-                    'CREATE OR REPLACE PROCEDURE store(x integer) BEGIN START TRANSACTION; INSERT INTO t VALUES (x); SELECT sum(n) FROM t; COMMIT; END',
+                    'CREATE OR REPLACE PROCEDURE store(x integer) BEGIN START TRANSACTION; ' .
+                        'INSERT INTO t VALUES (x); SELECT sum(n) FROM t; COMMIT; END',
                 );
                 return $db->query("CALL store($n)")->fetchColumn();
             },

@@ -38,8 +38,9 @@ python_types() {
 }
 check_c_format() { c_files | xargs clang-format --dry-run -Werror; }
 
-# Comments are wrapped by hand: clang-format leaves them alone.
-check_line_length() { ! c_files | LC_ALL=C.UTF-8 xargs grep -nE '^.{101,}'; }
+# Comments and strings are wrapped by hand: the formatters leave them alone.
+longer_than() { LC_ALL=C.UTF-8 xargs grep -nE "^.{$1}." || true; }
+check_line_length() { ! { c_files | longer_than 100; php_files | longer_than 120; } | grep .; }
 
 # Tables, headings, code, images, generated pages and lines that cannot be broken may be longer.
 check_prose_width() {

@@ -27,8 +27,7 @@ final class SendInvoice
 
     public function handle(Job $job): void
     {
-        echo "invoice $this->invoice, due {$this->due->format(
-            'Y-m-d',
-        )}, by {$this->channel->value} (attempt $job->attempt)\n";
+        $due = $this->due->format('Y-m-d');
+        echo "invoice $this->invoice, due $due, by {$this->channel->value} (attempt $job->attempt)\n";
     }
 }

@@ -19,7 +19,8 @@ function database(): PDO
     if (!$pdo) {
         $pdo = new PDO('sqlite:' . data_path('signup.db'), options: [PDO::ATTR_TIMEOUT => 10]);
         $pdo->exec(
-            'CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, mail_job TEXT, picture_job TEXT)',
+            'CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, mail_job TEXT, ' .
+                'picture_job TEXT)',
         );
     }
     return $pdo;

@@ -31,7 +31,8 @@ function page(): string
         $rows .= '<tr><td>' . implode('</td><td>', $cells) . "</td></tr>\n";
     }
     return "<!doctype html><title>Sign-up</title>\n<form method=post action=/users enctype=multipart/form-data>" .
-        "<input name=email type=email required> <input name=picture type=file required> <button>Sign up</button></form>\n" .
+        '<input name=email type=email required> <input name=picture type=file required> ' .
+        "<button>Sign up</button></form>\n" .
         "<table><tr><th>User</th><th>Mail</th><th>Picture</th></tr>\n$rows</table>\n";
 }
 

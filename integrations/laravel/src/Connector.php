@@ -24,7 +24,8 @@ final class Connector implements ConnectorInterface
         if (!extension_loaded('jobqueue')) {
             throw new \InvalidArgumentException(
                 'This queue connection needs the PHP extension jobqueue, which is not loaded. ' .
-                    'Run "pecl install jobqueue" and add "extension=jobqueue" to php.ini, or set QUEUE_CONNECTION=sync.',
+                    'Run "pecl install jobqueue" and add "extension=jobqueue" to php.ini, ' .
+                    'or set QUEUE_CONNECTION=sync.',
             );
         }
         Settings::checkConnection($config);
@@ -41,8 +42,8 @@ final class Connector implements ConnectorInterface
     }
 
     /**
-     * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes nor payload size,
-     * and wait for SQLite's write lock as long as any query does.
+     * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes
+     * nor payload size, and wait for SQLite's write lock as long as any query does.
      */
     private function nativeOptions(#[\SensitiveParameter] string $dsn, ?string $database, array $options): array
     {

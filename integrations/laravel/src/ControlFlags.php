@@ -9,8 +9,8 @@ use Illuminate\Cache\Events\KeyWritten;
 use Illuminate\Contracts\Events\Dispatcher;
 
 /**
- * Remembers the flags of queue:restart and queue:pause for 30 ms, because reading Laravel's cache costs more than a short job.
- * A flag that this process sets takes effect at once.
+ * Remembers the flags of queue:restart and queue:pause for 30 ms, because reading Laravel's cache costs more than a
+ * short job. A flag that this process sets takes effect at once.
  *
  * @internal
  */

@@ -23,7 +23,10 @@ final class DashboardBatches
 
     public function __construct(private readonly Application $app, private readonly BatchRepository $batches) {}
 
-    /** Returns a page of the batches or, with an id, one batch and a page of its failed jobs. $after is the previous page's `next`. */
+    /**
+     * Returns a page of the batches or, with an id, one batch and a page of its failed jobs. $after is the previous
+     * page's `next`.
+     */
     public function reply(?string $id, ?string $after): Response
     {
         try {

@@ -49,7 +49,8 @@ final class DashboardController
             '/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'),
             '?',
         );
-        $request->headers->set('X-Requested-With', 'XMLHttpRequest'); // Otherwise back() in another tab would lead to the API.
+        // Otherwise back() in another tab would lead to the API.
+        $request->headers->set('X-Requested-With', 'XMLHttpRequest');
         if (!$isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
             return $this->app->make(DashboardBatches::class)->reply($match[1] ?? null, $request->query->get('after'));
         }

@@ -10,7 +10,9 @@ use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\JobInfo;
 
-/** Adapts a job that jobqueue has marked as dead (permanently failed or cancelled) for Laravel's failed-job handling. */
+/**
+ * Adapts a job that jobqueue has marked as dead (permanently failed or cancelled) for Laravel's failed-job handling.
+ */
 final class DeadJob extends Base implements JobContract
 {
     public readonly \RuntimeException $error;

@@ -12,8 +12,8 @@ use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use JobQueue\NotFound;
 
 /**
- * With the failed-job driver `database-uuids`, a failed job that has steps is both a row in failed_jobs and a dead job. This class
- * deletes one record when the other goes.
+ * With the failed-job driver `database-uuids`, a failed job that has steps is both a row in failed_jobs and a dead job.
+ * This class deletes one record when the other goes.
  *
  * @internal
  */
@@ -21,7 +21,10 @@ final class DuplicateFailures
 {
     private const DELETING_COMMANDS = ['queue:forget', 'queue:flush', 'queue:prune-failed'];
 
-    /** @var list<array{Queue, string, string}> the driver, id and UUID of the dead jobs that had a row when the command started */
+    /**
+     * @var list<array{Queue, string, string}> the driver, id and UUID of the dead jobs that had a row when the command
+     *     started
+     */
     private array $recorded = [];
 
     public function __construct(private readonly Application $app) {}

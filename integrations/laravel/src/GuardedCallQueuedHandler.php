@@ -12,8 +12,9 @@ use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Queue\CallQueuedHandler;
 
 /**
- * Laravel's handler of job classes, with a check for open transactions before it continues the chain, updates the batch and deletes the job.
- * It also ends a suspension right outside handle(), so that to middleware the job has returned after a release().
+ * Laravel's handler of job classes, with a check for open transactions before it continues the chain, updates the batch
+ * and deletes the job. It also ends a suspension right outside handle(), so that to middleware the job has returned
+ * after a release().
  *
  * @internal
  */
@@ -58,7 +59,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         return $result;
     }
 
-    /** An earlier run has released the lock of ShouldBeUniqueUntilProcessing, and it may belong to another dispatch by now. */
+    /**
+     * An earlier run has released the lock of ShouldBeUniqueUntilProcessing, and it may belong to another dispatch by
+     * now.
+     */
     protected function ensureUniqueJobLockIsReleased($command)
     {
         $job =

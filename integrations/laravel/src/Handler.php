@@ -8,7 +8,10 @@ namespace JobQueue\Laravel;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
-/** The handler that JobQueue\Worker calls for every Laravel job: __invoke() runs it, and failed() reports its permanent failure. */
+/**
+ * The handler that JobQueue\Worker calls for every Laravel job: __invoke() runs it, and failed() reports its permanent
+ * failure.
+ */
 final class Handler
 {
     /**

@@ -5,7 +5,9 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
-/** Lets each dispatch of a job, mailable or notification choose a priority: SendInvoice::dispatch()->withPriority(9). */
+/**
+ * Lets each dispatch of a job, mailable or notification choose a priority: SendInvoice::dispatch()->withPriority(9).
+ */
 trait HasPriority
 {
     public ?int $queuePriority = null;

@@ -13,16 +13,19 @@ use JobQueue\Step;
 /**
  * Durable steps for a queued job that uses InteractsWithQueue, as the trait Queueable does.
  *
- * Every run calls handle() from the top, and a step that has finished returns its stored outcome. sleep(), waitFor() and call()
- * suspend the job, which frees the process and uses no attempt. JobQueue\Job describes the methods in detail.
- * Without a worker nothing waits: functions and children run in place, sleeps return and waits time out.
+ * Every run calls handle() from the top, and a step that has finished returns its stored outcome. sleep(), waitFor()
+ * and call() suspend the job, which frees the process and uses no attempt. JobQueue\Job describes the methods in
+ * detail. Without a worker nothing waits: functions and children run in place, sleeps return and waits time out.
  */
 trait HasSteps
 {
     protected ?string $jobqueueId = null;
     protected bool $jobqueueIdIsUsed = false;
 
-    /** The id for Queue::signal(): that of this object's latest dispatch, or before the first dispatch, the id that it will have. */
+    /**
+     * The id for Queue::signal(): that of this object's latest dispatch, or before the first dispatch, the id that it
+     * will have.
+     */
     public function jobId(): string
     {
         return ($this->job ?? null) instanceof Job
@@ -34,7 +37,8 @@ trait HasSteps
      * Records a dispatch and returns its id.
      *
      * @internal
-     * @param string|null $storedId the id that the store has reported, which is that of another job if this one was a duplicate
+     * @param string|null $storedId the id that the store has reported, which is that of another job if this one was a
+     *     duplicate
      */
     public function assignJobId(?string $storedId = null): string
     {
@@ -65,7 +69,10 @@ trait HasSteps
         return StepValue::unpack($job ? $job->step($name, $run, $tries, $backoff) : InPlaceSteps::step($name, $run));
     }
 
-    /** Suspends the job for a number of seconds or an interval, counted from the first run that got here, or until a time. */
+    /**
+     * Suspends the job for a number of seconds or an interval, counted from the first run that got here, or until a
+     * time.
+     */
     public function sleep(string $name, \DateTimeInterface|\DateInterval|int|float $duration): void
     {
         Job::of($this)?->forSteps()->sleep($name, Job::toSeconds($duration));
@@ -102,7 +109,8 @@ trait HasSteps
      *
      * @param object|string $job a queued job, whose handle() returns the result, or the name of a job outside Laravel
      * @param mixed $payload only for a named job
-     * @param \DateTimeInterface|\DateInterval|int|float|null $within when to cancel the child and fail the call, as in sleep()
+     * @param \DateTimeInterface|\DateInterval|int|float|null $within when to cancel the child and fail the call, as in
+     *     sleep()
      * @param mixed $options push options of a named job, which must include `queue`
      * @throws ChildFailed which fails the job without a retry, unless it is caught
      */

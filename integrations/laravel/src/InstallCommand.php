@@ -8,14 +8,17 @@ namespace JobQueue\Laravel;
 use Illuminate\Console\Command;
 use Symfony\Component\Console\Attribute\AsCommand;
 
-/** Creates config/jobqueue.php, prepares the store and selects the drivers in .env. Running it again keeps the existing file. */
+/**
+ * Creates config/jobqueue.php, prepares the store and selects the drivers in .env. Running it again keeps the existing
+ * file.
+ */
 #[AsCommand(name: 'jobqueue:install')]
 final class InstallCommand extends Command
 {
     private const ENVIRONMENT = ['QUEUE_CONNECTION' => Settings::CONNECTION, 'QUEUE_FAILED_DRIVER' => 'jobqueue'];
 
     protected $signature = 'jobqueue:install
-        {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, where the current queue connection keeps its jobs)}';
+        {--store= : database, database:NAME, redis, redis:NAME or sqlite (by default, that of the current queue)}';
 
     protected $description = 'Create config/jobqueue.php and make jobqueue the default queue connection';
 
@@ -53,7 +56,8 @@ final class InstallCommand extends Command
             $this->writeFile($path, $inherited);
             if (isset($old['queue']) && $old['driver'] !== 'jobqueue') {
                 $this->components->warn(
-                    "Jobs on the [$oldName] connection are not moved. Run them with \"php artisan queue:work $oldName\", " .
+                    "Jobs on the [$oldName] connection are not moved. " .
+                        "Run them with \"php artisan queue:work $oldName\", " .
                         "or \"queue:work $oldName-old\" once you have listed it in \"replaces\".",
                 );
             }
@@ -90,7 +94,8 @@ final class InstallCommand extends Command
             ]),
         );
         $this->components->info(
-            "Created config/jobqueue.php with the store [{$values['store']}] and the default queue [{$values['queue']}].",
+            "Created config/jobqueue.php with the store [{$values['store']}] and the default " .
+                "queue [{$values['queue']}].",
         );
     }
 

@@ -26,15 +26,18 @@ use JobQueue\StepFailed;
 use JobQueue\UncommittedTransaction;
 
 /**
- * A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored.
- * A job that a step has suspended looks released to Laravel, and ignores all three.
+ * A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones
+ * are ignored. A job that a step has suspended looks released to Laravel, and ignores all three.
  */
 final class Job extends Base implements JobContract
 {
     /** How long the cache keeps a renewed deadline after it has passed: 30 days. */
     private const KEEP_DEADLINE_SECONDS = 2_592_000;
 
-    /** The field of a failed job's payload that holds the id of its dead job, if another failed-job driver records the failure too. */
+    /**
+     * The field of a failed job's payload that holds the id of its dead job, if another failed-job driver records the
+     * failure too.
+     */
     public const DEAD_ID_FIELD = 'jobqueueDeadId';
 
     /** @internal What handle() has returned, if this job is the child of a call(). */
@@ -43,7 +46,10 @@ final class Job extends Base implements JobContract
     /** @internal Whether this object stands for the job's previous attempt, whose timeout is being reported late. */
     public bool $previousAttempt = false;
 
-    /** @internal The exception of this attempt. When Laravel releases the job for a retry, the store records it as a failure. */
+    /**
+     * @internal The exception of this attempt. When Laravel releases the job for a retry, the store records it as a
+     *     failure.
+     */
     public ?\Throwable $thrown = null;
 
     private readonly int $reservedAtNs;
@@ -72,7 +78,9 @@ final class Job extends Base implements JobContract
         $this->reservedAtNs = hrtime(true);
     }
 
-    /** The extension's job, for progress(), isCancelled() and the like. Do not call its release(), delete() or fail(). */
+    /**
+     * The extension's job, for progress(), isCancelled() and the like. Do not call its release(), delete() or fail().
+     */
     public function native(): Native
     {
         return $this->native;
@@ -97,7 +105,8 @@ final class Job extends Base implements JobContract
             $job instanceof self => $job,
             $job === null, $job instanceof SyncJob, $job instanceof FakeJob => null,
             default => throw new \LogicException(
-                "$class uses steps, which need a jobqueue or sync connection, but it is running on [{$job->getConnectionName()}].",
+                "$class uses steps, which need a jobqueue or sync connection, " .
+                    "but it is running on [{$job->getConnectionName()}].",
             ),
         };
     }
@@ -157,7 +166,8 @@ final class Job extends Base implements JobContract
 
                     throw $e;
                 } finally {
-                    $this->postponed && $this->endRun(); // The extension must know of a release() or fail(), or it would store the step.
+                    // The extension must know of a release() or fail(), or it would store the step.
+                    $this->postponed && $this->endRun();
                 }
             },
             tries: $tries,
@@ -179,7 +189,8 @@ final class Job extends Base implements JobContract
         return is_array($job) && isset($job['queue'])
             ? $job
             : throw new \InvalidArgumentException(
-                "Step [$step]: a named job needs the option `queue`, because the workers of [$this->queue] run only Laravel's jobs.",
+                "Step [$step]: a named job needs the option `queue`, " .
+                    "because the workers of [$this->queue] run only Laravel's jobs.",
             );
     }
 
@@ -239,7 +250,10 @@ final class Job extends Base implements JobContract
         $this->isInTransaction() ? ($this->postponed ??= $release) : $release();
     }
 
-    /** Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in failed_jobs. */
+    /**
+     * Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in
+     * failed_jobs.
+     */
     public function fail($e = null)
     {
         if ($this->isSuspended()) {
@@ -261,7 +275,10 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** Inside a transaction this takes effect with the commit, as with the database driver, or else when the job has returned. */
+    /**
+     * Inside a transaction this takes effect with the commit, as with the database driver, or else when the job has
+     * returned.
+     */
     public function delete()
     {
         if ($this->isSuspended()) {
@@ -279,7 +296,10 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** A retried dead job gets a new deadline when it first runs. The cache keeps it, because a retry cannot change the payload. */
+    /**
+     * A retried dead job gets a new deadline when it first runs. The cache keeps it, because a retry cannot change the
+     * payload.
+     */
     public function retryUntil()
     {
         $deadline = parent::retryUntil();
@@ -346,7 +366,10 @@ final class Job extends Base implements JobContract
         return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
     }
 
-    /** Asks the command again, as Laravel's queue:retry does. One without the method, such as a listener, gets its original period. */
+    /**
+     * Asks the command again, as Laravel's queue:retry does. One without the method, such as a listener, gets its
+     * original period.
+     */
     private function renewDeadline(int $original): int
     {
         $serialized = $this->payload()['data']['command'] ?? '';
@@ -385,7 +408,8 @@ final class Job extends Base implements JobContract
     {
         if ($this->transactions->isOpen()) {
             throw new \LogicException(
-                "Step [$step] cannot be used inside a database transaction, because a rollback would not undo it. Put the transaction inside the step.",
+                "Step [$step] cannot be used inside a database transaction, " .
+                    'because a rollback would not undo it. Put the transaction inside the step.',
             );
         }
         // queue:work enforces the timeout with an alarm, which each step and checkpoint restarts.
@@ -400,7 +424,10 @@ final class Job extends Base implements JobContract
         return $this->native->flowId !== null || self::hasSteps($this->payload()['data']['commandName'] ?? null);
     }
 
-    /** A dead job that was retried in the dashboard still has its row in failed_jobs. A retry resets `deliveries`, but not `fence`. */
+    /**
+     * A dead job that was retried in the dashboard still has its row in failed_jobs. A retry resets `deliveries`, but
+     * not `fence`.
+     */
     private function forgetEarlierFailure(): void
     {
         if ($this->native->fence > $this->native->deliveries && $this->needsDeadJob()) {
@@ -427,7 +454,9 @@ final class Job extends Base implements JobContract
         $postponed?->__invoke();
     }
 
-    /** A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already. */
+    /**
+     * A cancelled job is not retried. With an error, PoolWorker would take it for one that Laravel has failed already.
+     */
     private function releaseInStore(int|float $seconds): void
     {
         $this->settle(

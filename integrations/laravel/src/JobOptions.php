@@ -46,9 +46,11 @@ final class JobOptions
     }
 
     /**
-     * The fields to add to Laravel's payload, in which they survive a row in failed_jobs. Horizon also stores tags as `tags`.
+     * The fields to add to Laravel's payload, in which they survive a row in failed_jobs. Horizon also stores tags as
+     * `tags`.
      *
-     * @return array{tags?: list<string>, jobqueue?: array<string, mixed>} `jobqueue` holds arguments of JobQueue\Queue::push()
+     * @return array{tags?: list<string>, jobqueue?: array<string, mixed>} `jobqueue` holds arguments of
+     *     JobQueue\Queue::push()
      */
     public function payloadFields(): array
     {
@@ -93,7 +95,10 @@ final class JobOptions
             : [];
     }
 
-    /** Laravel queues a job for each recipient and channel, and these are not duplicates of each other. Ids repeat among tenants. */
+    /**
+     * Laravel queues a job for each recipient and channel, and these are not duplicates of each other. Ids repeat among
+     * tenants.
+     */
     private function uniqueKey(string $group): string
     {
         $job = $this->job;

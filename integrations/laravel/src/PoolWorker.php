@@ -20,14 +20,16 @@ use JobQueue\JobInfo;
 use JobQueue\Laravel\Events\LongWaitDetected;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\State;
-use JobQueue\Worker as NativeWorker; // jobsProcessed and lastJobProcessedAt are declared by Laravel 13 only
+use JobQueue\Worker as NativeWorker;
 
 /**
  * Laravel's worker, driven by the extension's process pool (JobQueue\Worker) instead of by daemon().
  *
  * The process that calls runPool() becomes the master. It forks and supervises the children, which run the jobs.
- * Each child has its own copy of this object and runs the inherited steps of daemon() from the pool's callbacks. Laravel alone
- * decides whether a job is retried or failed; the pool only delivers jobs and counts attempts.
+ * Each child has its own copy of this object and runs the inherited steps of daemon() from the pool's callbacks.
+ * Laravel alone decides whether a job is retried or failed; the pool only delivers jobs and counts attempts.
+ *
+ * It has dynamic properties because only Laravel 13 declares jobsProcessed and lastJobProcessedAt.
  *
  * @internal
  */
@@ -38,8 +40,8 @@ final class PoolWorker extends Worker
     private const CRASH_BACKOFF = [0, 1, 5, 15, 60];
 
     /**
-     * How long a child may wait for its next job before it has to repeat the checks of prepareForJob(). With the age of the
-     * ControlFlags, this gives the 60 ms that doc/frameworks/laravel.md allows.
+     * How long a child may wait for its next job before it has to repeat the checks of prepareForJob(). With the age of
+     * the ControlFlags, this gives the 60 ms that doc/frameworks/laravel.md allows.
      */
     private const PREPARED_FOR_NS = 30_000_000;
 
@@ -82,7 +84,8 @@ final class PoolWorker extends Worker
     /**
      * Runs the pool until it stops and returns the exit status. Only the master process returns.
      *
-     * @param array<string, mixed> $poolOptions options of JobQueue\Worker, including `processes` and `preload`; null values are ignored
+     * @param array<string, mixed> $poolOptions options of JobQueue\Worker, including `processes` and `preload`; null
+     *     values are ignored
      * @param \Closure(Event): void $onScaled called in a child after autoscaling has changed the number of children
      * @throws \ValueError if an option or the environment is unsuitable
      */
@@ -137,8 +140,9 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Laravel calls this right after JobProcessing, in which packages restore a job's tenant and context. Failures that happened
-     * outside the job's process are reported here, so that they have the same events as a job that has used up its tries.
+     * Laravel calls this right after JobProcessing, in which packages restore a job's tenant and context. Failures that
+     * happened outside the job's process are reported here, so that they have the same events as a job that has used up
+     * its tries.
      */
     protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries)
     {
@@ -158,7 +162,9 @@ final class PoolWorker extends Worker
         return $this->flags->remember('restart', fn() => parent::queueShouldRestart($lastRestart));
     }
 
-    /** Called by Laravel 12. The store decides. Laravel's flag only makes a child notice a pause before the master does. */
+    /**
+     * Called by Laravel 12. The store decides. Laravel's flag only makes a child notice a pause before the master does.
+     */
     protected function queuePaused($connectionName, $queue)
     {
         return $this->flags->remember(
@@ -216,8 +222,8 @@ final class PoolWorker extends Worker
     private function startChild(): void
     {
         $this->app->make(TransactionGuard::class)->workerStarted();
-        // Reading the cache in the master would open a connection and so prevent preloading. A queue:restart that comes before
-        // this child has started reaches the master through the store (Queue::restartPools()).
+        // Reading the cache in the master would open a connection and so prevent preloading. A queue:restart that comes
+        // before this child has started reaches the master through the store (Queue::restartPools()).
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
@@ -228,13 +234,14 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Runs the steps of daemon() that come between two jobs, and returns whether this child may start a job. It also runs when
-     * the child becomes idle, so that Looping listeners clean up right after a job.
+     * Runs the steps of daemon() that come between two jobs, and returns whether this child may start a job. It also
+     * runs when the child becomes idle, so that Looping listeners clean up right after a job.
      */
     private function prepareForJob(): bool
     {
         if ($this->stopCause ??= $this->findStopCause()) {
-            $this->childStartedAtNs && rescue($this->passOnRestart(...), report: false); // The next child would not notice it.
+            // The next child would not notice it.
+            $this->childStartedAtNs && rescue($this->passOnRestart(...), report: false);
 
             exit(); // In a listener this makes the pool replace the child, unless the pool is stopping.
         }
@@ -258,7 +265,9 @@ final class PoolWorker extends Worker
         return $probe->popped;
     }
 
-    /** Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did. */
+    /**
+     * Restarts the pool if this child sees the flag of queue:restart for the first time, and returns whether it did.
+     */
     private function passOnRestart(): bool
     {
         if ($this->restartRequested || !($this->restartRequested = $this->queueShouldRestart($this->lastRestart))) {
@@ -299,7 +308,9 @@ final class PoolWorker extends Worker
         return $job->result;
     }
 
-    /** Kills this process without unwinding, so that no catch block, finally block or destructor commits partial work. */
+    /**
+     * Kills this process without unwinding, so that no catch block, finally block or destructor commits partial work.
+     */
     private function interruptJob(bool $timedOut): void
     {
         try {
@@ -332,8 +343,8 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * A job that times out inside a blocking call is killed before any PHP code can run. Laravel learns of that timeout here,
-     * at the next delivery.
+     * A job that times out inside a blocking call is killed before any PHP code can run. Laravel learns of that timeout
+     * here, at the next delivery.
      *
      * @throws TimeoutExceededException if the timeout has failed the job
      */
@@ -343,8 +354,8 @@ final class PoolWorker extends Worker
             return;
         }
         $previous = last($this->driver->native()->find($native->id)->history ?? []);
-        // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second report.
-        // It contains the time, because retrying a dead job resets its counters.
+        // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second
+        // report. It contains the time, because retrying a dead job resets its counters.
         if (
             ($previous['outcome'] ?? null) !== 'timed_out' ||
             !$this->cache->add(
@@ -363,10 +374,14 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks are updated. */
+    /**
+     * Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks
+     * are updated.
+     */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
-        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has a trace here.
+        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has
+        // a trace here.
         $last = last($info->history);
         $failedByLaravel =
             $info->reason === 'failed_by_handler' ||
@@ -449,8 +464,8 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Runs a step between jobs. If it throws, for example during an outage of the cache, this child starts no job until the step
-     * succeeds. A child that has run jobs is replaced, because one of them may have caused the error.
+     * Runs a step between jobs. If it throws, for example during an outage of the cache, this child starts no job until
+     * the step succeeds. A child that has run jobs is replaced, because one of them may have caused the error.
      */
     private function betweenJobs(\Closure $step): mixed
     {
@@ -466,7 +481,9 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** Calls a method whose parameters differ between Laravel versions, passing by name the arguments that it declares. */
+    /**
+     * Calls a method whose parameters differ between Laravel versions, passing by name the arguments that it declares.
+     */
     private function callInherited(string $method, array $arguments = []): void
     {
         $arguments += [

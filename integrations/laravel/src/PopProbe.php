@@ -8,9 +8,9 @@ namespace JobQueue\Laravel;
 use Illuminate\Queue\NullQueue;
 
 /**
- * A fake queue connection that PoolWorker passes to Laravel's Worker::getNextJob(). That call raises Laravel's events and pops
- * only from queues that are not paused, so $popped shows whether a job may start. The real job comes from the extension.
- * Laravel has no public call for that, and the events and the check for pauses differ between its versions.
+ * A fake queue connection that PoolWorker passes to Laravel's Worker::getNextJob(). That call raises Laravel's events
+ * and pops only from queues that are not paused, so $popped shows whether a job may start. The real job comes from the
+ * extension. Laravel has no public call for that, and the events and the check for pauses differ between its versions.
  *
  * @internal
  */

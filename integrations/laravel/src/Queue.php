@@ -102,8 +102,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * The attempt after which Laravel fails a job with these tries, or 0 if there is none. The pool stores the start of that
-     * attempt in advance, so that it cannot run twice if the whole worker is killed.
+     * The attempt after which Laravel fails a job with these tries, or 0 if there is none. The pool stores the start of
+     * that attempt in advance, so that it cannot run twice if the whole worker is killed.
      *
      * @internal
      */
@@ -150,8 +150,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. A job that the
-     * store has kept for its steps is retried there instead.
+     * queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. A
+     * job that the store has kept for its steps is retried there instead.
      */
     public function pushRaw($payload, $queue = null, array $options = [])
     {
@@ -221,7 +221,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a dispatch does.
+     * Sends a signal, which the job receives from waitFor(). It joins a transaction or waits for the commit as a
+     * dispatch does.
      *
      * @param string $id the result of the job's jobId()
      * @param string|null $key makes the job ignore later signals with the same key
@@ -273,7 +274,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         if (($connection = $connection->value ?? ($connection->name ?? $connection)) !== $this->connectionName) {
             throw new \InvalidArgumentException(
                 $job::class .
-                    " is on the connection [$connection], but a child must be on that of its parent, [$this->connectionName].",
+                    " is on the connection [$connection], but a child must be on that of its parent, " .
+                    "[$this->connectionName].",
             );
         }
         $queue =
@@ -302,7 +304,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return $this->native()->clear($this->getQueue($queue));
     }
 
-    /** @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause */
+    /**
+     * @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause
+     */
     public function pauseInStore(string $queue, $ttl): void
     {
         $seconds = $ttl === null ? null : $this->secondsUntil($ttl);
@@ -319,7 +323,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Passes queue:restart on to the pools. Their children read Laravel's flag only between jobs, and all of them may be busy.
+     * Passes queue:restart on to the pools. Their children read Laravel's flag only between jobs, and all of them may
+     * be busy.
      *
      * @internal
      */
@@ -368,7 +373,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** @internal */
     public function checkLimits(): void
     {
-        $this->storeLimits(rescue(static fn() => new Native('memory:'), report: false)); // A build without SQLite uses the real store.
+        // A build without SQLite uses the real store.
+        $this->storeLimits(rescue(static fn() => new Native('memory:'), report: false));
     }
 
     /**
@@ -413,7 +419,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     protected function shouldDispatchAfterCommit($job)
     {
         if ($this->database !== null && $this->container->runningUnitTests()) {
-            $this->container['db']->connection($this->database)->select('SELECT 1'); // LazilyRefreshDatabase begins with a query.
+            // LazilyRefreshDatabase begins with a query.
+            $this->container['db']->connection($this->database)->select('SELECT 1');
         }
         $this->native();
 
@@ -421,8 +428,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
-     * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push outside a
-     * transaction is repeated once if the connection was lost.
+     * Pushes through the application's connection if that is the store's database. Like Laravel's queries, a push
+     * outside a transaction is repeated once if the connection was lost.
      *
      * @param \Closure(Native|TracedQueue, bool $isRepeated): mixed $push
      */
@@ -503,7 +510,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return [
             'job' => self::name($fields['displayName'] ?? null),
             'payload' => $payload,
-            'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null, // A batch knows its failed jobs by this UUID.
+            // A batch knows its failed jobs by this UUID.
+            'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null,
             'queue' => $this->getQueue($queue),
             'delay' => max($delay, $options['delay'] ?? 0) ?: null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.

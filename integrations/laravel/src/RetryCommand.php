@@ -11,8 +11,9 @@ use JobQueue\DuplicateJob;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * queue:retry for the `jobqueue` failed-job driver. Laravel's command pushes a copy and then deletes the record, so a job that is
- * also retried in the dashboard would run twice. This one requeues the dead job itself, which only one client can do.
+ * queue:retry for the `jobqueue` failed-job driver. Laravel's command pushes a copy and then deletes the record, so a
+ * job that is also retried in the dashboard would run twice. This one requeues the dead job itself, which only one
+ * client can do.
  *
  * @internal
  */

@@ -10,8 +10,8 @@ use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 
 /**
- * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. The ranges of values
- * that are passed on to the extension are checked there.
+ * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. The ranges
+ * of values that are passed on to the extension are checked there.
  *
  * @internal
  */
@@ -85,7 +85,10 @@ final class Settings
 
     public function __construct(private readonly Application $app) {}
 
-    /** Adds the file's connection to those of config/queue.php. It may run again on a cached configuration, and never throws. */
+    /**
+     * Adds the file's connection to those of config/queue.php. It may run again on a cached configuration, and never
+     * throws.
+     */
     public function registerConnection(): void
     {
         if (!is_array($file = $this->app['config']['jobqueue'])) {
@@ -120,7 +123,9 @@ final class Settings
         );
     }
 
-    /** Checks the whole file, including the pools of other environments, so that a mistake shows before it is deployed. */
+    /**
+     * Checks the whole file, including the pools of other environments, so that a mistake shows before it is deployed.
+     */
     public function check(): void
     {
         $file = $this->app['config']['jobqueue'] ?? [];
@@ -188,7 +193,8 @@ final class Settings
             throw self::invalid(
                 'jobqueue.pools',
                 [],
-                "at least one pool for the environment [{$this->app->environment()}] (jobqueue:install creates the file)",
+                "at least one pool for the environment [{$this->app->environment()}] " .
+                    '(jobqueue:install creates the file)',
             );
     }
 

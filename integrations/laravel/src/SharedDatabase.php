@@ -67,8 +67,8 @@ final class SharedDatabase
     }
 
     /**
-     * Whether the store is in a database that tests roll back or empty. A test's worker would not see the jobs in the test's
-     * transaction, and truncating would damage the store or miss its schema.
+     * Whether the store is in a database that tests roll back or empty. A test's worker would not see the jobs in the
+     * test's transaction, and truncating would damage the store or miss its schema.
      */
     public function isResetByTests(Native $native, ?string $database): bool
     {
@@ -80,7 +80,10 @@ final class SharedDatabase
             : $inTestTransaction || (class_exists(TestCase::class, autoload: false) && $this->app->runningUnitTests());
     }
 
-    /** @return array<Connection> those in a transaction, and then the open SQLite connections, whose cursors another writer would invalidate */
+    /**
+     * @return array<Connection> those in a transaction, and then the open SQLite connections, whose cursors another
+     *     writer would invalidate
+     */
     private function busyConnections(): array
     {
         $all = $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
@@ -99,7 +102,9 @@ final class SharedDatabase
         return $dsn !== null && $native->usesDatabase($dsn);
     }
 
-    /** The first dispatch may be inside a transaction, and MySQL cannot use tables that are newer than the transaction. */
+    /**
+     * The first dispatch may be inside a transaction, and MySQL cannot use tables that are newer than the transaction.
+     */
     private function migrate(object $event): void
     {
         if (empty($event->options['pretend']) && extension_loaded('jobqueue')) {
@@ -110,8 +115,9 @@ final class SharedDatabase
     }
 
     /**
-     * Takes SQLite's write lock when a transaction begins. A transaction that reads first fails with "database is locked" if a worker
-     * writes in between, as Laravel's update of a batch does. Before PHP 8.4, PDO offers only deferred transactions.
+     * Takes SQLite's write lock when a transaction begins. A transaction that reads first fails with "database is
+     * locked" if a worker writes in between, as Laravel's update of a batch does. Before PHP 8.4, PDO offers only
+     * deferred transactions.
      */
     private function beginImmediately(TransactionBeginning $event): void
     {
@@ -125,7 +131,8 @@ final class SharedDatabase
             try {
                 $connection->getPdo()->exec('BEGIN IMMEDIATE');
             } catch (\PDOException) {
-                $connection->getPdo()->exec('BEGIN'); // Laravel counts the transaction as open. Its first write reports the error.
+                // Laravel counts the transaction as open. Its first write reports the error.
+                $connection->getPdo()->exec('BEGIN');
             }
         }
     }

@@ -10,8 +10,8 @@ use Illuminate\Console\OutputStyle;
 /**
  * Prints the RUNNING and DONE lines of queue:work unchanged, but faster and with one write each.
  *
- * Laravel pads these lines with dots, each in a style tag of its own, and parsing all those tags takes longer than a short job.
- * This class formats one dot and repeats it. The layout, which differs between versions, is left to Laravel.
+ * Laravel pads these lines with dots, each in a style tag of its own, and parsing all those tags takes longer than a
+ * short job. This class formats one dot and repeats it. The layout, which differs between versions, is left to Laravel.
  *
  * @internal
  */

@@ -12,8 +12,9 @@ use Illuminate\Support\Collection;
 use JobQueue\InvalidStepValue;
 
 /**
- * Converts the result of a step or child to and from its stored form. Plain values stay readable, and objects are serialized.
- * A model is not loaded again: a later step may have changed or deleted it, and every run must take the same branches.
+ * Converts the result of a step or child to and from its stored form. Plain values stay readable, and objects are
+ * serialized. A model is not loaded again: a later step may have changed or deleted it, and every run must take the
+ * same branches.
  *
  * @internal
  */
@@ -50,7 +51,9 @@ final class StepValue
             : !is_object($value);
     }
 
-    /** A pending object sends when it is destroyed, and so would each restored copy. A sent mail holds its attachments. */
+    /**
+     * A pending object sends when it is destroyed, and so would each restored copy. A sent mail holds its attachments.
+     */
     private static function withoutMessages(mixed $value): mixed
     {
         return match (true) {

@@ -16,7 +16,8 @@ use Illuminate\Support\ConfigurationUrlParser;
  */
 final class Store
 {
-    private const ALLOWED = 'database, database:NAME, redis, redis:NAME or sqlite (a connection string belongs in "dsn")';
+    private const ALLOWED =
+        'database, database:NAME, redis, redis:NAME or sqlite ' . '(a connection string belongs in "dsn")';
 
     /** The settings of a database connection that select the data it sees. */
     private const LOCATION = [
@@ -32,7 +33,10 @@ final class Store
         'prefix',
     ];
 
-    /** config/database.php before the service providers boot. Tenancy packages change it later, and the store must not follow them. */
+    /**
+     * config/database.php before the service providers boot. Tenancy packages change it later, and the store must not
+     * follow them.
+     */
     private readonly array $central;
 
     public function __construct(private readonly Application $app)
@@ -40,7 +44,10 @@ final class Store
         $this->central = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
     }
 
-    /** Identifies the current tenant by the cache prefix, and by how the database connections differ from those before boot. */
+    /**
+     * Identifies the current tenant by the cache prefix, and by how the database connections differ from those before
+     * boot.
+     */
     public function tenant(): array
     {
         $locate = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION);
@@ -50,7 +57,8 @@ final class Store
             ARRAY_FILTER_USE_BOTH,
         );
         ksort($changed);
-        $default = $this->app['db']->connection($name = $this->app['db']->getDefaultConnection()); // DB::connectUsing() and setTablePrefix() bypass the configuration.
+        // DB::connectUsing() and setTablePrefix() bypass the configuration.
+        $default = $this->app['db']->connection($name = $this->app['db']->getDefaultConnection());
         $selected = $name === $this->central['default'] ? null : [$name, $default->getDatabaseName()];
 
         return [config('cache.prefix'), $changed, $selected, $default->getTablePrefix()];
@@ -90,7 +98,10 @@ final class Store
         };
     }
 
-    /** Seconds that a query on an SQLite connection waits for a lock, within the range that suits a worker. PDO's default is 60. */
+    /**
+     * Seconds that a query on an SQLite connection waits for a lock, within the range that suits a worker. PDO's
+     * default is 60.
+     */
     public function busyTimeout(string $database): float
     {
         $config = self::parse($this->central['connections'][$database]);

@@ -33,7 +33,9 @@ final class TransactionGuard
 
     public function __construct(private readonly Application $app) {}
 
-    /** The listeners that are added in booted() run after the application's, and before the one that records a failure. */
+    /**
+     * The listeners that are added in booted() run after the application's, and before the one that records a failure.
+     */
     public function listen(): void
     {
         $listen = fn(array $events, \Closure $step) => $this->app['events']->listen($events, function (
@@ -82,8 +84,9 @@ final class TransactionGuard
     }
 
     /**
-     * Calls a job's handle(). What it leaves open is rolled back before the middleware continues, which may release a lock in the
-     * database. A transaction that a middleware has begun is checked later. The job is the caller of any worker that it starts.
+     * Calls a job's handle(). What it leaves open is rolled back before the middleware continues, which may release a
+     * lock in the database. A transaction that a middleware has begun is checked later. The job is the caller of any
+     * worker that it starts.
      */
     public function aroundHandle(\Closure $handle): mixed
     {
@@ -136,7 +139,10 @@ final class TransactionGuard
         return $pdo->getAttribute(\PDO::ATTR_DRIVER_NAME) !== 'mysql' || $pdo->getAttribute(\PDO::ATTR_AUTOCOMMIT);
     }
 
-    /** PDO also reports a transaction for a PostgreSQL connection that was lost. Laravel replaces that on the next query. */
+    /**
+     * PDO also reports a transaction for a PostgreSQL connection that was lost. Laravel replaces that on the next
+     * query.
+     */
     public static function isClientInTransaction(mixed $pdo): bool
     {
         return $pdo instanceof \PDO &&
@@ -172,11 +178,13 @@ final class TransactionGuard
                 $pdo->rollBack();
             }
         } catch (\PDOException) {
-            // The server rolls back when the connection closes. The callbacks of afterCommit() have to be discarded here.
+            // The server rolls back when the connection closes. The callbacks of afterCommit() have to be discarded
+            // here.
             $connection->transactionLevel() > 0 && $this->app['db.transactions']->rollback($connection->getName(), 0);
             $connection->disconnect();
             if (($worker = $this->app['queue.worker']) instanceof PoolWorker) {
-                $worker->lostConnection = true; // A new child also restores the session settings that were made during boot.
+                // A new child also restores the session settings that were made during boot.
+                $worker->lostConnection = true;
             }
         }
     }
@@ -199,7 +207,10 @@ final class TransactionGuard
         return array_filter(array_map(self::depth(...), $this->connections()));
     }
 
-    /** The number of nested explicit transactions. Laravel does not count one that was begun with SQL or on the PDO object. */
+    /**
+     * The number of nested explicit transactions. Laravel does not count one that was begun with SQL or on the PDO
+     * object.
+     */
     private static function depth(Connection $connection): int
     {
         return $connection->transactionLevel() ?:

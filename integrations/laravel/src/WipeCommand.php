@@ -10,8 +10,8 @@ use Illuminate\Database\SQLiteConnection;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * db:wipe, which migrate:fresh also calls. Laravel empties an SQLite database by truncating the file, which corrupts it while a store
- * has it open. If the file holds a store, this command drops the tables instead.
+ * db:wipe, which migrate:fresh also calls. Laravel empties an SQLite database by truncating the file, which corrupts it
+ * while a store has it open. If the file holds a store, this command drops the tables instead.
  *
  * @internal
  */
@@ -25,7 +25,8 @@ final class WipeCommand extends Base
             $db instanceof SQLiteConnection
                 ? array_column(
                     $db->select(
-                        "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'",
+                        "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') " .
+                            "AND name NOT GLOB 'sqlite_*'",
                     ),
                     'type',
                     'name',

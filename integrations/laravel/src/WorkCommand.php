@@ -23,7 +23,7 @@ final class WorkCommand extends Base
         {--max-processes=0 : Add child processes up to this number while jobs are waiting (0 keeps the number fixed)}
         {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
         {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
-        {--preload=auto : Boot the application once and fork it (true), or in each child (false); auto forks unless booting has opened a connection}
+        {--preload=auto : Boot once and fork (true) or boot each child (false); auto forks unless booting connects}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
         {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
@@ -40,8 +40,8 @@ final class WorkCommand extends Base
     }
 
     /**
-     * Returns the status of a call that may outlast its release. If a deployment has deleted the release, the process exits here,
-     * because Laravel would load more files while it terminates.
+     * Returns the status of a call that may outlast its release. If a deployment has deleted the release, the process
+     * exits here, because Laravel would load more files while it terminates.
      *
      * @internal
      */

@@ -11,8 +11,8 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
 
 /**
- * A timeout, exit() or a crash ends the process before Messenger can record a failure. The next delivery fails here instead of being
- * handled, so that Messenger's retry strategy, failure transport and listeners apply.
+ * A timeout, exit() or a crash ends the process before Messenger can record a failure. The next delivery fails here
+ * instead of being handled, so that Messenger's retry strategy, failure transport and listeners apply.
  *
  * @internal
  */

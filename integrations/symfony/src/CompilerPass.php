@@ -16,8 +16,8 @@ use Symfony\Component\DependencyInjection\ContainerInterface;
 use Symfony\Component\DependencyInjection\Reference;
 
 /**
- * Connects the bundle to the application's buses, failure transports and Doctrine connections. It must run before the compiler
- * passes of Messenger and Doctrine.
+ * Connects the bundle to the application's buses, failure transports and Doctrine connections. It must run before the
+ * compiler passes of Messenger and Doctrine.
  *
  * @internal
  */

@@ -9,7 +9,8 @@ use Symfony\Component\Config\Definition\Builder\ArrayNodeDefinition;
 use Symfony\Component\Config\Definition\Builder\NodeBuilder;
 
 /**
- * Defines the configuration under the key "jobqueue". The library checks the ranges of its own options when a worker starts.
+ * Defines the configuration under the key "jobqueue". The library checks the ranges of its own options when a worker
+ * starts.
  *
  * @internal
  */

@@ -18,8 +18,9 @@ use Symfony\Component\Messenger\Transport\SetupableTransportInterface;
 use Symfony\Component\Messenger\Transport\TransportInterface;
 
 /**
- * A jobqueue transport that is configured as a failure transport. It lists the dead jobs of the transports that it serves, and stores
- * no copy of them. Messages from other kinds of transport have no dead job, so they wait in its own queue.
+ * A jobqueue transport that is configured as a failure transport. It lists the dead jobs of the transports that it
+ * serves, and stores no copy of them. Messages from other kinds of transport have no dead job, so they wait in its own
+ * queue.
  */
 final class FailureView implements
     TransportInterface,
@@ -27,7 +28,10 @@ final class FailureView implements
     MessageCountAwareInterface,
     SetupableTransportInterface
 {
-    /** @var array<string, true> The jobs that this process has retried or skipped. If it listed them again, retrying all would never end. */
+    /**
+     * @var array<string, true> The jobs that this process has retried or skipped. If it listed them again, retrying all
+     *     would never end.
+     */
     private array $visited = [];
 
     /**
@@ -40,7 +44,8 @@ final class FailureView implements
     {
         $stamp = $envelope->last(JobStamp::class);
         if ($stamp?->dead) {
-            $this->visit($stamp); // This is the choice "skip" of messenger:failed:retry, which goes on to reject the message.
+            // This is the choice "skip" of messenger:failed:retry, which goes on to reject the message.
+            $this->visit($stamp);
         }
 
         return $stamp?->dead || $stamp?->failure ? $envelope : $this->own->send($envelope);

@@ -10,10 +10,11 @@ use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Stamp\StampInterface;
 
 /**
- * The options of a message's job, as an attribute of the message's class or as a stamp. Other kinds of transport ignore it.
+ * The options of a message's job, as an attribute of the message's class or as a stamp. Other kinds of transport ignore
+ * it.
  *
- * In the attribute, "{name}" in a string stands for that property of the message: #[JobOptions(group: 'shop:{shopId}')].
- * Each option of a stamp overrides that of earlier stamps and of the attribute. Tags add up.
+ * In the attribute, "{name}" in a string stands for that property of the message: #[JobOptions(group:
+ * 'shop:{shopId}')]. Each option of a stamp overrides that of earlier stamps and of the attribute. Tags add up.
  */
 #[\Attribute(\Attribute::TARGET_CLASS)]
 final class JobOptions implements StampInterface
@@ -22,9 +23,11 @@ final class JobOptions implements StampInterface
 
     /**
      * @param int|null $priority 0 (the default) to 9; higher runs first within the transport
-     * @param string|null $group the customer or resource that the message belongs to; groups take turns and can have limits
+     * @param string|null $group the customer or resource that the message belongs to; groups take turns and can have
+     *     limits
      * @param string|null $unique drops the message if one of the same class with this key is waiting or running
-     * @param float|null $debounce seconds to wait. A later message of the same class and key replaces this one, and waits again.
+     * @param float|null $debounce seconds to wait. A later message of the same class and key replaces this one, and
+     *     waits again.
      * @param float|null $maxWait with $debounce: the longest wait in seconds since the first of the messages
      * @param list<string> $tags shown and searchable in the dashboard
      */
@@ -76,7 +79,10 @@ final class JobOptions implements StampInterface
         return $options;
     }
 
-    /** @internal Returns the job's unique key. It includes the class, so that an invoice and an order with the same number do not collide. */
+    /**
+     * @internal Returns the job's unique key. It includes the class, so that an invoice and an order with the same
+     *     number do not collide.
+     */
     public function key(string $class): ?string
     {
         $key = $this->unique === null && $this->debounce === null ? null : "$class:$this->unique";
@@ -116,7 +122,8 @@ final class JobOptions implements StampInterface
                     is_scalar($value), $value instanceof \Stringable => (string) $value,
                     default => throw new InvalidArgumentException(
                         sprintf(
-                            'JobOptions of %s: the property "%s" must be a scalar, a backed enum or Stringable, got %s.',
+                            'JobOptions of %s: the property "%s" must be a scalar, a backed enum or Stringable, ' .
+                                'got %s.',
                             $class,
                             $match[1],
                             get_debug_type($value),

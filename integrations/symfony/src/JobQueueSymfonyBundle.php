@@ -28,7 +28,10 @@ use Symfony\Component\HttpKernel\Log\Logger;
 
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
-/** Registers the `jobqueue:` Messenger transport, the jobqueue:work and jobqueue:serve commands, and the dashboard's controller. */
+/**
+ * Registers the `jobqueue:` Messenger transport, the jobqueue:work and jobqueue:serve commands, and the dashboard's
+ * controller.
+ */
 final class JobQueueSymfonyBundle extends AbstractBundle
 {
     protected string $extensionAlias = 'jobqueue';

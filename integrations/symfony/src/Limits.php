@@ -19,7 +19,11 @@ final class Limits
 {
     private const COMMANDS = ['jobqueue:work', 'messenger:consume'];
 
-    /** @param list<array{transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool}> $limits */
+    /**
+     * @param list<array{
+     *     transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool
+     * }> $limits
+     */
     public function __construct(
         private readonly Transports $transports,
         private readonly array $limits,

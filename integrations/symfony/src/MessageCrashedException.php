@@ -7,5 +7,8 @@ namespace JobQueue\Symfony;
 
 use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 
-/** The error of a message whose process has crashed `max_crashes` times. Messenger's failure transport and event listeners see it. */
+/**
+ * The error of a message whose process has crashed `max_crashes` times. Messenger's failure transport and event
+ * listeners see it.
+ */
 final class MessageCrashedException extends UnrecoverableMessageHandlingException {}

@@ -41,7 +41,8 @@ final class OutcomeListener implements EventSubscriberInterface
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
         if ($stamp?->dead) {
-            // Only one client can requeue a dead job. Handling it in this process could repeat a retry from the dashboard.
+            // Only one client can requeue a dead job. Handling it in this process could repeat a retry from the
+            // dashboard.
             if ($event->shouldHandle() && $stamp->transport->requeue($stamp->id)) {
                 $this->logger->warning('Message {id} is back in the queue "{queue}", where a worker will handle it.', [
                     'id' => $stamp->id,
@@ -55,7 +56,9 @@ final class OutcomeListener implements EventSubscriberInterface
         }
     }
 
-    /** Runs before the application's listeners, so that one that throws or crashes does not make the message run again. */
+    /**
+     * Runs before the application's listeners, so that one that throws or crashes does not make the message run again.
+     */
     public function acknowledge(AbstractWorkerMessageEvent $event): void
     {
         $event->getEnvelope()->last(JobStamp::class)?->transport->ack($event->getEnvelope());
@@ -72,7 +75,8 @@ final class OutcomeListener implements EventSubscriberInterface
             $event->addStamps(new RedeliveryStamp(0)); // Storing a step has renewed the retries.
         }
         try {
-            // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
+            // The job's payload cannot change, and its next attempt has to know which handlers to skip. See
+            // Transport::receive().
             $note = Transport::noteOf($event->getEnvelope());
             if ($note !== '' || $stamp->job?->fence > 1) {
                 $stamp->job?->progress(0, $note);

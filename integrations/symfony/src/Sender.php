@@ -13,8 +13,8 @@ use JobQueue\Symfony\Doctrine\StoreConnections;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
- * Pushes the jobs of a transport: through Doctrine's connection if the store is in its database, and otherwise at once or after
- * the commit.
+ * Pushes the jobs of a transport: through Doctrine's connection if the store is in its database, and otherwise at once
+ * or after the commit.
  *
  * @internal
  */
@@ -43,7 +43,8 @@ final class Sender
      * Returns the job's id.
      *
      * @param array<string, mixed> $options arguments of Queue::push()
-     * @param bool $independent ignore open transactions. The copy of a received message must not roll back, because the original is deleted.
+     * @param bool $independent ignore open transactions. The copy of a received message must not roll back, because the
+     *     original is deleted.
      */
     public function push(string $name, mixed $payload, array $options, bool $independent): string
     {
@@ -69,7 +70,10 @@ final class Sender
         return $this->afterCommit && !$this->view();
     }
 
-    /** Returns the number of waiting jobs as the open transaction on the store's database sees it, or null if there is no transaction. */
+    /**
+     * Returns the number of waiting jobs as the open transaction on the store's database sees it, or null if there is
+     * no transaction.
+     */
     public function countInTransaction(string $queue): ?int
     {
         $db = $this->connections->find($this->store, $this->connectionName);
@@ -88,7 +92,10 @@ final class Sender
         return (int) $rows[0][0];
     }
 
-    /** Returns a view of the store that uses Doctrine's connection to its database, or null if there is no such connection. */
+    /**
+     * Returns a view of the store that uses Doctrine's connection to its database, or null if there is no such
+     * connection.
+     */
     public function view(): ?Queue
     {
         $db = $this->connections->find($this->store, $this->connectionName);

@@ -11,7 +11,8 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 
 /**
- * Tags the failures that Sentry's bundle reports, and reports failed steps, which it does not see. Registered only if Sentry is installed.
+ * Tags the failures that Sentry's bundle reports, and reports failed steps, which it does not see. Registered only if
+ * Sentry is installed.
  *
  * @internal
  */

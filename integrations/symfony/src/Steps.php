@@ -29,10 +29,11 @@ use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
 /**
  * Durable steps for message handlers, and signals for any code. Inject this service by its class name.
  *
- * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come from a
- * jobqueue transport. JobQueue\Job documents the methods of the same names.
+ * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come
+ * from a jobqueue transport. JobQueue\Job documents the methods of the same names.
  *
- * Without a worker, as on sync://, nothing waits: functions and children run in place, sleeps return and waits time out.
+ * Without a worker, as on sync://, nothing waits: functions and children run in place, sleeps return and waits time
+ * out.
  */
 final class Steps
 {
@@ -127,7 +128,8 @@ final class Steps
     }
 
     /**
-     * Sends a child message once, suspends this message until the child has ended, and returns the result of the child's handler.
+     * Sends a child message once, suspends this message until the child has ended, and returns the result of the
+     * child's handler.
      *
      * @param object $message a message or an envelope that is routed to one jobqueue transport of the same store
      * @param int|float|null $within seconds after which the child is cancelled and the call fails; null is no limit
@@ -167,7 +169,8 @@ final class Steps
     }
 
     /**
-     * Sends a signal to a message, before or while its handler waits for it. In a transaction, it is sent when a message would be.
+     * Sends a signal to a message, before or while its handler waits for it. In a transaction, it is sent when a
+     * message would be.
      *
      * @param string|Envelope $message the message's id, or the envelope that dispatch() returned
      * @param string|null $key makes the signal idempotent: a repetition with the same key is ignored
@@ -226,7 +229,8 @@ final class Steps
     {
         return ($this->runsInPlace() ? null : $this->current->envelope) ??
             throw new LogicException(
-                'The message has no job, because no worker received it from a jobqueue transport. Route the message to such a transport.',
+                'The message has no job, because no worker received it from a jobqueue transport. ' .
+                    'Route the message to such a transport.',
             );
     }
 
@@ -249,7 +253,8 @@ final class Steps
         $results = $errors = [];
         foreach ($messages as $key => $message) {
             $child = Envelope::wrap($message)->withoutAll(DispatchAfterCurrentBusStamp::class);
-            // The bus handles a received message instead of sending it. Handlers can be limited to the transport of that name.
+            // The bus handles a received message instead of sending it. Handlers can be limited to the transport of
+            // that name.
             $received = new ReceivedStamp($this->routesOf($child)[0] ?? 'sync');
             try {
                 $results[$key] = Transport::resultOf($this->dispatchChild($child->with($received)));
@@ -300,14 +305,16 @@ final class Steps
     private function route(string $name, Envelope $child): array
     {
         $parent = $this->envelope();
-        // The middleware adds the application's stamps, as for any dispatch. ChildMiddleware returns the envelope instead of sending it.
+        // The middleware adds the application's stamps, as for any dispatch. ChildMiddleware returns the envelope
+        // instead of sending it.
         $child = $this->dispatchChild($child->with(new ChildStamp()));
         $names = $this->routesOf($child);
         $transport = count($names) === 1 ? $this->transports->find($names[0]) : null;
         if ($transport?->storeKey !== Transport::stampOf($parent)->transport->storeKey) {
             throw new InvalidArgumentException(
                 sprintf(
-                    'Step "%s": %s is routed to %s, but a child needs exactly one jobqueue transport with the same store as its parent.',
+                    'Step "%s": %s is routed to %s, but a child needs exactly one jobqueue ' .
+                        'transport with the same store as its parent.',
                     $name,
                     $child->getMessage()::class,
                     $names ? '"' . implode('", "', $names) . '"' : 'no transport',

@@ -24,8 +24,8 @@ use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
 use Symfony\Component\Messenger\Stamp\HandledStamp;
 
 /**
- * Rolls back the transactions that handlers and listeners leave open on Doctrine's connections, in every worker that consumes a
- * jobqueue transport.
+ * Rolls back the transactions that handlers and listeners leave open on Doctrine's connections, in every worker that
+ * consumes a jobqueue transport.
  *
  * @internal
  */
@@ -33,7 +33,10 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
 {
     private bool $active = false;
 
-    /** @var list<array{AckStamp, Envelope, ?\Throwable}>|null what batch handlers have acknowledged; null unless a handler is running */
+    /**
+     * @var list<array{AckStamp, Envelope, ?\Throwable}>|null what batch handlers have acknowledged; null unless a
+     *     handler is running
+     */
     private ?array $heldAcks = null;
 
     public function __construct(
@@ -116,7 +119,8 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
                 $rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null,
             );
 
-            // A retry skips the handlers that have a HandledStamp, but the rollback may have undone the writes of this attempt's.
+            // A retry skips the handlers that have a HandledStamp, but the rollback may have undone the writes of this
+            // attempt's.
             throw $rolledBack && $e instanceof HandlerFailedException
                 ? new HandlerFailedException($envelope, $e->getWrappedExceptions())
                 : $e;
@@ -167,7 +171,10 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
             );
     }
 
-    /** Passes the held acknowledgements to the worker, and returns whether there were any. An error turns them into failures. */
+    /**
+     * Passes the held acknowledgements to the worker, and returns whether there were any. An error turns them into
+     * failures.
+     */
     private function releaseAcks(?\Throwable $error): bool
     {
         foreach ($this->heldAcks ?? [] as [$stamp, $envelope, $e]) {

@@ -41,8 +41,8 @@ use Symfony\Component\Messenger\Transport\SetupableTransportInterface;
 use Symfony\Component\Messenger\Transport\TransportInterface;
 
 /**
- * A Messenger transport for one queue of a store (the database that holds the queues). Each message is one job, whose payload
- * is the output of Messenger's serializer: {body, headers}.
+ * A Messenger transport for one queue of a store (the database that holds the queues). Each message is one job, whose
+ * payload is the output of Messenger's serializer: {body, headers}.
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
@@ -58,7 +58,10 @@ final class Transport implements
     /** @internal begins a progress note that lists the handlers that have succeeded, one on each line */
     public const HANDLED_BY = "Handled by:\n";
 
-    /** @internal begins an earlier line of that note, with the code of the last exception as JSON. The store's errors have none. */
+    /**
+     * @internal begins an earlier line of that note, with the code of the last exception as JSON. The store's errors
+     *     have none.
+     */
     public const ERROR_CODE = 'Error code: ';
 
     private const PAGE_SIZE = 100;
@@ -80,8 +83,10 @@ final class Transport implements
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
-     * @param float $redeliverTimeout seconds until the message of a dead consumer, or one that a listener skipped, is delivered again
-     * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is one higher.
+     * @param float $redeliverTimeout seconds until the message of a dead consumer, or one that a listener skipped, is
+     *     delivered again
+     * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is
+     *     one higher.
      * @param bool $tracing whether sending and handling a message create OpenTelemetry spans
      */
     public function __construct(
@@ -107,7 +112,8 @@ final class Transport implements
             ($job = $stamp->job) &&
             ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp))
         ) {
-            // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has counted an abort.
+            // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has
+            // counted an abort.
             $this->settle(
                 $stamp,
                 static fn() => $job->release($delay, $stamp->abort ? null : self::causeOf($stamp->retrying)),
@@ -116,14 +122,16 @@ final class Transport implements
             return $envelope;
         }
         [$class, $payload] = $this->encode($envelope);
-        $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []]; // Messenger's retry strategy limits the tries.
+        // Messenger's retry strategy limits the tries.
+        $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []];
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
         $retry = $stamp?->retrying !== null;
         $options += $failed
             ? ['delay' => $delay]
             : self::pushOptions(JobOptions::of($envelope), $class, $delay, $retry);
-        $options['priority'] ??= $milliseconds < 0 ? 1 : null; // On the Doctrine transport, a negative delay puts a message ahead.
+        // On the Doctrine transport, a negative delay puts a message ahead.
+        $options['priority'] ??= $milliseconds < 0 ? 1 : null;
         $id = $this->call(
             fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed || $retry),
         );
@@ -177,7 +185,10 @@ final class Transport implements
         ];
     }
 
-    /** @internal Returns whether a copy cannot replace the job, because the job has steps or signals, or a parent waits for it. */
+    /**
+     * @internal Returns whether a copy cannot replace the job, because the job has steps or signals, or a parent waits
+     *     for it.
+     */
     public function mustKeep(JobStamp $stamp): bool
     {
         try {
@@ -209,7 +220,10 @@ final class Transport implements
         };
     }
 
-    /** Returns whether receive() can rebuild the envelope from the job. It cannot if the attempt changed the message or added a stamp. */
+    /**
+     * Returns whether receive() can rebuild the envelope from the job. It cannot if the attempt changed the message or
+     * added a stamp.
+     */
     private function isUnchanged(Envelope $envelope, Job $job): bool
     {
         $encode = fn(Envelope $whole) => $this->serializer->encode(
@@ -260,7 +274,8 @@ final class Transport implements
 
     /**
      * @param int $fetchSize a hint of Symfony 8.1, which is ignored
-     * @return list<Envelope> at most one. It stays reserved until it is acknowledged or rejected, or the envelope is destroyed.
+     * @return list<Envelope> at most one. It stays reserved until it is acknowledged or rejected, or the envelope is
+     *     destroyed.
      */
     public function get(int $fetchSize = 1): array
     {
@@ -381,7 +396,10 @@ final class Transport implements
         }
     }
 
-    /** Deletes a message of which Messenger has sent a copy. A message that has failed for good without one becomes a dead job. */
+    /**
+     * Deletes a message of which Messenger has sent a copy. A message that has failed for good without one becomes a
+     * dead job.
+     */
     public function reject(Envelope $envelope): void
     {
         $this->ack($envelope);
@@ -404,7 +422,10 @@ final class Transport implements
         });
     }
 
-    /** @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if its unique key is in use. */
+    /**
+     * @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if its unique key
+     *     is in use.
+     */
     public function requeue(string $id): bool
     {
         return $this->call(function () use ($id): bool {
@@ -524,7 +545,8 @@ final class Transport implements
 
         /** @var array{body: string, headers?: array<string, string>} $payload */
         $envelope = $this->serializer->decode($payload);
-        // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what Messenger has sent here.
+        // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what
+        // Messenger has sent here.
         if (
             ($error = $envelope->getMessage()) instanceof MessageDecodingFailedException &&
             !$envelope->last(RedeliveryStamp::class)

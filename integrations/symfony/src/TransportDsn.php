@@ -8,8 +8,8 @@ namespace JobQueue\Symfony;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 
 /**
- * Splits what follows "jobqueue:" into the DSN of a store and options. It also understands the DSNs and options of Messenger's
- * Doctrine and Redis transports.
+ * Splits what follows "jobqueue:" into the DSN of a store and options. It also understands the DSNs and options of
+ * Messenger's Doctrine and Redis transports.
  *
  * @internal
  */
@@ -51,7 +51,8 @@ final class TransportDsn
         [$address, $query] = explode('?', $dsn, 2) + [1 => ''];
         if ($address === '') {
             throw new InvalidArgumentException(
-                'The DSN "jobqueue:" names no store. Write, for example, "jobqueue:doctrine://default" or "jobqueue:redis://localhost".',
+                'The DSN "jobqueue:" names no store. Write, for example, ' .
+                    '"jobqueue:doctrine://default" or "jobqueue:redis://localhost".',
             );
         } elseif (str_starts_with($address, 'doctrine://')) {
             [$address, $inherited] = explode(
@@ -76,7 +77,8 @@ final class TransportDsn
         if ($table = $this->take('table_name')) {
             throw new InvalidArgumentException(
                 sprintf(
-                    'The option "table_name" (%s) is not supported. Remove it, and give transports that need to be separate different values of "queue".',
+                    'The option "table_name" (%s) is not supported. ' .
+                        'Remove it, and give transports that need to be separate different values of "queue".',
                     json_encode($table),
                 ),
             );

@@ -34,7 +34,10 @@ final class TransportFactory implements TransportFactoryInterface
     /** One less than the library allows. See Transport::receive(). */
     private const MAX_CRASHES = 999_999;
 
-    /** @var array<string, Queue> by store key. Each Queue on "memory:" has its own data, so the transports must share one. */
+    /**
+     * @var array<string, Queue> by store key. Each Queue on "memory:" has its own data, so the transports must share
+     *     one.
+     */
     private array $memoryStores = [];
 
     public function __construct(
@@ -80,7 +83,8 @@ final class TransportFactory implements TransportFactoryInterface
         if (!extension_loaded('jobqueue')) {
             throw new InvalidArgumentException(
                 'The PHP extension jobqueue is not loaded. Run "pecl install jobqueue" and add ' .
-                    '"extension=jobqueue" to php.ini, or use messenger:consume with another DSN, such as doctrine://default.',
+                    '"extension=jobqueue" to php.ini, or use messenger:consume with another DSN, ' .
+                    'such as doctrine://default.',
             );
         }
     }

@@ -18,7 +18,10 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
  */
 final class Transports
 {
-    /** @var array<string, Transport> by name. The application may decorate the services, so their class does not identify them. */
+    /**
+     * @var array<string, Transport> by name. The application may decorate the services, so their class does not
+     *     identify them.
+     */
     private array $created = [];
 
     /** @var array<string, object> the transports of any kind that find() has loaded, by name */
@@ -141,7 +144,10 @@ final class Transports
         return $this->views[$name] ?? null;
     }
 
-    /** Returns whether the transport has a failure transport of another kind, which stores a copy of each failed message. */
+    /**
+     * Returns whether the transport has a failure transport of another kind, which stores a copy of each failed
+     * message.
+     */
     public function copiesFailuresOf(string $name): bool
     {
         $failureName = $this->failureNameOf($name);

@@ -30,7 +30,9 @@ use Symfony\Component\Messenger\RoutableMessageBus;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
-/** `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in pools of forked processes. */
+/**
+ * `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in pools of forked processes.
+ */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
 final class WorkCommand
 {
@@ -59,7 +61,8 @@ final class WorkCommand
     public function __invoke(
         SymfonyStyle $io,
         #[Argument(
-            'Names of the transports to consume, highest priority first. Without names, the configured pools are started',
+            'Names of the transports to consume, highest priority first. ' .
+                'Without names, the configured pools are started',
         )]
         array $receivers = [],
         #[Option('Consume all transports except the failure transports')] bool $all = false,
@@ -90,7 +93,8 @@ final class WorkCommand
         #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')] ?string $bus = null,
         #[Option('Reset the container\'s services after each message')] ?bool $reset = null,
         #[Option(
-            'Boot the application once and fork it (if omitted, unless it connects while booting), instead of booting it in each child',
+            'Boot the application once and fork it (if omitted, unless it connects while booting), ' .
+                'instead of booting it in each child',
         )]
         ?bool $preload = null,
         #[Option('A file that exists while the worker accepts messages, for readiness probes')]
@@ -238,7 +242,8 @@ final class WorkCommand
 
     /**
      * @param list<string> $excluded
-     * @return array<string, array{transports: non-empty-list<string>}> one pool for each store, named after its first transport
+     * @return array<string, array{transports: non-empty-list<string>}> one pool for each store, named after its first
+     *     transport
      */
     private function poolsOfAll(array $excluded): array
     {
@@ -251,7 +256,8 @@ final class WorkCommand
     }
 
     /**
-     * Moves each transport of another kind into a pool of its own. That has one process, or a schedule would run several times.
+     * Moves each transport of another kind into a pool of its own. That has one process, or a schedule would run
+     * several times.
      *
      * @return array<string, PoolSettings> by name
      */
@@ -274,7 +280,8 @@ final class WorkCommand
             foreach ($own as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(
-                        "The transports \"$otherName\" and \"$name\" must be different queues with the same DSN and connection options.",
+                        "The transports \"$otherName\" and \"$name\" must be different " .
+                            'queues with the same DSN and connection options.',
                     );
                 }
             }

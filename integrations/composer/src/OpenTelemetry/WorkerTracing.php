@@ -49,12 +49,13 @@ final class WorkerTracing
     }
 
     /**
-     * Returns the result of $handler, which runs in a consumer span of the global tracer provider. This is for frameworks, which
-     * count attempts and catch exceptions themselves. If they run in a Worker, also call flushWith().
+     * Returns the result of $handler, which runs in a consumer span of the global tracer provider. This is for
+     * frameworks, which count attempts and catch exceptions themselves. If they run in a Worker, also call flushWith().
      *
      * @template T
      * @param callable(): T $handler
-     * @param class-string<\Throwable>|null $wrapper an exception class whose previous exception is recorded in its place
+     * @param class-string<\Throwable>|null $wrapper an exception class whose previous exception is recorded in its
+     *     place
      * @return T
      */
     public static function run(Job $job, int $attempt, callable $handler, ?string $wrapper = null): mixed

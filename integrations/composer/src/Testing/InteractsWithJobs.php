@@ -68,7 +68,8 @@ trait InteractsWithJobs
         while ($this->jobRunner()->runNext()) {
             if (++$attempts > $limit) {
                 Assert::fail(
-                    "Jobs are still ready after $limit attempts. Raise the limit of runPendingJobs() if that is expected.",
+                    "Jobs are still ready after $limit attempts. " .
+                        'Raise the limit of runPendingJobs() if that is expected.',
                 );
             }
         }
@@ -76,7 +77,10 @@ trait InteractsWithJobs
         return $attempts;
     }
 
-    /** Moves the queue's clock forward, so that delays, backoffs, sleeps and signal timeouts elapse and schedules come due. PHP's own clock is not affected. */
+    /**
+     * Moves the queue's clock forward, so that delays, backoffs, sleeps and signal timeouts elapse and schedules come
+     * due. PHP's own clock is not affected.
+     */
     protected function advanceTime(int|float $seconds): void
     {
         $this->jobWorker()->storeSchedules();
@@ -199,7 +203,9 @@ trait InteractsWithJobs
             : throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
     }
 
-    /** Returns the payload as it is read back from a queue, in a form that compares dates by value and scalars strictly. */
+    /**
+     * Returns the payload as it is read back from a queue, in a form that compares dates by value and scalars strictly.
+     */
     private static function serializedPayload(object $job): string
     {
         $queue = new Queue('memory:');

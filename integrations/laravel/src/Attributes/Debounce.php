@@ -5,7 +5,9 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Attributes;
 
-/** Delays a job, and replaces it if another one of the same class, group, tenant and uniqueId() is dispatched meanwhile. */
+/**
+ * Delays a job, and replaces it if another one of the same class, group, tenant and uniqueId() is dispatched meanwhile.
+ */
 #[\Attribute(\Attribute::TARGET_CLASS)]
 final class Debounce
 {

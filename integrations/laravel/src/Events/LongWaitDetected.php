@@ -5,7 +5,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel\Events;
 
-/** The oldest ready job of a queue has waited longer than the setting `long_wait`. It repeats after five times that duration. */
+/**
+ * The oldest ready job of a queue has waited longer than the setting `long_wait`. It repeats after five times that
+ * duration.
+ */
 final class LongWaitDetected
 {
     public function __construct(

@@ -9,8 +9,8 @@ use Doctrine\DBAL\Driver\Connection;
 use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
 
 /**
- * A database connection that runs callbacks after its transaction commits. A rollback, also to a savepoint, discards those that were
- * added since. During a transaction, it is the `current` connection of its TransactionObserver.
+ * A database connection that runs callbacks after its transaction commits. A rollback, also to a savepoint, discards
+ * those that were added since. During a transaction, it is the `current` connection of its TransactionObserver.
  *
  * @internal
  */

@@ -51,7 +51,8 @@ final class Connections
     /**
      * Rolls back the open transactions, and restores each connection's auto-commit mode.
      *
-     * @return array<string, bool> for each connection that had a transaction, whether the application began it explicitly
+     * @return array<string, bool> for each connection that had a transaction, whether the application began it
+     *     explicitly
      */
     public function rollBack(): array
     {
@@ -78,7 +79,8 @@ final class Connections
             } catch (Exception | \PDOException) {
                 $this->close($name, $db);
                 if ($native) {
-                    unset($ended[$name]); // On PostgreSQL, PDO also reports a transaction after an idle connection was lost.
+                    // On PostgreSQL, PDO also reports a transaction after an idle connection was lost.
+                    unset($ended[$name]);
                 }
             }
             if ($db->isAutoCommit() !== ($this->autoCommit[$name] ??= $db->isAutoCommit())) {
@@ -91,8 +93,8 @@ final class Connections
     }
 
     /**
-     * Uses each open connection, at most once a second, as the polling of Messenger's Doctrine transport does. Otherwise the server
-     * would close an idle one, and the next message would fail.
+     * Uses each open connection, at most once a second, as the polling of Messenger's Doctrine transport does.
+     * Otherwise the server would close an idle one, and the next message would fail.
      */
     public function keepAlive(): void
     {
@@ -114,7 +116,9 @@ final class Connections
         return array_map(static fn(Connection $db) => $db->getTransactionNestingLevel(), $this->all());
     }
 
-    /** Replaces the entity managers that an error has closed. With $clear, the others discard their unflushed changes. */
+    /**
+     * Replaces the entity managers that an error has closed. With $clear, the others discard their unflushed changes.
+     */
     public function resetManagers(bool $clear): void
     {
         foreach ($this->registry?->getManagers() ?? [] as $name => $manager) {
@@ -132,11 +136,13 @@ final class Connections
             return $db->getTransactionNestingLevel() > 1; // Doctrine begins the first level by itself.
         }
         if (!$db->isConnected()) {
-            return $this->observers[$name]->current !== null; // Doctrine forgets a transaction when it loses the connection.
+            // Doctrine forgets a transaction when it loses the connection.
+            return $this->observers[$name]->current !== null;
         }
         $native = $db->getNativeConnection();
 
-        // PDO also knows of transactions that Doctrine did not begin, and that MySQL has committed one because of a schema change.
+        // PDO also knows of transactions that Doctrine did not begin, and that MySQL has committed one because of a
+        // schema change.
         return $native instanceof \PDO && !$this->observers[$name]->inOuterTransaction
             ? $native->inTransaction()
             : $db->isTransactionActive();

@@ -10,17 +10,22 @@ use Doctrine\ORM\Tools\Event\GenerateSchemaEventArgs;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 
 /**
- * Keeps the PostgreSQL schema of a store from changing the result of Doctrine's schema and migration commands. A filter can hide
- * only the tables.
+ * Keeps the PostgreSQL schema of a store from changing the result of Doctrine's schema and migration commands. A filter
+ * can hide only the tables.
  *
  * @internal
  */
 final class SchemaCommands
 {
-    /** Finds the schemas of stores by their tables, so it does not depend on the option `schema` or on which application uses them. */
+    /**
+     * Finds the schemas of stores by their tables, so it does not depend on the option `schema` or on which application
+     * uses them.
+     */
     private const STORE_SCHEMAS = "SELECT schemaname FROM pg_tables WHERE tablename = 'jobqueue_commit_barrier'";
 
-    /** A schema that is named like the role becomes the current one. Doctrine would then drop the tables in "public". */
+    /**
+     * A schema that is named like the role becomes the current one. Doctrine would then drop the tables in "public".
+     */
     private const REPLACES_PUBLIC = <<<'SQL'
     SELECT current_schema() = current_user AND bool_and(schemaname = 'public') FROM pg_tables
     WHERE schemaname IN ('public', current_schema()) AND NOT starts_with(tablename, 'jobqueue_')
@@ -36,7 +41,9 @@ final class SchemaCommands
             : (string) $event->getCommand()?->getName();
     }
 
-    /** Without this, every generated migration would create the schema in down(), and there would never be "no changes". */
+    /**
+     * Without this, every generated migration would create the schema in down(), and there would never be "no changes".
+     */
     public function postGenerateSchema(GenerateSchemaEventArgs $event): void
     {
         $db = $event->getEntityManager()->getConnection();
@@ -53,7 +60,10 @@ final class SchemaCommands
         if ($storeIsCurrent && $db->fetchOne(self::REPLACES_PUBLIC)) {
             throw new \LogicException(
                 sprintf(
-                    'The schema "%s" of the job store is named like the database role, so Doctrine would move your tables there. Choose another one with the DSN option "schema" and drop this one, or set the role\'s search_path to "public".',
+                    'The schema "%s" of the job store is named like the database role, ' .
+                        'so Doctrine would move your tables there. ' .
+                        'Choose another one with the DSN option "schema" and drop this one, ' .
+                        'or set the role\'s search_path to "public".',
                     $current,
                 ),
             );

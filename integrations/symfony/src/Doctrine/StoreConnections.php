@@ -22,8 +22,8 @@ final class StoreConnections
 {
     /**
      * @param array<string, TransactionObserver> $observers by connection name
-     * @param array<string, \Closure(): Connection> $configured by name, a copy of each connection that is never opened. It keeps the
-     *     configured parameters when the application points the original at a tenant's database.
+     * @param array<string, \Closure(): Connection> $configured by name, a copy of each connection that is never opened.
+     *     It keeps the configured parameters when the application points the original at a tenant's database.
      */
     public function __construct(
         private readonly Connections $connections = new Connections(null),

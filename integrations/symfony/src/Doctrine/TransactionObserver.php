@@ -17,7 +17,10 @@ use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
  */
 final class TransactionObserver implements Middleware
 {
-    /** @var \WeakReference<CommitCallbacks>|null set from begin to commit or rollback. It is empty if Doctrine has closed the connection. */
+    /**
+     * @var \WeakReference<CommitCallbacks>|null set from begin to commit or rollback. It is empty if Doctrine has
+     *     closed the connection.
+     */
     public ?\WeakReference $current = null;
 
     /** Whether the driver supplied the connection inside a transaction, as dama/doctrine-test-bundle does. */
@@ -27,8 +30,8 @@ final class TransactionObserver implements Middleware
     public function __construct(private readonly \Closure $connection) {}
 
     /**
-     * Takes the write lock for a new transaction if the database is an SQLite file that contains a store. A transaction that reads
-     * first would fail with "database is locked" if a worker wrote in between.
+     * Takes the write lock for a new transaction if the database is an SQLite file that contains a store. A transaction
+     * that reads first would fail with "database is locked" if a worker wrote in between.
      */
     public function lockSqliteStore(mixed $native): void
     {
@@ -40,7 +43,8 @@ final class TransactionObserver implements Middleware
             try {
                 $native->exec('DELETE FROM jobqueue_queue WHERE 0');
             } catch (\Exception) {
-                // There is no store, or the file is read-only or stays locked, which the transaction's first write reports.
+                // There is no store, or the file is read-only or stays locked, which the transaction's first write
+                // reports.
             }
         }
     }

@@ -11,7 +11,8 @@ use Doctrine\DBAL\Driver\Middleware;
 use Doctrine\DBAL\Driver\Middleware\AbstractDriverMiddleware;
 
 /**
- * A Doctrine middleware that makes PostgreSQL cancel the query of a killed child. By default the query runs on and keeps its locks.
+ * A Doctrine middleware that makes PostgreSQL cancel the query of a killed child. By default the query runs on and
+ * keeps its locks.
  *
  * @internal
  */

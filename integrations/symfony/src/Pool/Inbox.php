@@ -9,14 +9,17 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 
 /**
- * Stands in for a transport in Messenger's worker. It returns the message that the pool has delivered instead of polling the store.
- * Only a transport of another kind is polled.
+ * Stands in for a transport in Messenger's worker. It returns the message that the pool has delivered instead of
+ * polling the store. Only a transport of another kind is polled.
  *
  * @internal
  */
 final class Inbox implements ReceiverInterface
 {
-    /** @var (\Closure(ReceiverInterface): iterable<Envelope>)|null gives the result of the next get(); null ends the turn (see SteppedWorker) */
+    /**
+     * @var (\Closure(ReceiverInterface): iterable<Envelope>)|null gives the result of the next get(); null ends the
+     *     turn (see SteppedWorker)
+     */
     public ?\Closure $source = null;
 
     public function __construct(

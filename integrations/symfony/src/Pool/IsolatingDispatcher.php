@@ -16,7 +16,8 @@ use Symfony\Component\Messenger\EventListener\SendFailedMessageForRetryListener;
 use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTransportListener;
 
 /**
- * The event dispatcher of a SteppedWorker. An exception in a listener affects neither the other listeners nor other messages.
+ * The event dispatcher of a SteppedWorker. An exception in a listener affects neither the other listeners nor other
+ * messages.
  *
  * @internal
  */

@@ -9,8 +9,8 @@ use JobQueue\Queue;
 use Symfony\Component\Filesystem\Filesystem;
 
 /**
- * A temporary store with one job, which polls a transport of another kind, such as the Scheduler's. Polling inside a job gives that
- * transport the pool's timeout, memory limit, shutdown and restarts.
+ * A temporary store with one job, which polls a transport of another kind, such as the Scheduler's. Polling inside a
+ * job gives that transport the pool's timeout, memory limit, shutdown and restarts.
  *
  * @internal
  */

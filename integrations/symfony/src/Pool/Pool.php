@@ -20,9 +20,10 @@ use Symfony\Component\Messenger\Exception\TransportException;
 /**
  * Connects the extension's process pool (JobQueue\Worker) to Messenger's worker.
  *
- * The process that calls run() becomes the master. It forks and supervises the children, each of which has its own copy of this
- * object. Messenger decides whether a failed message is retried. The pool itself redelivers a message only if its process ended,
- * or if Messenger could not finish it, for example because the store was down when it sent the retry.
+ * The process that calls run() becomes the master. It forks and supervises the children, each of which has its own copy
+ * of this object. Messenger decides whether a failed message is retried. The pool itself redelivers a message only if
+ * its process ended, or if Messenger could not finish it, for example because the store was down when it sent the
+ * retry.
  *
  * @internal
  */
@@ -50,7 +51,8 @@ final class Pool
     private bool $waiting = false;
 
     /**
-     * @param array<string, Transport> $transports by name, highest priority first; different queues of one store. Empty to poll (see PollStore).
+     * @param array<string, Transport> $transports by name, highest priority first; different queues of one store. Empty
+     *     to poll (see PollStore).
      * @param array<string, mixed> $options options of JobQueue\Worker
      * @param array<Queue> $otherStores those whose restart requests a polling pool obeys, because none reaches its own
      * @throws \ValueError if an option is invalid
@@ -68,9 +70,9 @@ final class Pool
         $this->startedAt = microtime(true);
         $this->restartRequestedInOtherStores();
         $store = $transports ? reset($transports)->store : ($this->pollStore = new PollStore())->queue;
-        // @phpstan-ignore argument.type (the extension validates the options)
         $this->native = new NativeWorker(
             $store,
+            // @phpstan-ignore argument.type (the extension validates the options)
             ...$options + ['tries' => 0, 'backoff' => $transports ? self::REDELIVERY_BACKOFF : 1, 'output' => 'quiet'],
         );
     }
@@ -104,7 +106,8 @@ final class Pool
             try {
                 array_values($this->transports)[0]->getMessageCount();
             } catch (TransportException $e) {
-                // The transport names Symfony's remedy, such as messenger:setup-transports. The library's own message cannot.
+                // The transport names Symfony's remedy, such as messenger:setup-transports. The library's own message
+                // cannot.
                 $this->logger->error('The jobqueue store failed: {message}', ['message' => $e->getMessage()]);
             }
         }

@@ -14,11 +14,12 @@ use Symfony\Component\Messenger\Worker;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 
 /**
- * Runs Messenger's own worker one loop iteration (a turn) at a time, because in a child process the pool owns the main loop.
+ * Runs Messenger's own worker one loop iteration (a turn) at a time, because in a child process the pool owns the main
+ * loop.
  *
- * Messenger has no public method that handles one message. A copy of its private ones would differ from messenger:consume in its
- * events, retries and rate limits with every release. Each turn therefore calls Worker::run() again, and ends when the worker polls
- * an Inbox for the second time, which throws EndOfTurn.
+ * Messenger has no public method that handles one message. A copy of its private ones would differ from
+ * messenger:consume in its events, retries and rate limits with every release. Each turn therefore calls Worker::run()
+ * again, and ends when the worker polls an Inbox for the second time, which throws EndOfTurn.
  *
  * @internal
  */
@@ -100,7 +101,10 @@ final class SteppedWorker
         }
     }
 
-    /** @param array<string, \Closure(ReceiverInterface): iterable<Envelope>>|null $sources by transport name; null ends the turn at the first poll */
+    /**
+     * @param array<string, \Closure(ReceiverInterface): iterable<Envelope>>|null $sources by transport name; null ends
+     *     the turn at the first poll
+     */
     private function turn(?array $sources): void
     {
         foreach ($this->inboxes as $name => $inbox) {

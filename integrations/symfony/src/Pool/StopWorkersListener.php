@@ -10,8 +10,8 @@ use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 
 /**
- * Sends messenger:stop-workers through the stores to the pools with --rolling-restart. Messenger's own signal is a cache entry, which
- * a pool reads only when a child is free, and which a new release may keep in another directory.
+ * Sends messenger:stop-workers through the stores to the pools with --rolling-restart. Messenger's own signal is a
+ * cache entry, which a pool reads only when a child is free, and which a new release may keep in another directory.
  *
  * @internal
  */

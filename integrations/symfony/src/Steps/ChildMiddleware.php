@@ -10,7 +10,8 @@ use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackInterface;
 
 /**
- * Stops a child message before the bus sends it. Every run of the parent dispatches it, but the step must store it only once.
+ * Stops a child message before the bus sends it. Every run of the parent dispatches it, but the step must store it only
+ * once.
  *
  * @internal
  */

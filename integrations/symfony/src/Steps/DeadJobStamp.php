@@ -8,8 +8,8 @@ namespace JobQueue\Symfony\Steps;
 use Symfony\Component\Messenger\Stamp\StampInterface;
 
 /**
- * Links the copy of a message in a failure transport of another kind to the dead job that has its steps. Handling the copy requeues
- * that job.
+ * Links the copy of a message in a failure transport of another kind to the dead job that has its steps. Handling the
+ * copy requeues that job.
  *
  * @internal
  */

@@ -28,7 +28,8 @@ final class DeferredDispatchGuard implements MiddlewareInterface
         } elseif ($this->current->step !== null && $envelope->last(DispatchAfterCurrentBusStamp::class)) {
             throw new UnrecoverableMessageHandlingException(
                 sprintf(
-                    'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, because a later failure would lose it. ' .
+                    'Step "%s" cannot dispatch %s with DispatchAfterCurrentBusStamp, ' .
+                        'because a later failure would lose it. ' .
                         'Remove the stamp, or dispatch it after the last step.',
                     $this->current->step,
                     $envelope->getMessage()::class,

@@ -10,7 +10,8 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Handler\HandlersLocatorInterface;
 
 /**
- * Supplies the handlers of a message one at a time when SuspensionBoundary asks for that, and records which one is running.
+ * Supplies the handlers of a message one at a time when SuspensionBoundary asks for that, and records which one is
+ * running.
  *
  * @internal
  */

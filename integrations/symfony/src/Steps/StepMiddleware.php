@@ -24,8 +24,8 @@ use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
 /**
  * Makes the received message available to Steps, and suspends its job when a step asks for that.
  *
- * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class therefore presents
- * itself as the batch handler of a suspended message. It has nothing to flush.
+ * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
+ * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
  *
  * @internal
  */
@@ -91,7 +91,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             }
             $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
             $this->logger->error(
-                'A handler of the suspended message {id} failed, and will run again when the message continues: {error}',
+                'A handler of the suspended message {id} failed, ' .
+                    'and will run again when the message continues: {error}',
                 $context,
             );
         }
@@ -106,7 +107,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     }
 
     /**
-     * Steps belong to the job, and Messenger skips the handlers that have succeeded. A second handler would get the first one's results.
+     * Steps belong to the job, and Messenger skips the handlers that have succeeded. A second handler would get the
+     * first one's results.
      *
      * @param array<string, int> $levels each Doctrine connection's transaction nesting level before the handlers
      */
@@ -127,9 +129,10 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             ($stamp->stepHandler ??= $handler->getName()) !== $handler->getName()
                 => "only one handler of a message can use steps, but both $stamp->stepHandler " .
                 "and {$handler->getName()} do. Dispatch a separate message for each",
-            $open !== []
-                => "a transaction is open on the connection \"$open[0]\", and a rollback would not undo the stored step. " .
-                'Use a bus without the middleware doctrine_transaction, and begin and commit each transaction inside a step',
+            $open !== [] => "a transaction is open on the connection \"$open[0]\", " .
+                'and a rollback would not undo the stored step. ' .
+                'Use a bus without the middleware doctrine_transaction, ' .
+                'and begin and commit each transaction inside a step',
             default => null,
         };
         if ($problem !== null) {
@@ -143,7 +146,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         $this->logger->warning(
             $transport?->requeue($dead->id)
                 ? 'Message {id} is back in the transport "{name}", where a worker will handle it.'
-                : 'Message {id} was not returned to the transport "{name}". It may have been retried or deleted already.',
+                : 'Message {id} was not returned to the transport "{name}". ' .
+                    'It may have been retried or deleted already.',
             ['id' => $dead->id, 'name' => $dead->transportName],
         );
     }

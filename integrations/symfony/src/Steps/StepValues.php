@@ -11,7 +11,8 @@ use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 
 /**
- * Stores the objects in the result of a step or child with a transport's serializer. Other values stay readable in any language.
+ * Stores the objects in the result of a step or child with a transport's serializer. Other values stay readable in any
+ * language.
  *
  * @internal
  */

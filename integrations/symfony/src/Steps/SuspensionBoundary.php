@@ -15,8 +15,9 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Middleware\StackMiddleware;
 
 /**
- * Stops a suspension at its handler, so that other handlers run and middleware sees a normal return. A suspension skips catch blocks,
- * in which middleware restores its state. This middleware precedes handle_message, and calls it once for each handler.
+ * Stops a suspension at its handler, so that other handlers run and middleware sees a normal return. A suspension skips
+ * catch blocks, in which middleware restores its state. This middleware precedes handle_message, and calls it once for
+ * each handler.
  *
  * @internal
  */

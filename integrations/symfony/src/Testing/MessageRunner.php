@@ -11,7 +11,9 @@ use Symfony\Component\Messenger\Event\WorkerRunningEvent;
 use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Worker;
 
-/** Handles the messages of the jobqueue transports in a test's own process. Get it from the container by its class name. */
+/**
+ * Handles the messages of the jobqueue transports in a test's own process. Get it from the container by its class name.
+ */
 final class MessageRunner
 {
     /** @internal */

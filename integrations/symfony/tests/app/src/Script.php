@@ -64,7 +64,8 @@ final class Script implements ResetInterface
     public function run(string $code): mixed
     {
         return eval(
-            "use App\\{Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;"
+            'use App\\{Batched, Run, Sync}; use JobQueue\\Symfony\\JobOptions; ' .
+                "use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;"
         );
     }
 
