@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Command-line options. jobq__option_view combines the console (command-line only) options defined
- * here with the library options from core/. The parser, spelling suggestions and help all use that
- * view.
+ * here with the library options from config/. The parser, spelling suggestions and help all use
+ * that view.
  */
 #include "console/options.h"
 

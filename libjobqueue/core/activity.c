@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orchestration/coordinator/txn/codec.h"
+#include "core/codec.h"
 #include "payload/header.h"
 #include "util/alloc.h"
 #include "util/clock.h"

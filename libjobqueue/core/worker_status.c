@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/config/validate.h"
+#include "config/validate.h"
 #include "util/str.h"
 
 /* Other programs can insert jobs with any bytes in their names. Such a name must not add lines to

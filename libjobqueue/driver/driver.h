@@ -8,7 +8,7 @@
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
 
-#include "core/config/settings.h"
+#include "config/settings.h"
 #include "driver/interface.h"
 #include "util/buf.h"
 

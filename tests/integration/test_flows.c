@@ -5,9 +5,9 @@
  * A pool is a worker with its child processes. The ledger is a text file in which the handlers of
  * pool.h record when they begin and end.
  */
+#include "api/flows/flows.h"
 #include "harness/stores.h"
 #include "integration/pool.h"
-#include "orchestration/flows/api/api.h"
 
 static jobq_message *fill(jobq_message *m, const char *name, const char *queue)
 {

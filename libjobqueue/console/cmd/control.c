@@ -7,9 +7,9 @@
 #include <jobqueue/steps.h>
 #include <string.h>
 
+#include "api/admin/unknown_queues.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "core/admin/unknown_queues.h"
 #include "payload/json_writer.h"
 #include "util/str.h"
 

@@ -6,10 +6,10 @@
 #include <jobqueue/limits.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "core/config/settings.h"
 #include "payload/json_writer.h"
 
 static size_t length_of(const char *string)

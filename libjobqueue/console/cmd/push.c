@@ -7,9 +7,9 @@
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "core/config/settings.h"
 #include "payload/json_writer.h"
 #include "util/error.h"
 

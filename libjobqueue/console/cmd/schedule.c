@@ -7,11 +7,11 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "config/settings.h"
 #include "console/cmd/push.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "core/config/settings.h"
 #include "payload/json_writer.h"
 #include "util/clock.h"
 

@@ -6,9 +6,9 @@
  */
 #include <string.h>
 
+#include "config/settings.h"
 #include "console/format/print.h"
 #include "console/options.h"
-#include "core/config/settings.h"
 #include "worker/pools/supervisor.h"
 
 static bool reloads; /* a supervisor watches the files that this process loads */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds, validates and encodes messages (jobs to be pushed). push.c sends them to the store.
+ * Builds, validates and encodes messages (jobs to be pushed). api/client/push.c stores them.
  */
 #include "core/client/message.h"
 

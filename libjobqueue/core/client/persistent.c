@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/config/conf_table.h"
+#include "config/conf_table.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "util/alloc.h"

@@ -17,12 +17,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/validate.h"
+#include "core/codec.h"
 #include "core/job/statement.h"
 #include "driver/common.h"
 #include "driver/output.h"
 #include "driver/schema.h"
 #include "driver/store.h"
-#include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

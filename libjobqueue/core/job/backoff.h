@@ -6,7 +6,7 @@
 #ifndef JOBQ_CORE_JOB_BACKOFF_H
 #define JOBQ_CORE_JOB_BACKOFF_H
 
-#include "core/config/settings.h"
+#include "config/settings.h"
 
 /* Returns the delay after the given number of failures (at least 1), without jitter. */
 int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t failures);

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "core/config/validate.h"
+#include "config/validate.h"
 
 enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65 };
 

@@ -8,7 +8,7 @@
 
 #include <jobqueue/job.h>
 
-#include "core/config/settings.h"
+#include "config/settings.h"
 #include "driver/interface.h"
 #include "payload/header.h"
 

@@ -8,9 +8,10 @@
 
 #include <jobqueue/sys/worker.h>
 
+#include "config/validate.h"
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
-#include "orchestration/coordinator/txn/round.h"
+#include "driver/driver.h"
 
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)

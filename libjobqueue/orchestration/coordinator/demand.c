@@ -5,6 +5,7 @@
  */
 #include "orchestration/coordinator/demand.h"
 
+#include "config/validate.h"
 #include "orchestration/coordinator/txn/round.h"
 #include "util/error.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/config/validate.h"
+#include "config/validate.h"
 #include "util/alloc.h"
 #include "util/error.h"
 

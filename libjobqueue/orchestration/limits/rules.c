@@ -4,7 +4,8 @@
  */
 #include "orchestration/limits/rules.h"
 
-#include "core/config/settings.h"
+#include "config/settings.h"
+#include "config/validate.h"
 #include "orchestration/coordinator/txn/round.h"
 
 enum { MAX_WEIGHT = 1000 }; /* as for the option */

@@ -9,6 +9,7 @@
  */
 #include "orchestration/schedules/change.h"
 
+#include "config/validate.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
 #include "util/rng.h"

@@ -8,7 +8,7 @@
 
 #include <jobqueue/steps.h>
 
-#include "orchestration/coordinator/txn/codec.h"
+#include "core/codec.h"
 
 enum {
     JOBQ__STEP_NAME_MAX = 128,

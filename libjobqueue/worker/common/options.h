@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_COMMON_OPTIONS_H
 #define JOBQ_WORKER_COMMON_OPTIONS_H
 
-#include "core/config/settings.h"
+#include "config/settings.h"
 
 /* Returns 0 or JOBQ_EINVAL. */
 int jobq__worker_check_options(const jobq_conf *conf, size_t queue_count);

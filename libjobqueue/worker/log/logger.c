@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/admin/unknown_queues.h"
+#include "api/admin/unknown_queues.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/config/validate.h"
+#include "config/validate.h"
 #include "util/error.h"
 #include "util/str.h"
 #include "worker/common/options.h"

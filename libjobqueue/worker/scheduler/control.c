@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#include "core/admin/restarts.h"
+#include "api/admin/restarts.h"
 #include "core/pauses.h"
 #include "util/alloc.h"
 #include "util/clock.h"

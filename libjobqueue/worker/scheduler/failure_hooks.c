@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "core/admin/list.h"
+#include "api/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "driver/common.h"
 #include "util/alloc.h"

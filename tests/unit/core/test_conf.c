@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/config/conf_table.h"
+#include "config/conf_table.h"
 #include "harness/harness.h"
 
 /* Abbreviations of the scopes, which say where an option may be set. */

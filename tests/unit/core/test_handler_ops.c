@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/client/reservation.h"
+#include "api/client/reservation.h"
 #include "core/job/result.h"
 #include "store.h"
 #include "util/clock.h"

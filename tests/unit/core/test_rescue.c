@@ -9,7 +9,7 @@
  */
 #include <jobqueue/jobqueue.h>
 
-#include "core/client/reservation.h"
+#include "api/client/reservation.h"
 #include "store.h"
 #include "util/clock.h"
 

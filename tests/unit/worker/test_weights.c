@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/flows/api/api.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/rng.h"

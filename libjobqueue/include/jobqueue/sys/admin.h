@@ -4,7 +4,7 @@
  * arguments as data and return a document. A binding only converts values in both directions.
  *
  * An operation has the name of its method in snake_case, and the method's parameters in the same
- * order. core/operations/operations.c has the table.
+ * order. api/operations/operations.c has the table.
  */
 #ifndef JOBQUEUE_SYS_ADMIN_H
 #define JOBQUEUE_SYS_ADMIN_H

@@ -7,6 +7,7 @@
 #include <jobqueue/flow.h>
 #include <jobqueue/sys/array.h>
 
+#include "config/validate.h"
 #include "util/str.h"
 
 enum { MIN_DELAY_MS = 1000, MAX_DELAY_MS = 60000 };

@@ -5,19 +5,8 @@
  */
 #include "orchestration/coordinator/txn/index.h"
 
-#include "core/config/validate.h"
+#include "config/validate.h"
 #include "util/error.h"
-
-bool jobq__is_queue_name(jobq_slice name)
-{
-    struct jobq_error last;
-    int rc;
-
-    jobq__error_save(&last);
-    rc = name.p ? jobq__check_queue(name.p, name.n) : JOBQ_EINVAL;
-    jobq__error_restore(&last);
-    return rc == 0;
-}
 
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue)
 {

@@ -12,9 +12,6 @@
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* The name starts with JOBQ__INTERNAL_QUEUE_MARK. No application's queue has a comma. */
-#define JOBQ__INDEX_QUEUE jobq__slice_text("\x01,index")
-
 /* In these functions, `kind` is JOBQ__KEY_SCHEDULE or JOBQ__KEY_FLOW. */
 
 /* Records that `queue` may have keys of this kind. This takes one read, and a write the first time.
@@ -23,7 +20,5 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
 /* Lists the queues that may have schedules or flows, depending on `kind`. The result has the same
  * form as that of jobq__store_queues. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
-/* Validates a name that was read from the store, without setting an error. */
-bool jobq__is_queue_name(jobq_slice name);
 
 #endif

@@ -12,10 +12,6 @@
 
 #include "orchestration/coordinator/txn/timers.h"
 
-/* In a queue that has a limit of its own, jobs without a group are put into this group. Users
- * cannot name it, because it is a control character. */
-#define JOBQ__DEFAULT_GROUP "\x01"
-
 /* When to try again what a round could not do because another transaction has locked a job. */
 enum { JOBQ__LOCK_RETRY_MS = 100 };
 

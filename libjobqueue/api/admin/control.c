@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pause, resume, restart, cancel and clear. Each is one atomic store operation, except for clear
+ * and a restart of selected workers. Those can safely be repeated after an interruption.
+ */
+#include <jobqueue/control.h>
+#include <jobqueue/sys/binding.h>
+
+#include "api/admin/list.h"
+#include "api/admin/restarts.h"
+#include "api/flows/flows.h"
+#include "core/job/cancel.h"
+#include "core/pauses.h"
+#include "core/queue.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/aside.h"
+#include "orchestration/flows/parent.h"
+#include "util/error.h"
+
+enum { CLEAR_PAGE = 500 };
+
+/* ---- pause, resume, restart ------------------------------------------------------------------ */
+
+static int send_control(jobq_queue *queue, jobq_control *c)
+{
+    int rc;
+
+    jobq__error_clear();
+    c->out = &queue->batch;
+    jobq__batch_reset(c->out);
+    rc = c->queue.p ? jobq__check_queue(c->queue.p, c->queue.n) : 0;
+    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_control(queue->store, c));
+}
+
+int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)
+{
+    jobq_control c = {
+        .action = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
+
+    if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("ttl",
+                                   "ttl must be 0 (until resumed) to 315619200 seconds, got "
+                                   "%lld ms",
+                                   (long long)ttl_ms);
+    return send_control(queue, &c);
+}
+
+int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
+{
+    jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
+
+    return send_control(queue, &c);
+}
+
+int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t *until_ms_out)
+{
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .queue = jobq__slice(name, n)};
+    int64_t until_ms;
+    int rc;
+
+    rc = send_control(queue, &c);
+    if (rc < 0)
+        return rc;
+    until_ms = jobq__pause_until(c.pauses, c.queue, /* ignore_global */ false);
+    if (until_ms_out && until_ms >= 0)
+        *until_ms_out = until_ms;
+    return until_ms >= 0;
+}
+
+int jobq_queue_restart_workers(jobq_queue *queue)
+{
+    jobq_control c = {.action = JOBQ_CONTROL_RESTART};
+
+    return send_control(queue, &c);
+}
+
+int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
+                                const char *worker_name, size_t worker_n)
+{
+    const jobq_slice any = jobq__slice_text("");
+    int rc;
+
+    jobq__error_clear();
+    if (!queue_name && !worker_name)
+        return jobq_queue_restart_workers(queue);
+    if (queue_name && (rc = jobq__check_queue(queue_name, queue_n)) < 0)
+        return rc;
+    if (worker_name && jobq__check_label(worker_name, worker_n) < 0)
+        return jobq__error_invalid("name",
+                                   "name must be 1 to 255 bytes of UTF-8 without control "
+                                   "characters, got \"%.*s\"",
+                                   (int)(worker_n < 64 ? worker_n : 64), worker_name);
+    rc = jobq__restart_request(queue->store, queue_name ? jobq__slice(queue_name, queue_n) : any,
+                               worker_name ? jobq__slice(worker_name, worker_n) : any);
+    return jobq__count_if_failed(queue, rc);
+}
+
+jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
+{
+    jobq_control c = {.action = JOBQ_CONTROL_READ};
+
+    if (send_control(queue, &c) < 0)
+        return (jobq_restart_mark){-1, -1};
+    return (jobq_restart_mark){c.generation, c.control_version};
+}
+
+int64_t jobq_queue_generation(jobq_queue *queue)
+{
+    jobq_control c = {.action = JOBQ_CONTROL_READ};
+    int rc;
+
+    rc = send_control(queue, &c);
+    return rc < 0 ? rc : c.generation;
+}
+
+/* ---- cancel ---------------------------------------------------------------------------------- */
+
+static int fail_not_found(const char *id, size_t n)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, id, n,
+                                   "no waiting or running job has the id \"%.*s\"",
+                                   (int)(n < 128 ? n : 128), id);
+}
+
+int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
+{
+    jobq__cancelled_job job;
+    int rc;
+
+    jobq__error_clear();
+    if (jobq_id_is_flow(id, n))
+        return jobq__flow_cancel(queue, jobq__slice(id, n), hard);
+    if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
+        return fail_not_found(id ? id : "", id ? n : 0);
+    if ((rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0))) < 0)
+        return jobq__count_if_failed(queue, rc);
+    rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
+                          queue->conf->s.keep_dead_ms, &job);
+    /* The queue may have no worker to tell the job's flow, or to cancel its children. */
+    if (rc >= 0 &&
+        (jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard) || job.is_journaled))
+        jobq__coordinator_catch_up(queue->store, jobq__slice_text(job.queue), JOBQ__CATCH_UP_MS);
+    return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
+}
+
+/* ---- clear ----------------------------------------------------------------------------------- */
+
+int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
+                         int (*progress)(void *user_data, int64_t done), void *user_data)
+{
+    jobq_clear_params c = {.queue = jobq__slice(name, n), .limit = CLEAR_PAGE, .more = true};
+    int64_t done = 0;
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__check_queue(name, n);
+    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, c.queue));
+    while (rc == 0 && c.more) {
+        rc = jobq__count_if_failed(queue, jobq__store_clear(queue->store, &c));
+        done += rc == 0 ? (int64_t)c.cleared : 0;
+        rc = rc < 0 ? rc : jobq__report_progress(progress, user_data, done);
+    }
+    if (rc == 0)
+        rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, c.queue));
+    if (rc == 0 && done > 0) /* the queue may have no worker to tell the flows of these jobs */
+        jobq__coordinator_catch_up(queue->store, c.queue, JOBQ__CATCH_UP_MS);
+    return rc < 0 ? rc : done;
+}

@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists, retries and deletes dead jobs. Each job is changed atomically, so an interrupted bulk
+ * operation can safely be repeated.
+ */
+#include <jobqueue/sys/binding.h>
+
+#include "api/admin/list.h"
+#include "api/flows/flows.h"
+#include "core/job/retry.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { PAGE_LIMIT = 500 };
+
+static int check_reason(const char *name, uint8_t *reason_out)
+{
+    int reason = name ? jobq__reason_parse(name) : 0;
+
+    if (name && !reason)
+        return jobq__error_invalid(
+            "reason",
+            "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
+            "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
+            "cancelled or released_too_often, got \"%.64s\"",
+            name);
+    *reason_out = (uint8_t)reason;
+    return 0;
+}
+
+/* A NULL filter matches all dead jobs. */
+static int build_listing(const jobq_filter *f, size_t limit, jobq_list_params *listing)
+{
+    int rc;
+
+    *listing = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
+    if (!f)
+        return 0;
+    if (f->size != sizeof(*f))
+        return jobq__error_set(JOBQ_EINVAL,
+                               "filter: size must be sizeof(jobq_filter) = %zu, got %zu",
+                               sizeof(*f), f->size);
+    if (f->older_than_ms < 0)
+        return jobq__error_invalid("older_than",
+                                   "older_than must be 0 or more seconds, got %lld ms",
+                                   (long long)f->older_than_ms);
+    listing->queue = jobq__slice_text(f->queue);
+    listing->name = jobq__slice_text(f->name);
+    listing->older_than_ms = f->older_than_ms;
+    rc = f->queue ? jobq__check_queue(f->queue, listing->queue.n) : 0;
+    if (rc == 0 && f->name)
+        rc = jobq__check_name(f->name, listing->name.n);
+    return rc < 0 ? rc : check_reason(f->reason, &listing->reason);
+}
+
+int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, const char *after,
+                    jobq_list **list_out)
+{
+    jobq_list_params listing;
+    int rc;
+
+    jobq__error_clear();
+    rc = build_listing(filter, limit, &listing);
+    listing.after = jobq__slice_text(after);
+    return rc < 0 ? rc : jobq__list_load(queue, &listing, list_out);
+}
+
+/* ---- retrying and deleting ------------------------------------------------------------------- */
+
+typedef struct {
+    jobq_queue *queue;
+    jobq_update_dead_params update; /* without the ids */
+    int (*progress)(void *user_data, int64_t done);
+    void *user_data;
+    int64_t done, skipped;
+    char conflict_id[JOBQ_ID_SIZE]; /* the first job whose unique key was in use */
+} bulk_action;
+
+int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
+{
+    jobq__error_clear();
+    if (has_ids && id_count == 0)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "ids: the list is empty; omit it to select by a filter");
+    if (has_ids && has_filter)
+        return jobq__error_set(JOBQ_EINVAL, "specify either ids or a filter, not both");
+    if (!has_ids && !has_filter)
+        return jobq__error_set(
+            JOBQ_EINVAL,
+            "specify ids, a filter (queue, name, reason or age), or the option \"all\"");
+    return 0;
+}
+
+/* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
+static int apply_to_ids(const bulk_action *bulk, const jobq_slice *ids, size_t n, int *results)
+{
+    jobq_update_dead_params params = bulk->update;
+
+    params.ids = ids;
+    params.count = n;
+    params.results = results;
+    return jobq__store_update_dead(bulk->queue->store, &params);
+}
+
+typedef struct {
+    const char *id;
+    size_t index;
+    bool duplicate;
+} id_entry;
+
+static int compare_ids(const void *a, const void *b)
+{
+    const id_entry *x = a, *y = b;
+    const int order = strcmp(x->id, y->id);
+
+    return order ? order : x->index < y->index ? -1 : x->index > y->index;
+}
+
+static int compare_indexes(const void *a, const void *b)
+{
+    const id_entry *x = a, *y = b;
+
+    return x->index < y->index ? -1 : x->index > y->index;
+}
+
+/* Flags repeated ids, preserving the caller's order. Returns NULL if out of memory. */
+static id_entry *mark_duplicates(const char *const *ids, size_t n)
+{
+    id_entry *list = jobq__zalloc(n * sizeof(*list));
+
+    if (!list)
+        return NULL;
+    for (size_t i = 0; i < n; i++)
+        list[i] = (id_entry){.id = ids[i] ? ids[i] : "", .index = i};
+    qsort(list, n, sizeof(*list), compare_ids);
+    for (size_t i = 1; i < n; i++)
+        list[i].duplicate = strcmp(list[i - 1].id, list[i].id) == 0;
+    qsort(list, n, sizeof(*list), compare_indexes);
+    return list;
+}
+
+static bool is_flow(const id_entry *entry)
+{
+    return jobq_id_is_flow(entry->id, strlen(entry->id));
+}
+
+/* A flow id stands for the dead jobs of that flow. */
+static int apply_to_flows(bulk_action *bulk, const id_entry *list, size_t n, int *results)
+{
+    for (size_t i = 0; i < n; i++) {
+        int64_t affected;
+
+        if (list[i].duplicate || !is_flow(&list[i]))
+            continue;
+        affected = jobq__flow_update_dead(bulk->queue, jobq__slice_text(list[i].id), bulk->update);
+        if (affected < 0)
+            return (int)affected;
+        bulk->done += affected;
+        if (results)
+            results[i] = affected > 0 ? 0 : JOBQ_ENOTFOUND;
+    }
+    return 0;
+}
+
+/* Processes one page of ids starting at *position, and advances *position. */
+static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, size_t *position,
+                             int *results)
+{
+    jobq_slice ids[PAGE_LIMIT];
+    int page_results[PAGE_LIMIT];
+    size_t indexes[PAGE_LIMIT], count = 0;
+    int rc;
+
+    for (; *position < n && count < PAGE_LIMIT; ++*position) {
+        if (!list[*position].duplicate && !is_flow(&list[*position])) {
+            indexes[count] = *position;
+            ids[count++] = jobq__slice_text(list[*position].id);
+        } else if (results) {
+            results[*position] = 0;
+        }
+    }
+    rc = jobq__count_if_failed(bulk->queue, apply_to_ids(bulk, ids, count, page_results));
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        bulk->done += page_results[i] == 0;
+        if (results)
+            results[indexes[i]] = page_results[i];
+    }
+    return rc;
+}
+
+static jobq_update_dead_params retry_with(unsigned flags)
+{
+    return (jobq_update_dead_params){.action = JOBQ_UPDATE_DEAD_RETRY,
+                                     .dry_run = flags & JOBQ_RETRY_DRY_RUN,
+                                     .fresh = flags & JOBQ_RETRY_FRESH};
+}
+
+static jobq_update_dead_params deletion(bool dry_run)
+{
+    return (jobq_update_dead_params){.action = JOBQ_UPDATE_DEAD_DELETE, .dry_run = dry_run};
+}
+
+static int64_t update_by_ids(jobq_queue *queue, jobq_update_dead_params update,
+                             const char *const *ids, size_t n, int *results)
+{
+    bulk_action bulk = {.queue = queue, .update = update};
+    id_entry *list;
+    int rc = 0;
+
+    jobq__error_clear();
+    list = mark_duplicates(ids, n);
+    if (!list)
+        return jobq__error_nomem();
+    for (size_t position = 0; position < n && rc == 0;)
+        rc = apply_to_next_ids(&bulk, list, n, &position, results);
+    rc = rc < 0 ? rc : apply_to_flows(&bulk, list, n, results);
+    jobq__free(list);
+    return rc < 0 ? rc : bulk.done;
+}
+
+int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                  unsigned flags, int *results)
+{
+    return update_by_ids(queue, retry_with(flags), ids, n, results);
+}
+
+int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                   bool dry_run, int *results)
+{
+    return update_by_ids(queue, deletion(dry_run), ids, n, results);
+}
+
+/* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
+static int apply_to_page(void *context, const jobq_batch *batch)
+{
+    bulk_action *bulk = context;
+    jobq_slice ids[PAGE_LIMIT];
+    int results[PAGE_LIMIT];
+    size_t n = 0;
+    int rc;
+
+    for (const jobq_record *r = batch->first; r && n < PAGE_LIMIT; r = r->next)
+        ids[n++] = r->id;
+    rc = apply_to_ids(bulk, ids, n, results);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        bulk->done += results[i] == 0;
+        /* A job is skipped if its unique key is in use (JOBQ_EEXISTS) or its retention has expired
+         * (JOBQ_ELIMIT). JOBQ_ENOTFOUND means that another client has already handled it. */
+        bulk->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        if (results[i] == JOBQ_EEXISTS && !bulk->conflict_id[0] &&
+            ids[i].n < sizeof(bulk->conflict_id))
+            memcpy(bulk->conflict_id, ids[i].p, ids[i].n);
+    }
+    return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
+}
+
+static int64_t update_by_filter(jobq_queue *queue, jobq_update_dead_params update,
+                                const jobq_filter *filter, int64_t *skipped_out,
+                                int (*progress)(void *user_data, int64_t done), void *user_data)
+{
+    bulk_action bulk = {
+        .queue = queue, .update = update, .progress = progress, .user_data = user_data};
+    jobq_list_params listing;
+    int rc;
+
+    jobq__error_clear();
+    rc = build_listing(filter, PAGE_LIMIT, &listing);
+    listing.keys_only = true;
+    rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+    if (skipped_out)
+        *skipped_out = bulk.skipped;
+    else if (bulk.conflict_id[0])
+        return jobq_queue_partial_error(queue, &(const char *){bulk.conflict_id}, 1,
+                                        &(int){JOBQ_EEXISTS});
+    jobq__error_clear();
+    return bulk.done;
+}
+
+int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, unsigned flags,
+                              int64_t *skipped_out, int (*progress)(void *user_data, int64_t done),
+                              void *user_data)
+{
+    return update_by_filter(queue, retry_with(flags), filter, skipped_out, progress, user_data);
+}
+
+int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                               int (*progress)(void *user_data, int64_t done), void *user_data)
+{
+    return update_by_filter(queue, deletion(dry_run), filter, NULL, progress, user_data);
+}

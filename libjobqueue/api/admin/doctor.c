@@ -1,0 +1,504 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Diagnostic checks that work on every store. Each driver adds its own checks, such as durability,
+ * eviction and disk space.
+ */
+#include <inttypes.h>
+#include <jobqueue/flow.h>
+#include <jobqueue/schedule.h>
+#include <jobqueue/sys/array.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "core/workers.h"
+#include "orchestration/coordinator/health.h"
+#include "orchestration/coordinator/txn/outbox.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum {
+    PING_COUNT = 5,
+    SKEW_NOTE_MS = 1000,
+    SKEW_PROBLEM_MS = 10000,
+    DEFAULT_LEASE_MS = 30000,
+    WAIT_TOO_LONG_MS = 60000, /* age at which a ready job with no worker is a problem */
+    SAMPLE_SIZE = 100,        /* delayed jobs inspected per queue */
+    MIN_ROUND_TRIPS = 10      /* a lease must be at least this many round trips long */
+};
+
+typedef struct {
+    jobq_queue *queue;
+    void (*found)(void *user_data, const jobq_finding *finding);
+    void *user_data;
+    int problems, flow_findings;
+    int64_t slowest_us, skew_ms, uncertainty_ms;
+    jobq_workers *workers;
+} doctor;
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+JOBQ_PRINTF(5, 6)
+static void report_finding(doctor *d, jobq_finding_severity severity, const char *check,
+                           const char *advice, const char *fmt, ...)
+{
+    char text[1400];
+    jobq_finding finding = {severity, check, text, advice};
+    va_list args;
+
+    va_start(args, fmt);
+    jobq__vformat(text, sizeof(text), fmt, args);
+    va_end(args);
+    d->problems += severity == JOBQ_FINDING_PROBLEM;
+    d->found(d->user_data, &finding);
+}
+
+/* Advice about a server or its log does not apply to a file-based store. */
+static bool is_file(const doctor *d)
+{
+    return jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_FILE;
+}
+
+static const char *advice_for(const doctor *d, const struct jobq_error *error)
+{
+    static const char check_file[] =
+        "make the file and its directory writable, check that the disk is not full or read-only, "
+        "and restore a corrupt file from a backup";
+    static const char check_dsn[] =
+        "check the DSN and the database, files and credentials that it refers to";
+    static const struct {
+        int code;
+        const char *text;
+    } advice_by_code[] = {
+        {JOBQ_ECONNECT,
+         "check that the store is running, that the DSN's host and port are correct, "
+         "and that no firewall blocks them"},
+        {JOBQ_ECONF, check_dsn},
+        {JOBQ_ETIMEOUT, "check the load on the store, or increase read_timeout"},
+        {JOBQ_EBUSY, "find the process that holds the lock, or increase read_timeout"}};
+
+    if (error->flags & JOBQ__SCHEMA)
+        return "upgrade an older store with `jobqueue migrate`, or update an older library";
+    if (error->flags & JOBQ__FATAL)
+        return check_dsn;
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(advice_by_code); i++)
+        if (advice_by_code[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
+            return advice_by_code[i].text;
+    return is_file(d) ? check_file : "check the server's log";
+}
+
+/* Reports the last error as a finding, preserves it and returns `rc`. */
+static int report_error(doctor *d, const char *check, int rc)
+{
+    struct jobq_error saved;
+
+    jobq__error_save(&saved);
+    report_finding(d, JOBQ_FINDING_PROBLEM, check, advice_for(d, &saved), "%s",
+                   jobq_error_message(jobq_error_last()));
+    jobq__error_restore(&saved);
+    return rc;
+}
+
+/* ---- connection, clock ----------------------------------------------------------------------- */
+
+/* Measures latency and clock skew. The fastest round trip gives the tightest bound on the skew. */
+static int measure_round_trips(doctor *d)
+{
+    int64_t best_us = INT64_MAX, started, elapsed_us, wall, now;
+    int rc;
+
+    for (int i = 0; i < PING_COUNT; i++) {
+        wall = jobq__clock_wall_ms();
+        started = jobq__clock_mono_us();
+        rc = jobq__store_now(d->queue->store, &now);
+        if (rc < 0)
+            return rc;
+        elapsed_us = jobq__clock_mono_us() - started;
+        d->slowest_us = elapsed_us > d->slowest_us ? elapsed_us : d->slowest_us;
+        if (elapsed_us < best_us) {
+            best_us = elapsed_us;
+            d->uncertainty_ms = elapsed_us / 2000 + 1; /* half the round trip, rounded up */
+            d->skew_ms = now - wall - elapsed_us / 2000;
+        }
+    }
+    return 0;
+}
+
+static int check_connection(doctor *d)
+{
+    int64_t now;
+    int rc = jobq__store_now(d->queue->store, &now); /* connects */
+
+    rc = rc < 0 ? rc : measure_round_trips(d);
+    if (rc < 0)
+        return report_error(d, "connection", jobq__count_if_failed(d->queue, rc));
+    report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
+                   "%s is reachable; the slowest of %d round trips took %.3f ms",
+                   jobq_queue_dsn(d->queue), PING_COUNT, (double)d->slowest_us / 1000);
+    return 0;
+}
+
+static void check_clock(doctor *d)
+{
+    int64_t skew = d->skew_ms < 0 ? -d->skew_ms : d->skew_ms;
+    bool is_skewed = skew > d->uncertainty_ms + SKEW_NOTE_MS,
+         is_severe = skew > d->uncertainty_ms + SKEW_PROBLEM_MS;
+
+    if (jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_HOST_CLOCK)
+        report_finding(d, JOBQ_FINDING_OK, "clock", NULL, "the store uses this host's clock");
+    else
+        report_finding(
+            d,
+            is_severe   ? JOBQ_FINDING_PROBLEM
+            : is_skewed ? JOBQ_FINDING_NOTE
+                        : JOBQ_FINDING_OK,
+            "clock",
+            is_skewed
+                ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, "
+                  "but absolute times and displayed timestamps are"
+                : NULL,
+            "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
+            d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
+}
+
+/* ---- schema, lease --------------------------------------------------------------------------- */
+
+static void check_schema(doctor *d)
+{
+    if (jobq_queue_workers(d->queue, &d->workers) < 0) {
+        report_finding(d, JOBQ_FINDING_PROBLEM, "schema",
+                       "run \"jobqueue migrate\" as a user who is allowed to change the schema",
+                       "%s", jobq_error_message(jobq_error_last()));
+        return;
+    }
+    report_finding(d, JOBQ_FINDING_OK, "schema", NULL,
+                   "the schema is up to date for libjobqueue %s", jobq_version());
+}
+
+/* A worker renews its lease after a third of its length. A failed renewal must be retried within
+ * the remaining two thirds, on a connection that also carries all other traffic. */
+static void check_lease(doctor *d)
+{
+    const int64_t timeout = d->queue->conf->s.read_timeout_ms;
+    size_t n = jobq_workers_count(d->workers);
+    const char *which = n ? "the shortest" : "the default";
+    int64_t lease = n ? INT64_MAX : DEFAULT_LEASE_MS, worker_lease;
+
+    for (size_t i = 0; i < n; i++) {
+        worker_lease = jobq_workers_number(d->workers, i, JOBQ_WORKERS_LEASE_MS);
+        lease = worker_lease < lease ? worker_lease : lease;
+    }
+    if (d->slowest_us * MIN_ROUND_TRIPS / 1000 > lease)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "lease",
+            "increase the workers' --lease, or reduce the latency between workers and store",
+            "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d "
+            "round trips is likely to expire",
+            which, (double)lease / 1000, (double)d->slowest_us / 1e6, MIN_ROUND_TRIPS);
+    else if (timeout * 2 > lease)
+        report_finding(
+            d, JOBQ_FINDING_NOTE, "lease",
+            "decrease read_timeout, or increase the workers' --lease",
+            "%s lease is %.10g s; it may expire if one call blocks for read_timeout (%.10g s)",
+            which, (double)lease / 1000, (double)timeout / 1000);
+    else
+        report_finding(d, JOBQ_FINDING_OK, "lease", NULL,
+                       "%s lease is %.10g s and is renewed after a third of that time", which,
+                       (double)lease / 1000);
+}
+
+/* ---- workers --------------------------------------------------------------------------------- */
+
+static bool worker_has(const jobq_workers *workers, size_t i,
+                       const char *(*get)(const jobq_workers *, size_t, size_t), const char *wanted)
+{
+    const char *name;
+
+    for (size_t k = 0; (name = get(workers, i, k)) != NULL; k++)
+        if (strcmp(name, wanted) == 0)
+            return true;
+    return false;
+}
+
+static bool has_handler(const jobq_workers *workers, const char *queue, const jobq_info *info)
+{
+    char handler[300];
+
+    snprintf(handler, sizeof(handler), "%s@%" PRId64, jobq_info_text(info, JOBQ_INFO_NAME, NULL),
+             jobq_info_number(info, JOBQ_INFO_VERSION));
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if (worker_has(workers, i, jobq_workers_queue, queue) &&
+            worker_has(workers, i, jobq_workers_handler, handler))
+            return true;
+    return false;
+}
+
+/* Reports jobs that were postponed for lack of a handler and that no live worker can run. They are
+ * delayed by at most a minute, so only the first page of delayed jobs is inspected. */
+static int check_handlers(doctor *d, const char *queue)
+{
+    const jobq_info *first = NULL;
+    size_t n = 0;
+    jobq_list *list;
+    int rc =
+        jobq_queue_jobs(d->queue, queue, strlen(queue), JOBQ_DELAYED, SAMPLE_SIZE, NULL, &list);
+
+    if (rc < 0)
+        return report_error(d, "handlers", rc);
+    for (size_t i = 0; i < jobq_list_count(list); i++) {
+        const jobq_info *info = jobq_list_get(list, i);
+
+        if (!jobq_info_number(info, JOBQ_INFO_SNOOZED) || has_handler(d->workers, queue, info))
+            continue;
+        first = first ? first : info;
+        n++;
+    }
+    if (first)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "handlers",
+            "start a worker with that handler; the jobs are marked dead after "
+            "--unknown-handler-timeout",
+            "queue \"%s\" has %zu%s job%s for which no live worker has a handler; the first is "
+            "\"%s\" version %" PRId64,
+            queue, n, n == SAMPLE_SIZE ? " or more" : "", jobq__plural((int64_t)n),
+            jobq_info_text(first, JOBQ_INFO_NAME, NULL),
+            jobq_info_number(first, JOBQ_INFO_VERSION));
+    jobq_list_free(list);
+    return 0;
+}
+
+/* A full queue is only a note, because the backpressure may be intended. */
+static void check_capacity(doctor *d, const char *name, const int64_t *stats)
+{
+    const int64_t total = stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD];
+
+    if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
+        report_finding(
+            d, JOBQ_FINDING_NOTE, "capacity",
+            "start more workers, delete dead jobs, or increase the limit "
+            "with \"jobqueue capacity\"",
+            "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64 " dead), capacity %" PRId64, name,
+            total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
+}
+
+/* Flows that span several queues rely on numbered messages between those queues. */
+static void check_flow_messages(doctor *d, const char *name)
+{
+    jobq__outbox_health health;
+
+    if (jobq__outbox_inspect(d->queue->store, jobq__slice_text(name), &health) < 0)
+        return; /* the other checks report a store that cannot be read */
+    if (health.lost > 0)
+        report_finding(d, JOBQ_FINDING_PROBLEM, "flows",
+                       "the store has lost writes, for example in a failover; run \"jobqueue "
+                       "flows\" and look for flows that do not finish",
+                       "queue \"%s\" never received %" PRId64 " message%s from other queues", name,
+                       health.lost, jobq__plural(health.lost));
+    if (health.undelivered_ms > WAIT_TOO_LONG_MS)
+        report_finding(d, JOBQ_FINDING_PROBLEM, "flows",
+                       "start a worker for this queue, and check that the store accepts writes",
+                       "queue \"%s\" has had a message for another queue for %" PRId64 " s", name,
+                       health.undelivered_ms / 1000);
+}
+
+static int check_queue(doctor *d, const char *name)
+{
+    int64_t stats[JOBQ_STATS], age, waiting;
+    int rc = jobq_queue_stats(d->queue, name, strlen(name), stats);
+
+    if (rc < 0)
+        return report_error(d, "workers", rc);
+    age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+    waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
+    if (stats[JOBQ_STAT_PAUSED])
+        report_finding(d, JOBQ_FINDING_NOTE, "paused",
+                       "run \"jobqueue resume\" with the queue's name or with --all",
+                       "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
+                       jobq__plural(waiting));
+    check_capacity(d, name, stats);
+    d->problems += jobq__coordinator_check(d->queue->store, name, d->found, d->user_data);
+    check_flow_messages(d, name);
+    if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
+        !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+        report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
+                       "start a worker with this queue in its --queue list",
+                       "queue \"%s\" has %" PRId64
+                       " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
+                       name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
+                       age / 1000);
+    else if (stats[JOBQ_STAT_BLOCKED] &&
+             !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
+        report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
+                       "start a worker with this queue in its --queue list",
+                       "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,
+                       stats[JOBQ_STAT_BLOCKED], jobq__plural(stats[JOBQ_STAT_BLOCKED]));
+    return stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
+}
+
+/* Listings leave these queues out. If the names cannot be read, check_workers reports that. */
+static void check_queue_names(doctor *d)
+{
+    jobq_batch queues = {0};
+
+    jobq__store_all_queues(d->queue->store, &queues);
+    for (const jobq_record *r = queues.first; r; r = r->next)
+        if (!jobq__queue_is_internal(r->queue) && jobq__check_queue(r->queue.p, r->queue.n) < 0)
+            report_finding(d, JOBQ_FINDING_PROBLEM, "queues", "correct the name in the store",
+                           "no worker can serve a queue whose name is damaged: %s",
+                           jobq_error_message(jobq_error_last()));
+    jobq__error_clear();
+    jobq__batch_free(&queues);
+}
+
+static int check_workers(doctor *d)
+{
+    const int problems_before = d->problems;
+    char **names;
+    size_t count;
+    int rc = jobq_queue_names(d->queue, &names, &count);
+
+    if (rc < 0)
+        return report_error(d, "workers", rc);
+    check_queue_names(d);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = check_queue(d, names[i]);
+    jobq_names_free(names, count);
+    if (rc == 0 && d->problems == problems_before)
+        report_finding(d, JOBQ_FINDING_OK, "workers", NULL,
+                       "%zu live; no job has waited more than %d s in a queue without a worker",
+                       jobq_workers_count(d->workers), WAIT_TOO_LONG_MS / 1000);
+    return rc;
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+/* Pausing a queue and deleting a declaration are deliberate, so they are only notes. */
+static void report_overdue(doctor *d, const jobq_schedule_info *schedule)
+{
+    const char *held = schedule->held;
+    const bool is_intended =
+        held && (strcmp(held, "queue_paused") == 0 || strcmp(held, "not_declared") == 0);
+    int64_t stats[JOBQ_STATS];
+
+    if (held && strcmp(held, "unreadable") == 0)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "schedules",
+            "upgrade, or remove the schedule and create it again",
+            "schedule \"%s\" of queue \"%s\" is damaged or was written by a later version",
+            schedule->name, schedule->queue);
+    else if (held)
+        report_finding(d, is_intended ? JOBQ_FINDING_NOTE : JOBQ_FINDING_PROBLEM, "schedules",
+                       "see \"When a schedule does not run\" in the guide to periodic jobs",
+                       "schedule \"%s\" of queue \"%s\" is overdue (held: %s)", schedule->name,
+                       schedule->queue, held);
+    else if (jobq_queue_stats(d->queue, schedule->queue, strlen(schedule->queue), stats) == 0 &&
+             stats[JOBQ_STAT_PAUSED])
+        report_finding(d, JOBQ_FINDING_NOTE, "schedules",
+                       "run \"jobqueue resume\" with the queue's name or with --all",
+                       "schedule \"%s\" is overdue, because queue \"%s\" is paused", schedule->name,
+                       schedule->queue);
+    else
+        report_finding(d, JOBQ_FINDING_PROBLEM, "schedules",
+                       "start a worker for this queue; an inline worker pushes nothing while it "
+                       "runs a job",
+                       "schedule \"%s\" of queue \"%s\" is overdue by more than a minute",
+                       schedule->name, schedule->queue);
+}
+
+static int check_schedules(doctor *d)
+{
+    const jobq_schedule_info *schedule;
+    jobq_schedules *schedules;
+    const int rc = jobq_queue_schedules(d->queue, /* name */ NULL, 0, &schedules);
+
+    if (rc < 0)
+        return report_error(d, "schedules", rc);
+    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++)
+        if (schedule->overdue)
+            report_overdue(d, schedule);
+    jobq_schedules_free(schedules);
+    return 0;
+}
+
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+enum { MAX_FLOW_FINDINGS = 20 };
+
+static void report_flow(void *user_data, const jobq_finding *finding)
+{
+    doctor *d = user_data;
+
+    if (++d->flow_findings <= MAX_FLOW_FINDINGS)
+        report_finding(d, finding->severity, finding->check, finding->advice, "%s", finding->text);
+}
+
+static int check_flows(doctor *d)
+{
+    const int problems = jobq_queue_check_flows(d->queue, report_flow, d);
+
+    if (problems < 0)
+        return report_error(d, "flows", problems);
+    if (d->flow_findings > MAX_FLOW_FINDINGS)
+        report_finding(d, problems > 0 ? JOBQ_FINDING_PROBLEM : JOBQ_FINDING_NOTE, "flows",
+                       "resolve the findings above, then run doctor again",
+                       "only %d of %d findings about flows are shown", MAX_FLOW_FINDINGS,
+                       d->flow_findings);
+    return 0;
+}
+
+/* ---- driver-specific checks ------------------------------------------------------------------ */
+
+_Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
+                   (int)JOBQ_DIAGNOSE_NOTE == (int)JOBQ_FINDING_NOTE &&
+                   (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
+               "driver severities must match the public ones");
+
+/* This also runs after a failed connection, because the driver may be able to explain it. */
+static int run_driver_checks(doctor *d)
+{
+    jobq_batch batch = {0};
+    jobq_diagnose_params params = {.out = &batch};
+    int rc = jobq__store_diagnose(d->queue->store, &params);
+
+    for (const jobq_finding_record *finding = params.findings; finding; finding = finding->next)
+        report_finding(d, (jobq_finding_severity)finding->severity, finding->check, finding->advice,
+                       "%s", finding->text);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* ---- entry point ----------------------------------------------------------------------------- */
+
+int jobq_queue_doctor(jobq_queue *queue,
+                      void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
+{
+    doctor d = {.queue = queue, .found = found, .user_data = user_data};
+    struct jobq_error connection_error;
+    char drivers[256];
+    int rc;
+
+    jobq__error_clear();
+    jobq__driver_list(drivers, sizeof(drivers));
+    report_finding(&d, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
+                   drivers);
+    if ((rc = check_connection(&d)) < 0) {
+        jobq__error_save(&connection_error);
+        run_driver_checks(&d);
+        jobq__error_restore(&connection_error);
+        return rc;
+    }
+    check_clock(&d);
+    check_schema(&d);
+    check_lease(&d);
+    if ((rc = run_driver_checks(&d)) < 0)
+        rc = report_error(&d, "store", rc);
+    rc = rc < 0 ? rc : check_workers(&d);
+    rc = rc < 0 ? rc : check_schedules(&d);
+    rc = rc < 0 ? rc : check_flows(&d);
+    jobq_workers_free(d.workers);
+    if (rc == 0)
+        jobq__error_clear();
+    return rc < 0 ? rc : d.problems;
+}

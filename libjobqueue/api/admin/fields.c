@@ -1,0 +1,435 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Defines the public field names, types and order of jobs, steps, statistics, limits, schedules,
+ * flows, workers and findings (the results of health checks).
+ */
+#include "api/admin/fields.h"
+
+#include <string.h>
+
+#include "util/str.h"
+
+/* ---- single fields --------------------------------------------------------------------------- */
+
+void jobq__emit_marker(const jobq_field_visitor *v, const char *name, jobq_field_type type)
+{
+    JOBQ__EMIT(v, .name = name, .type = type);
+}
+
+void jobq__emit_map(const jobq_field_visitor *v, const char *name, jobq_record_kind kind)
+{
+    JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_MAP, .integer = kind);
+}
+
+void jobq__emit_int(const jobq_field_visitor *v, const char *name, int64_t value)
+{
+    JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_INT, .integer = value);
+}
+
+void jobq__emit_bool(const jobq_field_visitor *v, const char *name, bool value)
+{
+    JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_BOOL, .integer = value);
+}
+
+void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_ms)
+{
+    JOBQ__EMIT(v, .name = name, .type = at_ms > 0 ? JOBQ_FIELD_TIME : JOBQ_FIELD_NULL,
+               .integer = at_ms);
+}
+
+static void emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
+{
+    JOBQ__EMIT(v, .name = name, .type = ms >= 0 ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
+               .real = (double)ms / 1000);
+}
+
+static void emit_bytes(const jobq_field_visitor *v, const char *name, const char *p, size_t n)
+{
+    JOBQ__EMIT(v, .name = name, .type = p ? JOBQ_FIELD_STRING : JOBQ_FIELD_NULL, .string = p,
+               .length = n);
+}
+
+void jobq__emit_string(const jobq_field_visitor *v, const char *name, const char *string)
+{
+    emit_bytes(v, name, string, string ? strlen(string) : 0);
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+static void emit_info_string(const jobq_field_visitor *v, const char *name, const jobq_info *info,
+                             jobq_info_text_field field, const char *fallback)
+{
+    size_t n;
+    const char *p = jobq_info_text(info, field, &n);
+
+    emit_bytes(v, name, p ? p : fallback, n);
+}
+
+static void emit_tags(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *tag;
+    size_t n;
+
+    if (!jobq_info_tag(info, 0, &n))
+        return;
+    jobq__emit_marker(v, "tags", JOBQ_FIELD_LIST);
+    for (size_t i = 0; (tag = jobq_info_tag(info, i, &n)) != NULL; i++)
+        emit_bytes(v, NULL, tag, n);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+/* Options are stored as strings, so numbers and "true" are converted back to their types. */
+static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *name, *value;
+    int64_t integer;
+    double real;
+
+    jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);
+    for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
+        if (jobq__str_int(value, strlen(value), &integer))
+            jobq__emit_int(v, name, integer);
+        else if (jobq__str_double(value, strlen(value), &real))
+            JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_REAL, .real = real);
+        else if (strcmp(value, "true") == 0)
+            jobq__emit_bool(v, name, true);
+        else
+            jobq__emit_string(v, name, value);
+    }
+    emit_tags(v, info);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
+static void emit_progress(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *note;
+    double percent;
+
+    if (!jobq_info_progress(info, &percent, &note)) {
+        jobq__emit_marker(v, "progress", JOBQ_FIELD_NULL);
+        return;
+    }
+    jobq__emit_marker(v, "progress", JOBQ_FIELD_MAP);
+    JOBQ__EMIT(v, .name = "percent", .type = JOBQ_FIELD_REAL, .real = percent);
+    jobq__emit_string(v, "note", note);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
+static void emit_last_error(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *class_name, *message, *location, *trace;
+
+    if (!jobq_info_error(info, &class_name, &message, &location, &trace)) {
+        jobq__emit_marker(v, "last_error", JOBQ_FIELD_NULL);
+        return;
+    }
+    jobq__emit_marker(v, "last_error", JOBQ_FIELD_MAP);
+    jobq__emit_string(v, "class", class_name);
+    jobq__emit_string(v, "message", message);
+    jobq__emit_string(v, "location", location);
+    jobq__emit_string(v, "trace", trace);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
+static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *worker, *outcome, *class_name, *message;
+    int64_t started, ended;
+
+    jobq__emit_marker(v, "history", JOBQ_FIELD_LIST);
+    for (size_t i = 0;
+         jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
+         i++) {
+        const char *trace = jobq_info_attempt_trace(info, i);
+
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
+        jobq__emit_time(v, "started", started);
+        jobq__emit_time(v, "ended", ended);
+        jobq__emit_string(v, "worker", worker);
+        jobq__emit_string(v, "outcome", outcome);
+        jobq__emit_string(v, "class", class_name);
+        jobq__emit_string(v, "message", message);
+        if (trace)
+            jobq__emit_string(v, "trace", trace);
+        if (jobq_info_attempt_shared(info, i))
+            jobq__emit_bool(v, "shared",
+                            true); /* other jobs were running in the process that crashed */
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+    }
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
+{
+    const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
+
+    emit_info_string(v, "id", info, JOBQ_INFO_ID, "");
+    emit_info_string(v, "name", info, JOBQ_INFO_NAME, "");
+    emit_info_string(v, "queue", info, JOBQ_INFO_QUEUE, "");
+    jobq__emit_int(v, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
+    JOBQ__EMIT(v, .name = "state", .type = JOBQ_FIELD_STATE, .integer = state,
+               .string = jobq_state_name(state), .length = strlen(jobq_state_name(state)));
+    jobq__emit_int(v, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
+    jobq__emit_int(v, "attempt", jobq_info_number(info, JOBQ_INFO_ATTEMPT));
+    jobq__emit_int(v, "deliveries", jobq_info_number(info, JOBQ_INFO_DELIVERIES));
+    jobq__emit_int(v, "failures", jobq_info_number(info, JOBQ_INFO_FAILURES));
+    jobq__emit_int(v, "crashes", jobq_info_number(info, JOBQ_INFO_CRASHES));
+    jobq__emit_int(v, "releases", jobq_info_number(info, JOBQ_INFO_RELEASES));
+    jobq__emit_int(v, "stalls",
+                   jobq_info_number(info, JOBQ_INFO_STALLS)); /* lost to expired leases */
+    emit_info_string(v, "unique", info, JOBQ_INFO_UNIQUE, NULL);
+    emit_info_string(v, "group", info, JOBQ_INFO_GROUP, NULL);
+    emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
+    jobq__emit_time(v, "blocked_until", jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
+    emit_info_string(v, "flow_id", info, JOBQ_INFO_FLOW_ID, NULL);
+    emit_options(v, info);
+    /* Never null, because the bindings declare it as required. */
+    JOBQ__EMIT(v, .name = "enqueued_at", .type = JOBQ_FIELD_TIME,
+               .integer = jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS));
+    jobq__emit_time(v, "available_at", jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS));
+    jobq__emit_time(v, "reserved_until", jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS));
+    jobq__emit_time(v, "died_at", jobq_info_number(info, JOBQ_INFO_DIED_AT_MS));
+    jobq__emit_time(v, "kept_until", jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS));
+    emit_info_string(v, "reserved_by", info, JOBQ_INFO_RESERVED_BY, NULL);
+    emit_info_string(v, "reason", info, JOBQ_INFO_REASON, NULL);
+    emit_progress(v, info);
+    emit_last_error(v, info);
+    emit_history(v, info);
+    emit_info_string(v, "cursor", info, JOBQ_INFO_CURSOR, NULL);
+}
+
+static void emit_context(const jobq_field_visitor *v, const jobq_info *info)
+{
+    const char *key, *value;
+    size_t key_n, value_n;
+    char name[8200]; /* a field's name is terminated */
+
+    jobq__emit_map(v, "context", JOBQ_RECORD_DATA);
+    for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++) {
+        jobq__format(name, sizeof(name), "%.*s", (int)key_n, key);
+        emit_bytes(v, name, value, value_n);
+    }
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
+void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
+                           const jobq_field_visitor *v)
+{
+    const char *result_error = NULL;
+    size_t n = 0;
+    int format = 0;
+    const void *body = jobq_info_body(info, &n, &format);
+
+    if (!payload_error && jobq_info_check(info) < 0)
+        payload_error = jobq_error_message(jobq_error_last());
+    JOBQ__EMIT(v, .name = "payload", .type = JOBQ_FIELD_VALUE,
+               .string = payload_error ? NULL : body, .length = n, .integer = format,
+               .error_name = "payload_error", .error = payload_error);
+    body = jobq_info_result(info, &n, &format, &result_error);
+    JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = body, .length = n,
+               .integer = format, .error_name = "result_error", .error = result_error);
+    emit_context(v, info);
+}
+
+void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,
+                      const jobq_field_visitor *v)
+{
+    const jobq_step *step = &info->step;
+
+    jobq__emit_string(v, "name", info->name);
+    jobq__emit_int(v, "occurrence", info->occurrence);
+    jobq__emit_string(v, "kind", jobq_step_kind_name(info->kind));
+    jobq__emit_string(v, "state", jobq_step_state_name(step->state));
+    JOBQ__EMIT(v, .name = "value", .type = JOBQ_FIELD_VALUE, .string = step->value.body,
+               .length = step->value.n, .integer = step->value.format,
+               .error_name = value_error_name);
+    jobq__emit_string(v, "error_class", step->error_class);
+    jobq__emit_string(v, "error_message", step->error_message);
+    jobq__emit_time(v, "started_at", info->started_at_ms);
+    jobq__emit_time(v, "ended_at", info->ended_at_ms);
+    jobq__emit_time(v, "due_at", info->due_at_ms);
+    jobq__emit_string(v, "flow_id", info->flow_id);
+}
+
+/* ---- statistics ------------------------------------------------------------------------------ */
+
+void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
+                       const jobq_field_visitor *v)
+{
+    emit_bytes(v, "queue", name, n);
+    jobq__emit_int(v, "ready", values[JOBQ_STAT_READY]);
+    jobq__emit_int(v, "delayed", values[JOBQ_STAT_DELAYED]);
+    jobq__emit_int(v, "blocked", values[JOBQ_STAT_BLOCKED]);
+    jobq__emit_int(v, "reserved", values[JOBQ_STAT_RESERVED]);
+    jobq__emit_int(v, "dead", values[JOBQ_STAT_DEAD]);
+    jobq__emit_int(v, "backlog", values[JOBQ_STAT_BACKLOG]);
+    emit_seconds(v, "oldest_ready_age", values[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    jobq__emit_bool(v, "paused", values[JOBQ_STAT_PAUSED]);
+    JOBQ__EMIT(v, .name = "capacity", .type = JOBQ_FIELD_LIMIT,
+               .integer = values[JOBQ_STAT_CAPACITY]);
+}
+
+/* Emits the non-empty buckets of the run time histogram. The last bucket has no upper bound. */
+static void emit_histogram(const jobq_field_visitor *v, const int64_t *buckets)
+{
+    jobq__emit_marker(v, "runs", JOBQ_FIELD_LIST);
+    for (int i = 0; i < JOBQ_RUN_BUCKETS; i++) {
+        if (buckets[i] == 0)
+            continue;
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
+        emit_seconds(v, "up_to", i + 1 < JOBQ_RUN_BUCKETS ? INT64_C(1) << i : -1);
+        jobq__emit_int(v, "count", buckets[i]);
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+    }
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+void jobq_metrics_fields(const jobq_metrics *list, size_t count, const jobq_field_visitor *v)
+{
+    jobq__emit_marker(v, "per_minute", JOBQ_FIELD_LIST);
+    for (size_t i = 0; i < count; i++) {
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
+        jobq__emit_time(v, "at", list[i].at_ms);
+        for (int k = 0; k < JOBQ_METRICS; k++)
+            jobq__emit_int(v, jobq_metric_name((jobq_metric)k), list[i].counts[k]);
+        emit_histogram(v, list[i].runs);
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+    }
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+/* ---- limits ---------------------------------------------------------------------------------- */
+
+static void emit_int_from(const jobq_field_visitor *v, const char *name, int64_t value, int64_t min)
+{
+    JOBQ__EMIT(v, .name = name, .type = value >= min ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
+               .integer = value);
+}
+
+void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "queue", limit->queue);
+    jobq__emit_string(v, "group", limit->group);
+    emit_int_from(v, "concurrency", limit->concurrency, 1);
+    emit_int_from(v, "rate", limit->rate, 1);
+    emit_seconds(v, "per", limit->rate ? limit->per_ms : -1);
+    emit_int_from(v, "weight", limit->weight, 1);
+    JOBQ__EMIT(v, .name = "ordered", .type = limit->ordered < 0 ? JOBQ_FIELD_NULL : JOBQ_FIELD_BOOL,
+               .integer = limit->ordered);
+    emit_int_from(v, "concurrency_used", limit->concurrency_used, 0);
+    emit_int_from(v, "rate_used", limit->rate_used, 0);
+    jobq__emit_bool(v, "unreadable", limit->unreadable);
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "name", schedule->name);
+    jobq__emit_string(v, "queue", schedule->queue);
+    jobq__emit_string(v, "job", schedule->job);
+    jobq__emit_string(v, "cron", schedule->cron);
+    jobq__emit_string(v, "timezone", schedule->timezone);
+    emit_seconds(v, "every", schedule->cron ? -1 : schedule->every_ms);
+    jobq__emit_string(v, "missed", schedule->missed);
+    jobq__emit_string(v, "overlap", schedule->overlap);
+    jobq__emit_bool(v, "declared", schedule->declared);
+    jobq__emit_bool(v, "paused", schedule->paused);
+    jobq__emit_string(v, "held", schedule->held);
+    jobq__emit_time(v, "next_run_at", schedule->next_run_at_ms);
+    jobq__emit_time(v, "last_run_at", schedule->last_run_at_ms);
+    emit_int_from(v, "skipped_runs", schedule->skipped_runs, 0);
+}
+
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+static void emit_unless_empty(const jobq_field_visitor *v, const char *name, const char *string)
+{
+    jobq__emit_string(v, name, *string ? string : NULL);
+}
+
+void jobq_flow_fields(const jobq_flow_status *s, const jobq_field_visitor *v)
+{
+    const double progress = s->total > 0
+                                ? 100.0 * (double)(s->total - s->pending) / (double)s->total
+                                : 100 * (s->state != JOBQ_FLOW_UNREADABLE);
+
+    jobq__emit_string(v, "id", s->id);
+    jobq__emit_string(v, "kind", jobq_flow_kind_name(s->kind));
+    jobq__emit_string(v, "name", s->name);
+    jobq__emit_string(v, "queue", s->queue);
+    jobq__emit_string(v, "state", jobq_flow_state_name(s->state));
+    jobq__emit_int(v, "total", s->total);
+    jobq__emit_int(v, "pending", s->pending);
+    jobq__emit_int(v, "done", s->done);
+    jobq__emit_int(v, "failed", s->failed);
+    jobq__emit_int(v, "skipped", s->skipped);
+    jobq__emit_int(v, "dead", s->dead);
+    JOBQ__EMIT(v, .name = "progress", .type = JOBQ_FIELD_REAL, .real = progress);
+    /* Never null, because the bindings declare it as required. */
+    JOBQ__EMIT(v, .name = "created_at", .type = JOBQ_FIELD_TIME, .integer = s->created_at_ms);
+    jobq__emit_time(v, "finished_at", s->finished_at_ms);
+    emit_unless_empty(v, "failed_job_id", s->failed_job_id);
+    emit_unless_empty(v, "failed_key", s->failed_key);
+    emit_unless_empty(v, "failed_name", s->failed_name);
+    emit_unless_empty(v, "failed_error", s->failed_error);
+}
+
+void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_visitor *v)
+{
+    jobq__emit_int(v, "position", member->position);
+    jobq__emit_string(v, "key", member->key);
+    jobq__emit_string(v, "state", member->state);
+    jobq__emit_string(v, "name", member->name);
+    jobq__emit_string(v, "queue", member->queue);
+    jobq__emit_string(v, "job_id", member->job_id);
+    jobq__emit_string(v, "error", member->error);
+    jobq__emit_marker(v, "after", JOBQ_FIELD_LIST);
+    for (size_t i = 0; i < member->after_count; i++)
+        jobq__emit_string(v, NULL, member->after[i]);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+/* ---- workers and findings -------------------------------------------------------------------- */
+
+static void emit_worker_list(const jobq_field_visitor *v, const char *name,
+                             const jobq_workers *workers, size_t i,
+                             const char *(*get)(const jobq_workers *, size_t, size_t))
+{
+    const char *item;
+
+    jobq__emit_marker(v, name, JOBQ_FIELD_LIST);
+    for (size_t k = 0; (item = get(workers, i, k)) != NULL; k++)
+        jobq__emit_string(v, NULL, item);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+void jobq_workers_fields(const jobq_workers *w, size_t i, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "id", jobq_workers_text(w, i, JOBQ_WORKERS_ID));
+    jobq__emit_string(v, "host", jobq_workers_text(w, i, JOBQ_WORKERS_HOST));
+    jobq__emit_string(v, "name", jobq_workers_text(w, i, JOBQ_WORKERS_LABEL));
+    emit_worker_list(v, "queues", w, i, jobq_workers_queue);
+    emit_worker_list(v, "handlers", w, i, jobq_workers_handler);
+    jobq__emit_int(v, "pid", jobq_workers_number(w, i, JOBQ_WORKERS_PID));
+    jobq__emit_int(v, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
+    jobq__emit_int(v, "running", jobq_workers_number(w, i, JOBQ_WORKERS_RUNNING));
+    jobq__emit_int(v, "reserved", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));
+    jobq__emit_time(v, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
+    jobq__emit_time(v, "lease_expires_at",
+                    jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
+    emit_seconds(v, "lease", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_MS));
+}
+
+const char *jobq_finding_severity_name(jobq_finding_severity severity)
+{
+    return severity == JOBQ_FINDING_OK ? "ok" : severity == JOBQ_FINDING_NOTE ? "note" : "problem";
+}
+
+void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "severity", jobq_finding_severity_name(finding->severity));
+    jobq__emit_string(v, "check", finding->check);
+    jobq__emit_string(v, "text", finding->text);
+    jobq__emit_string(v, "advice", finding->advice);
+}

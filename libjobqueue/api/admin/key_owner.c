@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Explains why dead jobs could not be retried or deleted. Drivers cannot look up a job by its
+ * unique key, so finding the key's owner (the job that holds it) takes a bounded scan of the queue.
+ */
+#include <jobqueue/flow.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { PAGE_LIMIT = 1000, MAX_PAGES = 100 };
+
+typedef struct {
+    jobq_slice unique;
+    int pages_left;
+    char *owner;
+} key_search;
+
+/* Returns 1, which ends the search, if the owner was found or the page limit is reached. */
+static int search_page(void *context, const jobq_batch *page)
+{
+    key_search *search = context;
+
+    for (const jobq_record *r = page->first; r; r = r->next)
+        if (r->unique.p && jobq__slice_equal(r->unique, search->unique) && r->id.n < JOBQ_ID_SIZE) {
+            memcpy(search->owner, r->id.p, r->id.n);
+            search->owner[r->id.n] = '\0';
+            return 1;
+        }
+    return --search->pages_left == 0;
+}
+
+int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out)
+{
+    static const uint8_t states[] = {JOBQ_RESERVED, JOBQ_READY, JOBQ_DELAYED, JOBQ_BLOCKED};
+    key_search search = {.pages_left = MAX_PAGES, .owner = owner_out};
+    jobq_info *info = NULL;
+    int rc = jobq_queue_find(queue, id, n, &info);
+
+    *owner_out = '\0';
+    if (rc < 0)
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    search.unique = info->record->unique;
+    for (size_t i = 0; rc == 0 && search.unique.p && i < sizeof(states); i++) {
+        const jobq_list_params listing = {.queue = info->record->queue,
+                                          .state = states[i],
+                                          .limit = PAGE_LIMIT,
+                                          .keys_only = true};
+
+        rc = jobq__list_each_page(queue->store, listing, search_page, &search);
+    }
+    jobq_info_free(info);
+    return rc < 0 ? jobq__count_if_failed(queue, rc) : 0;
+}
+
+/* ---- partial failures ------------------------------------------------------------------------ */
+
+enum { MESSAGE_SIZE = 900 };
+
+typedef struct {
+    const char *first; /* NULL if the group is empty */
+    size_t more;
+} failure_group;
+
+static failure_group group_by_code(const char *const *ids, size_t n, const int *results, int code)
+{
+    failure_group group = {NULL, 0};
+
+    for (size_t i = 0; i < n; i++) {
+        if (results[i] != code)
+            continue;
+        group.more += group.first != NULL;
+        group.first = group.first ? group.first : ids[i];
+    }
+    return group;
+}
+
+static void append_clause(char *message, const failure_group *group, const char *fmt, ...)
+{
+    size_t n = strlen(message);
+    va_list args;
+
+    if (!group->first)
+        return;
+    n += (size_t)snprintf(message + n, MESSAGE_SIZE - n, "%s", n ? "; " : "");
+    va_start(args, fmt);
+    jobq__vformat(message + n, MESSAGE_SIZE - n, fmt, args);
+    va_end(args);
+    n = strlen(message);
+    if (group->more)
+        snprintf(message + n, MESSAGE_SIZE - n, " (and %zu other%s)", group->more,
+                 jobq__plural((int64_t)group->more));
+}
+
+int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
+                             const int *results)
+{
+    const failure_group unknown = group_by_code(ids, n, results, JOBQ_ENOTFOUND);
+    const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
+    const failure_group conflicts = group_by_code(ids, n, results, JOBQ_EEXISTS);
+    char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
+
+    jobq__error_clear();
+    if (conflicts.first &&
+        jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
+        owner[0] = '\0';
+    jobq__error_clear();
+    append_clause(message, &unknown,
+                  unknown.first && jobq_id_is_flow(unknown.first, strlen(unknown.first))
+                      ? "flow \"%s\" has no dead jobs"
+                      : "no dead job has the id \"%s\"",
+                  unknown.first);
+    append_clause(message, &expired, "job \"%s\" skipped: its retention (keep_dead) has expired",
+                  expired.first);
+    append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
+                  conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
+    if (unknown.first || expired.first)
+        return jobq__error_set(JOBQ_ENOTFOUND, "%s", message);
+    return conflicts.first
+               ? jobq__error_set_subject(JOBQ_EEXISTS, owner, strlen(owner), "%s", message)
+               : 0;
+}

@@ -1,0 +1,396 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds and lists jobs. The resulting jobq_info objects are implemented in core/job/info.c.
+ */
+#include "api/admin/list.h"
+
+#include <jobqueue/sys/array.h>
+#include <string.h>
+
+#include "api/admin/blocked.h"
+#include "core/job/failure_hook.h"
+#include "core/job/job_error.h"
+#include "driver/common.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
+struct jobq_list {
+    jobq__page *page;
+    jobq_info **infos;
+    size_t count;
+    const char *next;
+};
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
+                    jobq_info **info_out)
+{
+    const jobq_record *record = NULL;
+    jobq_info *info = NULL;
+    jobq__page *p;
+    int rc;
+
+    if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
+        return jobq__error_job_not_found(id ? jobq__slice(id, n) : jobq__slice_text(""));
+    p = jobq__page_new();
+    if (!p)
+        return JOBQ_ENOMEM;
+    rc = queue_name.p ? 0 : jobq__deferred_apply(queue->store, queue_name);
+    rc = rc < 0 ? rc : jobq__store_find(queue->store, queue_name, jobq__slice(id, n), &p->batch);
+    record = p->batch.first;
+    rc = jobq__count_if_failed(queue, rc);
+    if (rc == JOBQ_ENOTFOUND || (rc == 0 && (!record || jobq__queue_is_internal(record->queue))))
+        rc = jobq__error_job_not_found(jobq__slice(id, n));
+    if (rc == 0 && !(info = jobq__info_new(p, record)))
+        rc = JOBQ_ENOMEM;
+    jobq__page_release(p);
+    if (rc == 0)
+        *info_out = info;
+    return rc;
+}
+
+int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
+{
+    jobq_info *info = NULL;
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__info_find(queue, (jobq_slice){0}, id, n, &info);
+    if (rc == 0)
+        rc = jobq__explain_blocked_jobs(queue, &info, 1);
+    if (rc < 0) {
+        jobq_info_free(info);
+        return rc;
+    }
+    *info_out = info;
+    return 0;
+}
+
+/* ---- the dead job of a failure hook ---------------------------------------------------------- */
+
+/* A failure hook is an internal job that runs a dead job's `failed` callback. The dead job may have
+ * been retried since, so this restores the state, reason and error that it died with. */
+static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__dead_job *dead_job)
+{
+    const jobq__job_error job_error = {.class_name = dead_job->class_name,
+                                       .message = dead_job->message};
+    jobq__buf buf = {0};
+
+    record->state = JOBQ_DEAD;
+    record->reason = (uint8_t)dead_job->reason;
+    record->died_at_ms = dead_job->died_at_ms;
+    record->error = (jobq_slice){0};
+    if (jobq__job_error_is_empty(&job_error))
+        return 0;
+    jobq__job_error_write(&buf, &job_error);
+    if (buf.n)
+        record->error = jobq_batch_copy(&p->batch, buf.p, buf.n);
+    jobq__buf_free(&buf);
+    return record->error.p ? 0 : jobq__error_nomem();
+}
+
+/* Reconstructs the record of a deleted job from its failure hook. */
+static jobq_record *make_record(jobq__page *p, const jobq_record *hook,
+                                const jobq__dead_job *dead_job)
+{
+    jobq_record *record = jobq_batch_add(&p->batch);
+    const jobq_slice queue = jobq__failure_hook_source_queue(hook->queue);
+
+    if (!record)
+        return NULL;
+    record->id = dead_job->id;
+    record->name = jobq_batch_copy(&p->batch, hook->name.p, hook->name.n);
+    record->queue = jobq_batch_copy(&p->batch, queue.p, queue.n);
+    record->version = hook->version;
+    record->enqueued_at_ms = hook->enqueued_at_ms;
+    return record->name.p && record->queue.p ? record : NULL;
+}
+
+static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *deleted)
+{
+    jobq__dead_job dead_job = {0};
+    jobq_record *record;
+    int rc;
+
+    *deleted = false;
+    if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
+        return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
+                               (int)hook->id.n, (const char *)hook->id.p);
+    rc = jobq__count_if_failed(queue, jobq__store_find(queue->store,
+                                                       jobq__failure_hook_source_queue(hook->queue),
+                                                       dead_job.id, &p->batch));
+    record = rc == 0 ? p->batch.first : NULL;
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        return rc;
+    jobq__error_clear();
+    if (record && record->state == JOBQ_DEAD)
+        return 0;
+    *deleted = !record;
+    if (!record)
+        record = make_record(p, hook, &dead_job);
+    return record ? restore_dead_state(p, record, &dead_job) : jobq__error_nomem();
+}
+
+int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
+{
+    jobq__page *p = jobq__page_new();
+    jobq_info *info = NULL;
+    bool deleted = false;
+    int rc = p ? load_dead_job(queue, p, hook, &deleted) : JOBQ_ENOMEM;
+
+    if (rc == 0)
+        info = jobq__info_new(p, p->batch.first);
+    jobq__page_release(p);
+    if (!info)
+        return rc < 0 ? rc : JOBQ_ENOMEM;
+    info->deleted = deleted;
+    *info_out = info;
+    return 0;
+}
+
+/* ---- passing a job to another process -------------------------------------------------------- */
+
+/* A packed job is this struct, the slices of its history, and then the bytes of all slices. The
+ * pointers in it only tell whether a slice is absent. */
+typedef struct {
+    jobq_record record;
+    bool deleted;
+} packed_job;
+
+/* Returns the record's i-th slice, or NULL after the last. */
+static jobq_slice *slice_at(jobq_record *r, size_t i)
+{
+    jobq_slice *const fields[] = {&r->id,          &r->queue,  &r->name,         &r->header,
+                                  &r->body,        &r->unique, &r->group,        &r->error,
+                                  &r->reserved_by, &r->cursor, &r->stored_result};
+    const size_t count = JOBQ_ARRAY_LENGTH(fields);
+
+    if (i < count)
+        return fields[i];
+    return i - count < r->history_count ? &r->history[i - count] : NULL;
+}
+
+jobq_slice jobq__info_pack(const jobq_info *info, jobq__arena *arena)
+{
+    packed_job job = {*info->record, info->deleted};
+    const jobq_slice *slice;
+    jobq_slice packed = {0};
+    jobq__buf buf = {0};
+
+    jobq__buf_add(&buf, &job, sizeof(job));
+    jobq__buf_add(&buf, job.record.history, job.record.history_count * sizeof(jobq_slice));
+    for (size_t i = 0; (slice = slice_at(&job.record, i)) != NULL; i++)
+        jobq__buf_add(&buf, slice->p, slice->n);
+    if (!buf.failed)
+        packed = jobq__arena_slice(arena, buf.p, buf.n);
+    jobq__buf_free(&buf);
+    return packed;
+}
+
+static bool unpack_slices(jobq_batch *batch, jobq_record *record, const char *bytes)
+{
+    const size_t history_size = record->history_count * sizeof(jobq_slice);
+    jobq_slice *slice;
+
+    record->history = jobq_batch_alloc(batch, history_size + 1);
+    if (!record->history)
+        return false;
+    memcpy(record->history, bytes, history_size);
+    bytes += history_size;
+    for (size_t i = 0; (slice = slice_at(record, i)) != NULL; i++) {
+        if (slice->p && !jobq__batch_copy_slice(batch, slice, jobq__slice(bytes, slice->n)))
+            return false;
+        bytes += slice->n;
+    }
+    return true;
+}
+
+jobq_info *jobq__info_unpack(jobq_slice packed)
+{
+    jobq__page *p = jobq__page_new();
+    packed_job *job = p ? jobq_batch_alloc(&p->batch, sizeof(*job)) : NULL;
+    jobq_info *info = NULL;
+
+    if (job) {
+        memcpy(job, packed.p, sizeof(*job));
+        job->record.next = NULL;
+    }
+    if (job && unpack_slices(&p->batch, &job->record, (const char *)packed.p + sizeof(*job)))
+        info = jobq__info_new(p, &job->record);
+    if (info)
+        info->deleted = job->deleted;
+    jobq__page_release(p);
+    return info;
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+void jobq_list_free(jobq_list *list)
+{
+    if (!list)
+        return;
+    for (size_t i = 0; i < list->count; i++)
+        jobq_info_free(list->infos[i]);
+    jobq__free(list->infos);
+    jobq__page_release(list->page);
+    jobq__free(list);
+}
+
+static int fill_list(jobq_list *list)
+{
+    list->infos = jobq__zalloc(list->page->batch.count * sizeof(jobq_info *));
+    if (!list->infos)
+        return jobq__error_nomem();
+    for (const jobq_record *r = list->page->batch.first; r; r = r->next) {
+        list->infos[list->count] = jobq__info_new(list->page, r);
+        if (!list->infos[list->count])
+            return JOBQ_ENOMEM;
+        list->count++;
+    }
+    return 0;
+}
+
+int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out)
+{
+    jobq_list *list = jobq__zalloc(sizeof(*list));
+
+    if (list && (list->page = jobq__page_new()) != NULL) {
+        list->page->batch = *batch;
+        *batch = (jobq_batch){0};
+    }
+    jobq__batch_free(batch);
+    if (!list || !list->page || fill_list(list) < 0) {
+        jobq_list_free(list);
+        return jobq__error_nomem();
+    }
+    *list_out = list;
+    return 0;
+}
+
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
+{
+    jobq_list_params l = *params;
+    jobq_list *list;
+    int rc;
+
+    if (l.limit < 1 || l.limit > 1000)
+        return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
+                                   (long long)l.limit);
+    list = jobq__zalloc(sizeof(*list));
+    if (!list)
+        return jobq__error_nomem();
+    list->page = jobq__page_new();
+    rc = list->page ? 0 : JOBQ_ENOMEM;
+    if (rc == 0 && l.state != JOBQ_DEAD && !l.after.p)
+        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, l.queue));
+    if (rc == 0) {
+        l.out = &list->page->batch;
+        rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));
+    }
+    if (rc == 0)
+        rc = fill_list(list);
+    if (rc == 0)
+        rc = jobq__explain_blocked_jobs(queue, list->infos, list->count);
+    if (rc == 0 && l.next.p &&
+        !(list->next = jobq__arena_copy(&list->page->batch.arena, l.next.p, l.next.n)))
+        rc = jobq__error_nomem();
+    if (rc < 0) {
+        jobq_list_free(list);
+        return rc;
+    }
+    *list_out = list;
+    return 0;
+}
+
+int jobq__list_each_page(jobq__store *store, jobq_list_params params,
+                         int (*visit)(void *context, const jobq_batch *page), void *context)
+{
+    jobq_batch previous = {0}; /* owns the cursor */
+    int rc;
+
+    do {
+        jobq_batch page = {0};
+        jobq_list_params listing = params;
+
+        listing.out = &page;
+        rc = jobq__store_list(store, &listing);
+        rc = rc < 0 ? rc : visit(context, &page);
+        jobq__batch_free(&previous);
+        previous = page;
+        params.after = listing.next;
+    } while (rc == 0 && params.after.p);
+    jobq__batch_free(&previous);
+    return rc;
+}
+
+int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *user_data,
+                          int64_t done)
+{
+    if (!progress || progress(user_data, done) == 0)
+        return 0;
+    return jobq__error_set(JOBQ_ECALLBACK, "stopped after %lld job%s", (long long)done,
+                           jobq__plural(done));
+}
+
+int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
+                    const char *after, jobq_list **list_out)
+{
+    jobq_list_params l = {.queue = jobq__slice(name, n),
+                          .state = (uint8_t)state,
+                          .limit = limit,
+                          .after = jobq__slice_text(after)};
+    int rc;
+
+    jobq__error_clear();
+    if ((unsigned)state >= JOBQ_STATES)
+        return jobq__error_invalid(
+            "state", "state must be ready, delayed, blocked, reserved, done or dead, got %d",
+            (int)state);
+    rc = jobq__check_queue(name, n);
+    return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
+}
+
+int jobq_queue_blocked(jobq_queue *queue, const char *name, size_t n, const char *group,
+                       size_t limit, const char *after, jobq_list **list_out)
+{
+    const jobq_list_params l = {.queue = jobq__slice(name, n),
+                                .group = jobq__slice_text(group),
+                                .state = JOBQ_BLOCKED,
+                                .limit = limit,
+                                .after = jobq__slice_text(after)};
+    int rc;
+
+    jobq__error_clear();
+    if (jobq__check_group(l.group.p, l.group.n) < 0)
+        return jobq__error_invalid("group", "group must be " JOBQ__GROUP_FORMAT ", got \"%.140s\"",
+                                   group);
+    rc = jobq__check_queue(name, n);
+    return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
+}
+
+size_t jobq_list_count(const jobq_list *list)
+{
+    return list ? list->count : 0;
+}
+
+const jobq_info *jobq_list_get(const jobq_list *list, size_t i)
+{
+    return list && i < list->count ? list->infos[i] : NULL;
+}
+
+jobq_info *jobq_list_take(jobq_list *list, size_t i)
+{
+    jobq_info *info = list && i < list->count ? list->infos[i] : NULL;
+
+    if (info)
+        list->infos[i] = NULL;
+    return info;
+}
+
+const char *jobq_list_next(const jobq_list *list)
+{
+    return list ? list->next : NULL;
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Deletes expired results, old dead jobs, and failure-hook jobs (internal jobs that run a dead
+ * job's `failed` callback) that no worker has run.
+ */
+#include "api/admin/prune.h"
+
+#include "api/admin/list.h"
+#include "api/flows/flows.h"
+#include "core/job/failure_hook.h"
+#include "core/job/retry.h"
+#include "util/error.h"
+
+enum { PAGE_LIMIT = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };
+
+/* Stores delete only dead jobs by id, so the failure-hook job is cancelled first, which makes it
+ * dead. If the deletion then fails, maintenance purges the job once its retention has ended.
+ * keep_ms = 1 is the shortest retention, because 0 means forever. */
+static int delete_hook_job(jobq__store *store, jobq_slice id)
+{
+    int result;
+    jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
+    jobq_update_dead_params deletion = {
+        .action = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
+    const int rc = jobq__store_cancel(store, &cancel);
+
+    return rc < 0 ? rc : jobq__store_update_dead(store, &deletion);
+}
+
+/* Builds the parameters that list the pending failure-hook jobs of a queue. The result points into
+ * `buffer`. */
+static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice queue, size_t limit)
+{
+    queue.n = queue.n < JOBQ__QUEUE_SIZE ? queue.n : JOBQ__QUEUE_SIZE - 1;
+    return (jobq_list_params){
+        .queue = jobq__failure_hook_queue(buffer, queue), .state = JOBQ_READY, .limit = limit};
+}
+
+void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
+{
+    char buffer[JOBQ__QUEUE_SIZE];
+    jobq_batch hooks = {0};
+    jobq_list_params listing = hook_listing(buffer, name, EXPIRED_HOOKS_PER_CALL);
+    int rc;
+
+    listing.keys_only = true;
+    listing.out = &hooks;
+    rc = jobq__store_list(queue->store, &listing);
+    for (const jobq_record *hook = hooks.first; hook && rc == 0; hook = hook->next)
+        if (hook->enqueued_at_ms < now_ms - HOOK_RETENTION_MS)
+            rc = delete_hook_job(queue->store, hook->id);
+    jobq__batch_free(&hooks);
+    jobq__error_clear();
+}
+
+/* A failure-hook job contains the error message, which should not outlive a deleted job. */
+static int delete_orphans_of_page(void *store, const jobq_batch *page)
+{
+    int rc = 0;
+
+    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next) {
+        jobq_batch found = {0};
+        jobq__dead_job dead_job = {0};
+
+        if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
+            rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
+                                  &found);
+        jobq__batch_free(&found);
+        rc = rc == JOBQ_ENOTFOUND ? delete_hook_job(store, hook->id) : rc;
+    }
+    return rc;
+}
+
+static int delete_orphaned_hooks(jobq__store *store, jobq_slice name)
+{
+    char buffer[JOBQ__QUEUE_SIZE];
+
+    return jobq__list_each_page(store, hook_listing(buffer, name, PAGE_LIMIT),
+                                delete_orphans_of_page, store);
+}
+
+/* `name` NULL means all queues. */
+static int prune_hook_jobs(jobq__store *store, const char *name)
+{
+    jobq_batch queues = {0};
+    int rc;
+
+    if (name)
+        return delete_orphaned_hooks(store, jobq__slice_text(name));
+    rc = jobq__store_all_queues(store, &queues);
+    for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
+        rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(r->queue));
+    jobq__batch_free(&queues);
+    return rc;
+}
+
+/* Runs the store's maintenance, but leaves it to consumers to requeue the jobs of dead workers. */
+static int purge_expired(jobq_queue *queue)
+{
+    jobq_maintenance m;
+    int rc;
+
+    do {
+        m = (jobq_maintenance){.limit = PAGE_LIMIT};
+        rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &m));
+    } while (rc == 0 && m.more && m.handled);
+    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
+}
+
+int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                         int (*progress)(void *user_data, int64_t done), void *user_data)
+{
+    int64_t pruned;
+    int rc;
+
+    jobq__error_clear();
+    pruned = dry_run ? 0 : purge_expired(queue);
+    if (pruned == 0 && filter)
+        pruned = jobq_queue_delete_dead(queue, filter, dry_run, progress, user_data);
+    if (pruned < 0 || dry_run)
+        return pruned;
+    rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));
+    if (rc < 0)
+        return rc;
+    jobq__error_clear();
+    return pruned;
+}

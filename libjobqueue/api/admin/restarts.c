@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Writes and reads the restart requests for selected workers (restarts.h).
+ */
+#include "api/admin/restarts.h"
+
+#include "orchestration/coordinator/txn/index.h"
+
+typedef struct {
+    jobq_slice queue, name;
+    int64_t version;
+} restart_request;
+
+static jobq_slice make_key(jobq__txn *txn, jobq_slice queue, jobq_slice name)
+{
+    jobq__buf *text = jobq__txn_encoder(txn);
+
+    jobq__buf_add(text, queue.p, queue.n);
+    jobq__buf_adds(text, ","); /* no queue's name has one */
+    jobq__buf_add(text, name.p, name.n);
+    return jobq__txn_key(txn, JOBQ__KEY_RESTART, jobq__txn_encoded(txn));
+}
+
+static int64_t read_version(jobq__txn *txn, jobq_slice key)
+{
+    /* An unreadable request counts as none, and the next one replaces it. */
+    jobq__decoder in = jobq__record_open(jobq__txn_get(txn, key));
+
+    return jobq__decode_int(&in);
+}
+
+static void write_request(jobq__txn *txn, void *user_data)
+{
+    const restart_request *request = user_data;
+    const jobq_slice key = make_key(txn, request->queue, request->name);
+
+    if (read_version(txn, key) >= request->version)
+        return;
+    jobq__encode_int(jobq__txn_encoder(txn), request->version);
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
+/* Increments the control version and returns it. Resuming a queue that is not paused does nothing
+ * else, and the index's queue is never paused. */
+static int64_t next_version(jobq__store *store)
+{
+    jobq_batch batch = {0};
+    jobq_control resume = {
+        .action = JOBQ_CONTROL_RESUME, .queue = JOBQ__INDEX_QUEUE, .out = &batch};
+    const int rc = jobq__store_control(store, &resume);
+
+    jobq__batch_free(&batch);
+    return rc < 0 ? rc : resume.control_version;
+}
+
+/* The first increment numbers the request, so that workers created from then on ignore it. The
+ * second makes the others read it. */
+int jobq__restart_request(jobq__store *store, jobq_slice queue, jobq_slice name)
+{
+    restart_request request = {queue, name, next_version(store)};
+    int64_t rc = request.version;
+
+    if (rc >= 0)
+        rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_request, &request);
+    if (rc >= 0)
+        rc = next_version(store);
+    return rc < 0 ? (int)rc : 0;
+}
+
+int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_t count,
+                             jobq_slice name)
+{
+    const jobq_slice any = jobq__slice_text("");
+    const size_t key_count = 2 * count + 1;
+    int64_t latest = 0;
+    jobq_slice *keys;
+    jobq__txn txn;
+
+    jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
+    keys = jobq__txn_alloc(&txn, key_count * sizeof(*keys));
+    for (size_t i = 0; keys && i < key_count; i++) {
+        keys[i] = make_key(&txn, i / 2 < count ? queues[i / 2] : any, i % 2 ? any : name);
+        jobq__txn_prefetch(&txn, keys[i]);
+    }
+    for (size_t i = 0; keys && i < key_count; i++) {
+        const int64_t version = read_version(&txn, keys[i]);
+
+        latest = version > latest ? version : latest;
+    }
+    latest = txn.error ? txn.error : latest;
+    jobq__txn_free(&txn);
+    return latest;
+}

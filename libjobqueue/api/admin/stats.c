@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads queue sizes, per-minute metrics and the list of queues.
+ */
+#include <jobqueue/control.h>
+
+#include "api/admin/blocked.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out)
+{
+    jobq_counts c = {0};
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__check_queue(name, n);
+    rc = rc < 0 ? rc : jobq__deferred_apply(queue->store, jobq__slice(name, n));
+    rc = rc < 0 ? rc : jobq__store_counts(queue->store, jobq__slice(name, n), &c);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+    values_out[JOBQ_STAT_READY] = c.ready;
+    values_out[JOBQ_STAT_DELAYED] = c.delayed;
+    values_out[JOBQ_STAT_BLOCKED] = c.blocked;
+    values_out[JOBQ_STAT_RESERVED] = c.reserved;
+    values_out[JOBQ_STAT_DEAD] = c.dead;
+    values_out[JOBQ_STAT_CAPACITY] = c.capacity;
+    values_out[JOBQ_STAT_BACKLOG] = c.ready + c.delayed + c.blocked + c.reserved;
+    values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] =
+        c.ready && c.oldest_ready_at_ms ? c.now_ms - c.oldest_ready_at_ms : -1;
+    rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &c,
+                                &values_out[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    rc = rc < 0 ? rc : jobq_queue_is_paused(queue, name, n, NULL);
+    values_out[JOBQ_STAT_PAUSED] = rc > 0;
+    return rc < 0 ? rc : 0;
+}
+
+/* ---- metrics --------------------------------------------------------------------------------- */
+
+enum { MINUTE_MS = 60000, MINUTES_MAX = 1440 };
+
+const char *jobq_metric_name(jobq_metric field)
+{
+    static const char *const names[JOBQ_METRICS] = {
+        [JOBQ_METRIC_PUSHED] = "pushed",      [JOBQ_METRIC_DONE] = "done",
+        [JOBQ_METRIC_FAILED] = "failed",      [JOBQ_METRIC_RETRIED] = "retried",
+        [JOBQ_METRIC_CRASHED] = "crashed",    [JOBQ_METRIC_RELEASED] = "released",
+        [JOBQ_METRIC_TIMED_OUT] = "timed_out"};
+
+    return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
+}
+
+static void read_counters(const jobq_activity *entry, jobq_metrics *minute)
+{
+    minute->at_ms = entry->at_ms;
+    for (size_t i = 0; i < JOBQ_ACTIVITY_SUMS && entry->label.n == 1; i++) {
+        const size_t n = *(const uint8_t *)entry->label.p;
+        int64_t *counter = jobq__metrics_counter(minute, n * JOBQ_ACTIVITY_SUMS + i);
+
+        if (counter)
+            *counter = entry->sums[i];
+    }
+}
+
+/* The entries are newest first, and the list is oldest first. */
+static int copy_metrics(const jobq_activity *entries, jobq_metrics **list_out, size_t *count_out)
+{
+    jobq_metrics *list;
+    size_t n = 0;
+
+    for (const jobq_activity *entry = entries; entry; entry = entry->next)
+        n += !entry->next || entry->next->at_ms != entry->at_ms;
+    list = jobq__zalloc((n + 1) * sizeof(*list));
+    if (!list)
+        return jobq__error_nomem();
+    *list_out = list;
+    *count_out = n;
+    for (const jobq_activity *entry = entries; entry; entry = entry->next) {
+        read_counters(entry, &list[n - 1]);
+        n -= entry->next && entry->next->at_ms != entry->at_ms;
+    }
+    return 0;
+}
+
+int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
+                       jobq_metrics **list_out, size_t *count_out)
+{
+    jobq_batch batch = {0};
+    jobq_activity_range range = {.kind = JOBQ_ACTIVITY_METRICS,
+                                 .queue = jobq__slice(name, n),
+                                 .weight =
+                                     (int64_t)MINUTES_MAX * JOBQ__METRIC_COUNTERS, /* no limit */
+                                 .out = &batch};
+    int64_t now_ms;
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__check_queue(name, n);
+    if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
+        rc = jobq__error_invalid("minutes", "minutes must be an integer from 1 to 1440, got %lld",
+                                 (long long)minutes);
+    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    if (rc < 0)
+        return rc;
+    range.from_ms = (now_ms / MINUTE_MS - minutes + 1) * MINUTE_MS;
+    rc = jobq__count_if_failed(queue, jobq__store_read_activity(queue->store, &range));
+    rc = rc < 0 ? rc : copy_metrics(range.entries, list_out, count_out);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+void jobq_metrics_free(jobq_metrics *list)
+{
+    jobq__free(list);
+}
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+/* Leaves out invalid names, which no other function accepts. The doctor reports them. */
+static int copy_names(const jobq_batch *batch, char ***names_out, size_t *count_out)
+{
+    char **names = jobq__zalloc((batch->count + 1) * sizeof(*names));
+    size_t n = 0;
+
+    for (const jobq_record *r = batch->first; names && r; r = r->next) {
+        if (jobq__check_queue(r->queue.p, r->queue.n) < 0) {
+            jobq__error_clear();
+            continue;
+        }
+        names[n] = jobq__memdup(r->queue.p, r->queue.n);
+        if (!names[n++]) {
+            jobq_names_free(names, n);
+            names = NULL;
+        }
+    }
+    if (!names)
+        return jobq__error_nomem();
+    *names_out = names;
+    *count_out = n;
+    return 0;
+}
+
+int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
+{
+    jobq_batch batch = {0};
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_queues(queue->store, &batch));
+    if (rc == 0)
+        rc = copy_names(&batch, names_out, count_out);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
+                           size_t *count_out)
+{
+    const jobq__key_kind kind = use == JOBQ_USES_FLOWS ? JOBQ__KEY_FLOW : JOBQ__KEY_SCHEDULE;
+    jobq_batch batch = {0};
+    int rc;
+
+    jobq__error_clear();
+    if ((unsigned)use > JOBQ_USES_FLOWS)
+        return jobq__error_invalid("use", "use must be a JOBQ_USES_* value, got %d", (int)use);
+    rc = jobq__count_if_failed(queue, jobq__index_queues(queue->store, kind, &batch));
+    if (rc == 0)
+        rc = copy_names(&batch, names_out, count_out);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+void jobq_names_free(char **names, size_t count)
+{
+    for (size_t i = 0; names && i < count; i++)
+        jobq__free(names[i]);
+    jobq__free(names);
+}

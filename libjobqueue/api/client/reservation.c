@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The operations on a manual reservation (a job from jobq_queue_reserve): renewing its lease and
+ * settling it, which writes its outcome and the retry policy's decision (the "disposition") to the
+ * store. Each reservation has its own worker record in the store, which holds the lease. reserve.c
+ * creates the reservation.
+ */
+#include "api/client/reservation.h"
+
+#include <string.h>
+
+#include "api/admin/prune.h"
+#include "core/job/result.h"
+#include "orchestration/coordinator/on_reserve.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fork.h"
+#include "util/rng.h"
+
+static jobq__reservation *reservation_of(const jobq_job *job)
+{
+    return (jobq__reservation *)(void *)job;
+}
+
+int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
+                            const jobq_lease_token *running_job)
+{
+    jobq_renewal renewal = {.worker = jobq__slice_text(worker),
+                            .lease_ms = lease_ms,
+                            .running = running_job,
+                            .running_count = running_job != NULL};
+
+    return jobq__count_if_failed(queue, jobq__store_renew(queue->store, &renewal));
+}
+
+int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_settlement *settlement)
+{
+    jobq_exchange exchange = {.worker = jobq__slice_text(worker),
+                              .lease_ms = res->lease_ms,
+                              .settle = settlement,
+                              .settle_count = 1,
+                              .out = &res->queue->batch};
+
+    return jobq__store_exchange(res->queue->store, &exchange);
+}
+
+static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
+                          const jobq__disposition *disposition)
+{
+    const int64_t now_ms = jobq__job_store_now(&res->job);
+    const jobq_job *job = &res->job;
+    const jobq__ended_attempt attempt = {
+        .queue = job->queue,
+        .id = jobq__slice_text(job->id),
+        .name = job->name,
+        .header = job->header_bytes,
+        .group = res->group,
+        .counters = job->counters,
+        .version = job->version,
+        .priority = job->priority,
+        .enqueued_at_ms = job->enqueued_at_ms,
+        .ended_at_ms = now_ms,
+        .wait_ms = res->waited_ms,
+        .has_error = !jobq__job_error_is_empty(&job->job_error),
+        .run_us = jobq__outcome_was_started(outcome) ? (now_ms - job->delivered_at_ms) * 1000 : -1};
+    jobq_queue *queue = res->queue;
+
+    jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, disposition);
+    jobq__queue_flush_due_metrics(queue);
+    if (jobq__outcome_counter[outcome] >= 0)
+        queue->counters[jobq__outcome_counter[outcome]]++;
+    else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
+        queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
+    else if (outcome != JOBQ_OUTCOME_SUSPENDED)
+        queue->counters[JOBQ__COUNT_REQUEUED]++;
+    if (disposition->op == JOBQ_OP_DEAD)
+        queue->counters[JOBQ__COUNT_DEAD]++;
+    else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
+             outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)
+        queue->counters[JOBQ__COUNT_RETRIED]++;
+}
+
+void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int64_t delay_ms,
+                              jobq__disposition *out)
+{
+    const jobq_job *job = &res->job;
+    const jobq__attempt_end end = {
+        .outcome = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
+
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
+                       jobq__rng_unit(), out);
+}
+
+void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jobq_outcome outcome,
+                                  const jobq__disposition *disposition, jobq_settlement *out)
+{
+    jobq_job *job = &res->job;
+    jobq__ended_delivery ended = {.token = job->token,
+                                  .id = jobq__slice_text(job->id),
+                                  .queue = job->queue,
+                                  .name = job->name,
+                                  .header = job->header_bytes,
+                                  .worker = jobq__slice_text(worker),
+                                  .version = job->version,
+                                  .outcome = outcome,
+                                  .started_at_ms = job->delivered_at_ms,
+                                  .started = res->worker_id[0] != '\0',
+                                  .failure_hook = true};
+
+    ended.ended_at_ms = ended.now_ms = jobq__job_store_now(job);
+    if (!jobq__job_error_is_empty(&job->job_error)) {
+        jobq__job_error_write(&res->error, &job->job_error);
+        ended.error = jobq__job_error_bytes(&res->error);
+    }
+    if (jobq__job_has_stored_result(job)) {
+        jobq__job_encode_result(job, /* with_result */ true, &res->result);
+        ended.result = jobq__slice(res->result.p, res->result.n);
+    }
+    jobq__settlement_build(&ended, disposition, &job->arena, &res->scratch, out);
+    if (outcome == JOBQ_OUTCOME_RELEASED) /* keep the previously stored error */
+        out->error = jobq__slice(NULL, 0);
+}
+
+int jobq__reservation_error(const jobq_job *job, int result)
+{
+    if (result == JOBQ_ELEASE)
+        return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
+                                       "the lease of job \"%s\" was lost; nothing was changed",
+                                       job->id);
+    if (result < 0)
+        return jobq__error_set_subject(result, job->id, strlen(job->id),
+                                       "the store rejected the settlement of job \"%s\"", job->id);
+    return 0;
+}
+
+/* Converts the store's reply into an error whose subject is the job id. `rc` is the result of the
+ * store call, and `result` that of the settlement in it. If the reply to an earlier attempt to
+ * settle was lost, JOBQ_ELEASE may only mean that the earlier attempt succeeded. It is then
+ * reported as JOBQ_EUNKNOWN. */
+static int map_settle_error(jobq__reservation *res, int rc, int result)
+{
+    const jobq_job *job = &res->job;
+    struct jobq_error error;
+
+    if (rc == 0 && result == JOBQ_ELEASE && res->reply_lost) {
+        res->lost = true;
+        return jobq__error_set_subject(JOBQ_EUNKNOWN, job->id, strlen(job->id),
+                                       "the result of job \"%s\" may or may not have been stored: "
+                                       "its lease has ended",
+                                       job->id);
+    }
+    if (rc == 0)
+        return jobq__reservation_error(job, result);
+    res->reply_lost = res->reply_lost || jobq__queue_error_is_ambiguous(rc);
+    jobq__error_save(&error);
+    memcpy(error.subject, job->id, strlen(job->id) + 1);
+    return jobq__error_restore(&error);
+}
+
+/* The store rejects the lease if the caller has already completed the job in its own
+ * transaction. */
+static bool is_done_elsewhere(const jobq__reservation *res, int rc, int result)
+{
+    return res->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
+}
+
+/* Keeps the worker record for the handle's next reservation (its "idle lease"), replacing any
+ * previous one. */
+static void release_worker_record(jobq__reservation *res)
+{
+    jobq_queue *queue = res->queue;
+
+    if (!res->worker_id[0])
+        return;
+    jobq__queue_release_idle_lease(queue);
+    memcpy(queue->idle_lease.id, res->worker_id, sizeof(res->worker_id));
+    queue->idle_lease.lease_ms = res->lease_ms;
+    queue->idle_lease.until_mono_ms = res->until_mono_ms;
+    queue->idle_lease.fork_generation = jobq__fork_generation();
+    res->worker_id[0] = '\0';
+}
+
+static void stop_heartbeat(jobq__reservation *res)
+{
+    jobq__heartbeat_stop(res->heartbeat);
+    res->heartbeat = NULL;
+}
+
+static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    jobq__reservation *res = reservation_of(job);
+    jobq__disposition disposition;
+    jobq_settlement settlement;
+    int rc;
+
+    /* If the settlement fails and the caller gives up, the lease must expire. */
+    stop_heartbeat(res);
+    jobq__reservation_decide(res, outcome, delay_ms, &disposition);
+    jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
+    rc = jobq__reservation_send(res, res->worker_id, &settlement);
+    if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {
+        /* The store has rejected the result, for example because of its packet size limit. Settling
+         * again without it keeps the completed job from running twice. */
+        settlement.stored_result =
+            jobq__result_error_encode(&res->result, JOBQ__RESULT_REJECTED_TEXT);
+        settlement.result = 0;
+        rc = jobq__reservation_send(res, res->worker_id, &settlement);
+    }
+    rc = is_done_elsewhere(res, rc, settlement.result)
+             ? 0
+             : map_settle_error(res, rc, settlement.result);
+    jobq__count_if_failed(res->queue, rc);
+    if (rc == 0) {
+        if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
+            outcome = JOBQ_OUTCOME_DONE;
+            disposition.op = JOBQ_OP_DONE;
+        }
+        count_outcome(res, outcome, &disposition);
+        release_worker_record(res);
+        if (res->is_coordinated)
+            jobq__coordinate_after_settlement(res->queue, job->queue);
+        if (settlement.failure_hook)
+            jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
+    } else if (rc == JOBQ_ELEASE) {
+        res->lost = true;
+    }
+    return rc;
+}
+
+static bool is_reservation_lost(const jobq_job *job)
+{
+    return reservation_of(job)->lost || jobq__heartbeat_lost_lease(reservation_of(job)->heartbeat);
+}
+
+/* If the lease has expired and the worker record was deleted, the renewal creates a new record that
+ * does not own the job. The reservation is then marked as lost, so that later calls fail instead of
+ * renewing that new record. */
+static int extend_reservation(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+    int64_t now = jobq__clock_mono_ms();
+    int rc;
+
+    if (is_reservation_lost(job))
+        return jobq__reservation_error(job, JOBQ_ELEASE);
+    rc = jobq__reservation_renew(res->queue, res->worker_id, res->lease_ms, &job->token);
+    if (rc == 0)
+        res->until_mono_ms = now + res->lease_ms;
+    if (rc != JOBQ_ELEASE)
+        return rc;
+    res->lost = true;
+    return jobq__reservation_error(job, JOBQ_ELEASE);
+}
+
+static int keep_reservation_alive(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+    int rc = 0;
+
+    if (res->heartbeat)
+        return 0;
+    /* The thread's first renewal is a third of the lease away, which could be too late. */
+    if (res->until_mono_ms - jobq__clock_mono_ms() < res->lease_ms * 2 / 3)
+        rc = extend_reservation(job);
+    return rc < 0 ? rc
+                  : jobq__heartbeat_start(res->queue, jobq__slice_text(res->worker_id), job->token,
+                                          res->lease_ms, &res->heartbeat);
+}
+
+enum { CANCEL_POLL_MS = 800 };
+
+/* Checks for a cancel request or a lost lease, at a limited rate. Store errors are ignored. */
+static void poll_cancellation(jobq__reservation *res)
+{
+    const int64_t now = jobq__clock_mono_ms();
+    jobq_batch *batch = &res->queue->batch;
+    const jobq_record *record;
+
+    if (res->lost || res->cancel || !res->worker_id[0] ||
+        now - res->polled_mono_ms < CANCEL_POLL_MS)
+        return;
+    res->polled_mono_ms = now;
+    jobq__batch_reset(batch);
+    if (jobq__count_if_failed(
+            res->queue, jobq__store_list_reserved(res->queue->store,
+                                                  jobq__slice_text(res->worker_id), batch)) < 0)
+        return;
+    for (record = batch->first; record; record = record->next)
+        if (jobq__token_equal(record->token, res->job.token))
+            break;
+    res->lost = !record;
+    res->cancel = record ? record->cancel : JOBQ_CANCEL_NONE;
+}
+
+static bool is_reservation_cancelled(const jobq_job *job)
+{
+    poll_cancellation(reservation_of(job));
+    return reservation_of(job)->lost || reservation_of(job)->cancel;
+}
+
+static void free_reservation(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+
+    stop_heartbeat(res);
+    jobq__job_release_memory(job);
+    jobq__buf_free(&res->error);
+    jobq__buf_free(&res->scratch);
+    jobq__buf_free(&res->result);
+    jobq__free(res);
+}
+
+/* ---- progress and statements ----------------------------------------------------------------- */
+
+static int store_progress(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+    const jobq__disposition disposition = {.op = JOBQ_OP_PROGRESS, .counters = job->counters};
+    jobq_settlement settlement;
+    int rc;
+
+    if (res->lost)
+        return jobq__reservation_error(job, JOBQ_ELEASE);
+    jobq__job_encode_result(job, /* with_result */ false, &res->result);
+    if (!res->result.n)
+        return jobq__error_nomem();
+    jobq__job_settlement(job, &disposition, &settlement);
+    settlement.stored_result = jobq__slice(res->result.p, res->result.n);
+    rc = jobq__reservation_send(res, res->worker_id, &settlement);
+    res->lost = rc == 0 && settlement.result == JOBQ_ELEASE;
+    rc = rc < 0 ? rc : jobq__reservation_error(job, settlement.result);
+    return jobq__count_if_failed(res->queue, rc);
+}
+
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
+{
+    jobq__reservation *res = reservation_of(job);
+
+    if (res->lost)
+        return jobq__reservation_error(job, JOBQ_ELEASE);
+    access->store = res->queue->store;
+    access->lease_ms = res->lease_ms;
+    access->worker = jobq__slice_text(res->worker_id);
+    return 0;
+}
+
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+{
+    jobq__reservation *res = reservation_of(job);
+
+    jobq__count_if_failed(res->queue, access->result);
+    res->lost = res->lost || access->result == JOBQ_ELEASE;
+    res->done_elsewhere = res->done_elsewhere || (for_done && access->result == 0);
+}
+
+static const jobq__job_ops reservation_ops = {
+    .settle = settle_reservation,
+    .extend = extend_reservation,
+    .keep_alive = keep_reservation_alive,
+    .is_lost = is_reservation_lost,
+    .is_cancelled = is_reservation_cancelled,
+    .free = free_reservation,
+    .progress = store_progress,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
+};
+
+jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq__reservation *res = jobq__zalloc(sizeof(*res));
+
+    if (!res) {
+        jobq__error_nomem();
+        return NULL;
+    }
+    res->queue = queue;
+    res->lease_ms = lease_ms;
+    res->job.ops = &reservation_ops;
+    res->job.max_result = queue->conf->s.max_payload;
+    return res;
+}

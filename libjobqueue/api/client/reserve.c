@@ -1,0 +1,538 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * jobq_queue_reserve, for callers that run their own loop. Each reservation has a separate worker
+ * record, so that an expired lease affects only that job. The handle keeps one spare record, the
+ * "idle lease", for the next call.
+ *
+ * An empty poll costs one exchange (the store call that fetches jobs). A job costs two more writes:
+ * one to mark it as running (so that an expired lease counts as a crash) and one to settle
+ * (acknowledge) it.
+ */
+#include <jobqueue/sys/worker.h>
+#include <string.h>
+
+#include "api/admin/prune.h"
+#include "api/client/reservation.h"
+#include "core/pauses.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/demand.h"
+#include "orchestration/coordinator/on_reserve.h"
+#include "orchestration/flows/start_check.h"
+#include "orchestration/steps/store.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fd.h"
+#include "util/fork.h"
+
+enum {
+    LEASE_MIN_MS = 100,
+    LEASE_MAX_MS = 86400000,
+    MAINTAIN_LIMIT = 1000,
+    MAINTAIN_EVERY_MS = 1000,
+    MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
+    QUEUES_MAX = 100000,
+    MAX_REFETCHES = 16 /* per call, after rounds of the coordinator */
+};
+
+typedef struct {
+    jobq_queue *queue;
+    jobq__reservation *res;
+    const jobq_slice *queues; /* the requested queues */
+    size_t count;
+    jobq_slice *active; /* the requested queues that are not paused */
+    size_t active_count;
+    int64_t lease_ms, next_due_ms, now_ms;
+    int64_t control_version; /* a number in the store that changes with every pause or resume */
+    bool fetch_again;   /* the coordinator may have added a job that goes before the fetched one */
+    bool must_block;    /* the fetched job has to wait for the coordinator to admit it */
+    uint8_t flow_check; /* of the fetched job */
+    bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
+} reserve_context;
+
+/* Ensures that the handle has an idle worker record with at least half of its lease left. */
+static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq__idle_lease *idle_lease = &queue->idle_lease;
+    int64_t generation = jobq__fork_generation(), now = jobq__clock_mono_ms();
+    int rc;
+
+    if (!idle_lease->id[0] || idle_lease->fork_generation != generation) {
+        jobq__id_new_worker(idle_lease->id);
+        idle_lease->fork_generation = generation;
+    } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
+        return 0;
+    }
+    rc = jobq__reservation_renew(queue, idle_lease->id, lease_ms, NULL);
+    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired idle record is simply recreated */
+        idle_lease->id[0] = '\0';
+        return rc;
+    }
+    idle_lease->lease_ms = lease_ms;
+    idle_lease->until_mono_ms = now + lease_ms;
+    return 0;
+}
+
+/* ---- lost replies ---------------------------------------------------------------------------- */
+
+/* Call after an error that may have left a job reserved under the idle worker record, although the
+ * caller never received it. The handle stops using that record, and the next jobq_queue_reserve
+ * requeues its jobs (requeue_in_doubt). */
+static void mark_lease_in_doubt(jobq_queue *queue)
+{
+    memcpy(queue->in_doubt_worker, queue->idle_lease.id, sizeof(queue->in_doubt_worker));
+    queue->idle_lease.id[0] = '\0';
+}
+
+static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
+                              .lease_ms = lease_ms};
+    int rc;
+
+    if (!queue->in_doubt_worker[0])
+        return 0;
+    jobq__batch_reset(&queue->batch);
+    rc = jobq__store_list_reserved(queue->store, exchange.worker, &queue->batch);
+    if (rc == 0 && queue->batch.first) {
+        exchange.settle =
+            jobq_batch_alloc(&queue->batch, queue->batch.count * sizeof(*exchange.settle));
+        if (!exchange.settle)
+            return jobq__error_nomem();
+    }
+    for (const jobq_record *record = queue->batch.first; rc == 0 && record; record = record->next)
+        exchange.settle[exchange.settle_count++] = jobq__settlement_requeue(record);
+    if (rc == 0 && exchange.settle_count)
+        rc = jobq__store_exchange(queue->store, &exchange);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+    queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
+    jobq__store_deregister(queue->store,
+                           exchange.worker); /* best effort: the record expires anyway */
+    queue->in_doubt_worker[0] = '\0';
+    return 0;
+}
+
+/* ---- maintenance ----------------------------------------------------------------------------- */
+
+/* The jobs of a worker whose lease has expired may be rescued (requeued) only after a grace period,
+ * in which a healthy worker can renew its lease after an outage (core/rescue.h). This function
+ * waits for that period to end, because a short-lived caller may never call again. It returns early
+ * after a signal, or if the lease of a job that this process holds could expire during the wait.
+ * *allowed says whether jobs may be rescued now. */
+static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
+{
+    jobq_queue *queue = ctx->queue;
+    jobq__rescue_decision decision;
+
+    for (int64_t max_gap_ms = MAX_CONTACT_GAP_MS;; max_gap_ms = INT64_MAX) {
+        int rc = jobq__store_now(queue->store, store_now_ms);
+
+        if (rc == 0) {
+            jobq__rescue_record_contact(&queue->rescue, max_gap_ms);
+            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, ctx->queues,
+                                    ctx->count, &decision);
+        }
+        if (rc != 0)
+            return jobq__count_if_failed(queue, rc);
+        *allowed = decision.allowed;
+        if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
+            return 0;
+        /* Tests that the store accepts writes. On a read-only store the expired worker cannot renew
+         * its lease, so its jobs must not be rescued. */
+        rc = ensure_idle_lease(queue, ctx->lease_ms);
+        if (rc < 0 || jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
+            return rc;
+    }
+}
+
+static int run_maintenance(reserve_context *ctx)
+{
+    jobq_queue *queue = ctx->queue;
+    int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
+    jobq__crash_entry crash_entry = {0};
+    jobq_maintenance params = {.limit = MAINTAIN_LIMIT,
+                               .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
+                               .crash_entry_head =
+                                   jobq__slice(crash_entry.head, sizeof(crash_entry.head))};
+    int rc = await_rescue(ctx, &store_now, &params.allow_rescue);
+
+    if (rc < 0)
+        return rc;
+    now = jobq__clock_mono_ms();
+    jobq__crash_entry_init(&crash_entry, store_now);
+    params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
+    rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &params));
+    if (rc < 0)
+        return rc;
+    if (params.next_due_ms && params.next_due_ms - params.now_ms < wait)
+        wait = params.next_due_ms > params.now_ms ? params.next_due_ms - params.now_ms : 0;
+    queue->maintain_at_mono_ms = params.more ? now : now + wait;
+    return 0;
+}
+
+/* ---- reserving ------------------------------------------------------------------------------- */
+
+/* Runs the coordinator if the fetch has reported work for it. Returns 0 or an error code. */
+static int coordinate(reserve_context *ctx, const jobq_exchange *fetch)
+{
+    const jobq_record *record = fetch->out->first;
+    const int rc = jobq__coordinate_after_fetch(ctx->queue, fetch);
+
+    ctx->fetch_again = rc > 0;
+    for (size_t i = 0; record && i < fetch->queue_count; i++)
+        if (jobq__slice_equal(record->queue, fetch->queues[i]))
+            ctx->must_block = jobq__job_must_block(record, fetch->status[i].flags);
+    if (rc < 0 && record)
+        mark_lease_in_doubt(ctx->queue);
+    return rc < 0 ? rc : 0;
+}
+
+/* Fetches one job into the reservation. Returns 1, 0 if none is ready, or an error code. */
+static int fetch_job(reserve_context *ctx)
+{
+    jobq_queue *queue = ctx->queue;
+    jobq_exchange exchange = {.worker = jobq__slice_text(queue->idle_lease.id),
+                              .lease_ms = ctx->lease_ms,
+                              .queues = ctx->active,
+                              .queue_count = ctx->active_count,
+                              .want = 1,
+                              .want_rescued = 1,
+                              .want_bytes = 1, /* the first job is returned whatever its size */
+                              .out = &queue->batch};
+    int rc;
+
+    jobq__batch_reset(&queue->batch);
+    exchange.status = jobq_batch_alloc(&queue->batch, ctx->active_count * sizeof(*exchange.status));
+    if (!exchange.status)
+        return jobq__error_nomem();
+    rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
+    if (rc == 0 && (rc = jobq__deferred_refetch(queue->store, &exchange)) < 0)
+        mark_lease_in_doubt(queue);
+    ctx->next_due_ms = exchange.next_due_ms;
+    ctx->now_ms = exchange.now_ms;
+    ctx->control_version = exchange.control_version;
+    ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
+    if (rc < 0) {
+        if (jobq__queue_error_is_ambiguous(rc))
+            mark_lease_in_doubt(queue);
+        return rc;
+    }
+    if ((rc = coordinate(ctx, &exchange)) < 0 || !queue->batch.first)
+        return rc;
+    if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
+        jobq__error_clear(); /* only that member is postponed */
+    ctx->flow_check = queue->batch.first->flow_check;
+    ctx->res->admission = queue->batch.first->admission;
+    ctx->res->is_coordinated = queue->batch.first->group.p || queue->batch.first->journaled;
+    ctx->res->cancel = queue->batch.first->cancel;
+    ctx->res->waited_ms = jobq__metrics_wait_ms(queue->batch.first, exchange.now_ms);
+    if (queue->batch.first->fence == 1) /* the fence counts deliveries, so this is the first */
+        jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
+                                 queue->batch.first->enqueued_at_ms, exchange.now_ms);
+    jobq__steps_correct_counters(queue->store, queue->batch.first, &queue->batch.first->counters);
+    rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
+    ctx->res->group = queue->batch.first->group;
+    if (ctx->res->group.p)
+        ctx->res->group =
+            jobq__arena_slice(&ctx->res->job.arena, ctx->res->group.p, ctx->res->group.n);
+    ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
+    ctx->res->job.policy.keep_dead_ms = queue->conf->s.keep_dead_ms;
+    if (rc < 0)
+        mark_lease_in_doubt(queue);
+    return rc < 0 ? rc : 1;
+}
+
+/* Transfers the idle worker record to the reservation and marks the job as running. Returns 1 or an
+ * error code. */
+static int mark_running(reserve_context *ctx)
+{
+    jobq__reservation *res = ctx->res;
+    int64_t now = jobq__clock_mono_ms();
+    int rc;
+
+    memcpy(res->worker_id, ctx->queue->idle_lease.id, sizeof(res->worker_id));
+    ctx->queue->idle_lease.id[0] = '\0';
+    rc = jobq__reservation_renew(ctx->queue, res->worker_id, res->lease_ms, &res->job.token);
+    res->until_mono_ms = now + res->lease_ms;
+    if (rc == JOBQ_ELEASE)
+        return jobq__reservation_error(&res->job, rc);
+    return rc < 0 ? rc : 1;
+}
+
+/* Returns true if the job may be delivered. Otherwise *rejection says how to settle it. */
+static bool may_deliver(jobq__reservation *res, jobq__start_rejection *rejection)
+{
+    jobq_job *job = &res->job;
+    int decode_error = job->header_error;
+
+    if (!decode_error &&
+        jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
+        decode_error = JOBQ_EPAYLOAD;
+    if (jobq__start_check(&job->policy, &job->counters, jobq__job_store_now(job), res->cancel,
+                          decode_error, rejection))
+        return true;
+    if (rejection->error)
+        jobq_job_set_error(job, NULL, 0, rejection->error, strlen(rejection->error), NULL, 0, NULL,
+                           0);
+    if (rejection->result_error)
+        jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
+    if (!rejection->decided)
+        jobq__reservation_decide(res, rejection->outcome, /* no delay given */ -1,
+                                 &rejection->disposition);
+    return false;
+}
+
+/* Sends a settlement under the idle worker record. After an error, the job must not be delivered
+ * and may still be reserved. */
+static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
+{
+    const int rc = jobq__count_if_failed(
+        ctx->queue, jobq__reservation_send(ctx->res, ctx->queue->idle_lease.id, settlement));
+
+    if (rc < 0)
+        mark_lease_in_doubt(ctx->queue);
+    return rc < 0 ? rc : 0;
+}
+
+/* Makes a write (FREE_KEY or STARTED) that leaves the job reserved. Returns 1 if the job may
+ * proceed, 0 if its lease was lost, or an error code. */
+static int write_before_start(reserve_context *ctx, uint8_t op)
+{
+    const jobq_job *job = &ctx->res->job;
+    const jobq__disposition disposition = {.op = op, .counters = job->counters};
+    jobq_settlement settlement;
+    int rc;
+
+    jobq__job_settlement(job, &disposition, &settlement);
+    rc = send_settlement(ctx, &settlement);
+    if (rc == 0 && settlement.result < 0 && settlement.result != JOBQ_ELEASE) {
+        rc = jobq__reservation_error(job, settlement.result);
+        mark_lease_in_doubt(ctx->queue);
+    }
+    return rc < 0 ? rc : settlement.result == 0;
+}
+
+/* Releases the unique key of a job with unique_scope=until_started, reports the start of a
+ * rate-limited job, and marks the job as running. Returns like write_before_start. */
+static int start_job(reserve_context *ctx)
+{
+    const jobq_job *job = &ctx->res->job;
+    int rc = 1;
+
+    if (jobq__retry_frees_key(&job->policy, &job->counters))
+        rc = write_before_start(ctx, JOBQ_OP_FREE_KEY);
+    if (rc > 0 && ctx->res->admission & JOBQ_ADMISSION_RATE_LIMITED) {
+        rc = write_before_start(ctx, JOBQ_OP_STARTED);
+        jobq__coordinate_after_settlement(ctx->queue, job->queue);
+    }
+    return rc > 0 ? mark_running(ctx) : rc;
+}
+
+/* Settles a job without delivering it. A lost lease is not an error here. */
+static int settle_undelivered(reserve_context *ctx, const jobq__disposition *disposition,
+                              jobq_outcome outcome)
+{
+    jobq__reservation *res = ctx->res;
+    jobq_settlement settlement;
+    int rc;
+
+    jobq__reservation_settlement(res, ctx->queue->idle_lease.id, outcome, disposition, &settlement);
+    rc = send_settlement(ctx, &settlement);
+    if (rc == 0 && settlement.result == 0 && disposition->op == JOBQ_OP_DEAD) {
+        ctx->queue->counters[JOBQ__COUNT_DEAD]++;
+        jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
+    }
+    return rc;
+}
+
+static void exclude_paused(reserve_context *ctx)
+{
+    ctx->active_count = 0;
+    for (size_t i = 0; i < ctx->count; i++)
+        if (!jobq__pauses_apply_to(ctx->queue, ctx->queues[i]))
+            ctx->active[ctx->active_count++] = ctx->queues[i];
+}
+
+/* Selects the queues that are not paused, and returns 1 if there are any. Exchanges normally report
+ * pause changes. If all queues are paused there is no exchange, so the pauses are polled. */
+static int choose_queues(reserve_context *ctx)
+{
+    int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
+
+    exclude_paused(ctx);
+    if (rc == 0 && ctx->active_count == 0) {
+        rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
+        exclude_paused(ctx);
+    }
+    return rc < 0 ? rc : ctx->active_count > 0;
+}
+
+/* The exchange that fetched the job may have reported a new pause. Returns 1, 0 or an error. */
+static int is_paused_now(reserve_context *ctx)
+{
+    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
+
+    if (rc < 0)
+        mark_lease_in_doubt(ctx->queue);
+    return rc < 0 ? rc : jobq__pauses_apply_to(ctx->queue, ctx->res->job.queue);
+}
+
+static int requeue_job(reserve_context *ctx)
+{
+    const jobq__disposition requeue = {.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters};
+
+    return settle_undelivered(ctx, &requeue, JOBQ_OUTCOME_UNSTARTED);
+}
+
+/* Makes the job wait for an admission, and with it a batch of the jobs behind it. */
+static int block_job(reserve_context *ctx)
+{
+    const jobq__disposition block = {.op = JOBQ_OP_BLOCK, .counters = ctx->res->job.counters};
+    jobq_queue *queue = ctx->queue;
+    int rc = settle_undelivered(ctx, &block, JOBQ_OUTCOME_UNSTARTED);
+
+    if (rc == 0 && !ctx->res->admission)
+        rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
+                                    ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
+    if (rc < 0 && queue->idle_lease.id[0])
+        mark_lease_in_doubt(queue);
+    return rc;
+}
+
+/* Starts the fetched job and returns 1, or settles it and returns 0. May return an error code. */
+static int deliver_or_settle(reserve_context *ctx)
+{
+    jobq__start_rejection rejection;
+    const int paused = is_paused_now(ctx);
+
+    if (paused < 0)
+        return paused;
+    if (paused || ctx->fetch_again)
+        return requeue_job(ctx);
+    if (!jobq__member_may_start(ctx->flow_check, &ctx->res->job.policy, &ctx->res->job.counters,
+                                &rejection) ||
+        !may_deliver(ctx->res, &rejection))
+        return settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
+    return ctx->must_block ? block_job(ctx) : start_job(ctx);
+}
+
+/* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
+static bool may_have_resumed(const reserve_context *ctx)
+{
+    return ctx->active_count > 0 && ctx->active_count < ctx->count &&
+           ctx->control_version != ctx->queue->pauses.control_version;
+}
+
+static int fetch_deliverable_job(reserve_context *ctx)
+{
+    bool polled_again = false;
+    int refetches = 0;
+
+    ctx->control_version = ctx->queue->pauses.control_version;
+    for (;;) {
+        int rc = choose_queues(ctx);
+
+        ctx->fetch_again = false;
+        if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
+            rc = fetch_job(ctx);
+        if (rc == 0 && !polled_again && may_have_resumed(ctx)) {
+            polled_again = true;
+            continue;
+        }
+        if (ctx->fetch_again && ++refetches > MAX_REFETCHES)
+            ctx->fetch_again = false;
+        if (rc == 0 && ctx->fetch_again)
+            continue;
+        if (rc <= 0)
+            return rc;
+        /* Delayed jobs are overdue and may have priority over this one, so return it. reserve_job()
+         * then runs maintenance, which makes them ready, and fetches again. */
+        if (ctx->overdue)
+            return requeue_job(ctx);
+        if ((rc = deliver_or_settle(ctx)) != 0)
+            return rc;
+    }
+}
+
+static int reserve_job(reserve_context *ctx)
+{
+    int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);
+
+    jobq__queue_flush_due_metrics(ctx->queue);
+    if (rc == 0 && jobq__store_is_open(ctx->queue->store))
+        jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
+                                      ctx->count);
+    ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
+    rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
+    rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
+    if (rc == 0 && !ctx->maintained && ctx->next_due_ms != 0 && ctx->next_due_ms <= ctx->now_ms) {
+        ctx->maintained = true;
+        rc = run_maintenance(ctx); /* a job has become due, or a lease has expired */
+        rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
+    }
+    if (rc < 0)
+        jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
+    return rc;
+}
+
+/* ---- public function ------------------------------------------------------------------------- */
+
+static int check_lease(int64_t lease_ms)
+{
+    if (lease_ms >= LEASE_MIN_MS && lease_ms <= LEASE_MAX_MS)
+        return 0;
+    return jobq__error_set_subject(JOBQ_EINVAL, "lease", strlen("lease"),
+                                   "lease must be between 0.1 and 86400 seconds, got %lld ms",
+                                   (long long)lease_ms);
+}
+
+/* Validates the names and allocates both queue arrays in one block, which the caller frees. */
+static int init_queue_list(reserve_context *ctx, const char *const *names, size_t count)
+{
+    jobq_slice *slices = jobq__alloc(2 * (count ? count : 1) * sizeof(*slices));
+    int rc = 0;
+
+    if (!slices)
+        return jobq__error_nomem();
+    slices[0] = jobq__slice_text(jobq_queue_default(ctx->queue));
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        slices[i] = jobq__slice_text(names[i]);
+        rc = jobq__check_queue(slices[i].p, slices[i].n);
+    }
+    ctx->queues = slices;
+    ctx->count = count ? count : 1;
+    ctx->active = slices + ctx->count;
+    return rc;
+}
+
+int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count, int64_t lease_ms,
+                       jobq_job **job_out)
+{
+    reserve_context ctx = {.queue = queue, .lease_ms = lease_ms};
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !job_out || (count && !queues) || count > QUEUES_MAX)
+        return jobq__error_set(
+            JOBQ_EINVAL, "queue, queues and job_out must not be NULL, and count must be at most %d",
+            QUEUES_MAX);
+    rc = check_lease(lease_ms);
+    rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);
+    ctx.res = rc == 0 ? jobq__reservation_new(queue, lease_ms) : NULL;
+    if (rc == 0)
+        rc = ctx.res ? reserve_job(&ctx) : JOBQ_ENOMEM;
+    jobq__free((void *)ctx.queues);
+    if (rc <= 0 || !ctx.res) {
+        jobq_job_free(ctx.res ? &ctx.res->job : NULL);
+        if (rc == 0)
+            jobq__error_clear();
+        return rc;
+    }
+    queue->counters[JOBQ__COUNT_RECEIVED]++;
+    queue->counters[JOBQ__COUNT_LAST_AGE] =
+        ctx.res->job.delivered_at_ms - ctx.res->job.enqueued_at_ms;
+    jobq__error_clear();
+    *job_out = &ctx.res->job;
+    return 1;
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels flows, and retries or deletes their dead jobs. These calls also run the coordinator, so
+ * that their effect is visible when they return, even if no worker is running.
+ */
+#include <jobqueue/control.h>
+
+#include "api/flows/flows.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/outbox.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { DEAD_PAGE = 500 };
+#define KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
+
+static int fail_finished(jobq_slice id, jobq_flow_state state)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
+                                   "flow \"%.*s\" has already finished (%s)", (int)id.n,
+                                   (const char *)id.p, jobq_flow_state_name(state));
+}
+
+/* The members of an unreadable flow are unknown, so no sweep can delete them. This summary makes
+ * workers skip them, and is kept long enough for delayed members. */
+static jobq__flow_summary discarded_summary(jobq_slice id)
+{
+    return (jobq__flow_summary){.id = id,
+                                .kind = JOBQ_FLOW_UNKNOWN,
+                                .state = JOBQ_FLOW_CANCELLED,
+                                .keep_for_ms = KEEP_DISCARDED_MS,
+                                .is_discarded = true,
+                                .is_sealed = true,
+                                .created_at_ms = jobq__flow_id_time_ms(id)};
+}
+
+/* Workers read the state before they start a member, so it must not wait for the journal's backlog.
+ * The event makes a round start the sweeps. */
+static void store_cancellation(jobq__txn *txn, void *user_data)
+{
+    const jobq__flow_event *event = user_data;
+    jobq__event_list list = {.count = 1};
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_exists(txn, event->flow)) {
+        jobq__txn_fail(txn, txn->error ? txn->error : jobq__flow_not_found(event->flow));
+        return;
+    }
+    if (!jobq__flow_summary_get(txn, event->flow, &summary)) {
+        summary = discarded_summary(event->flow);
+        jobq__txn_delete(txn, jobq__flow_damage_key(txn, event->flow));
+    }
+    if (summary.finished_at_ms > 0) {
+        jobq__txn_fail(txn, fail_finished(event->flow, (jobq_flow_state)summary.state));
+        return;
+    }
+    if (!jobq__flow_is_stopped(&summary))
+        summary.state = JOBQ_FLOW_CANCELLED;
+    jobq__flow_summary_put(txn, &summary);
+    jobq__flow_event_encode(&list.events, event);
+    jobq__event_list_append(&list, txn);
+    jobq__buf_free(&list.events);
+}
+
+int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
+{
+    jobq_flow_status status = {0};
+    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .count = hard};
+    int rc = jobq__flow_find(queue, id, &status);
+
+    if (rc < 0)
+        return rc;
+    event.to = jobq__slice_text(status.queue);
+    if ((rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event)) < 0)
+        return jobq__count_if_failed(queue, rc);
+    jobq__coordinator_catch_up(queue->store, event.to, JOBQ__CATCH_UP_MS);
+    rc = jobq__flow_find(queue, id, &status);
+    jobq__error_clear(); /* the request is stored, even if its effect cannot be read */
+    return rc == 0 && status.finished_at_ms > 0 ? JOBQ_CANCELLED : JOBQ_CANCEL_PENDING;
+}
+
+/* ---- dead jobs ------------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__store *store;
+    jobq_slice id, home;
+    jobq_update_dead_params update;
+    char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
+    bool skips_members;                 /* only callbacks can be retried in a stopped flow */
+    int64_t affected;
+} dead_walk;
+
+/* Returns 1 if another page follows, 0 or an error code. */
+static int update_page(dead_walk *walk, jobq__txn *txn)
+{
+    const jobq_slice prefix = jobq__member_dead_key(txn, walk->id, jobq__slice(NULL, 0));
+    jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
+    jobq_update_dead_params update = walk->update;
+    jobq_slice ids[DEAD_PAGE];
+    int results[DEAD_PAGE] = {0};
+    int rc;
+
+    if (walk->last_id[0]) /* with the NUL, the range begins just after that job */
+        range.from =
+            jobq__member_dead_key(txn, walk->id, jobq__slice(walk->last_id, sizeof(walk->last_id)));
+    jobq__txn_prefetch_range(txn, &range);
+    if ((rc = jobq__txn_fetch(txn)) < 0 || range.count == 0)
+        return rc;
+    for (size_t i = 0; i < range.count; i++) {
+        const jobq_slice id = jobq__slice((const char *)range.items[i].key.p + prefix.n,
+                                          range.items[i].key.n - prefix.n);
+
+        jobq__format(walk->last_id, sizeof(walk->last_id), "%.*s", (int)id.n, (const char *)id.p);
+        if (jobq__member_index(walk->id, id) >=
+            (walk->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
+            ids[update.count++] = id;
+    }
+    update.ids = ids;
+    update.results = results;
+    if (update.count > 0 && (rc = jobq__store_update_dead(walk->store, &update)) < 0)
+        return rc;
+    for (size_t i = 0; i < update.count; i++)
+        walk->affected += results[i] == 0;
+    return range.more;
+}
+
+static int update_all_pages(dead_walk *walk)
+{
+    int rc;
+
+    do {
+        jobq__txn txn;
+
+        jobq__txn_init(&txn, walk->store, walk->home);
+        rc = update_page(walk, &txn);
+        jobq__txn_free(&txn);
+    } while (rc > 0);
+    return rc;
+}
+
+int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id)
+{
+    dead_walk walk = {.store = store, .id = id, .home = home};
+
+    walk.update.action = JOBQ_UPDATE_DEAD_RETRY;
+    return update_all_pages(&walk);
+}
+
+/* The journals of the members' queues report the changes to the flow. */
+static void catch_up_queues(const dead_walk *walk)
+{
+    jobq__flow_summary summary;
+    jobq_slice queue;
+    jobq__txn txn;
+
+    jobq__txn_init(&txn, walk->store, walk->home);
+    if (jobq__flow_summary_get(&txn, walk->id, &summary))
+        while (jobq__flow_next_queue(&summary.queues, &queue))
+            jobq__coordinator_catch_up(walk->store, queue, JOBQ__CATCH_UP_MS);
+    jobq__txn_free(&txn);
+    jobq__error_clear();
+}
+
+int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, jobq_update_dead_params update)
+{
+    jobq_flow_status status = {0};
+    dead_walk walk = {.store = queue->store, .id = id, .update = update};
+    int rc = jobq__flow_find(queue, id, &status);
+
+    if (rc == JOBQ_ENOTFOUND)
+        jobq__error_clear();
+    if (rc < 0)
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    walk.home = jobq__slice_text(status.queue);
+    walk.skips_members =
+        update.action == JOBQ_UPDATE_DEAD_RETRY &&
+        (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
+    if ((rc = update_all_pages(&walk)) < 0)
+        return jobq__count_if_failed(queue, rc);
+    if (walk.affected > 0 && !update.dry_run)
+        catch_up_queues(&walk);
+    return walk.affected;
+}

@@ -1,0 +1,690 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Creates flows. A flow is stored in chunks, each of which is one commit in its home queue (the
+ * queue of its first member). The first chunk includes the flow's summary, and the last one seals
+ * the flow. These commits only add keys, jobs and journal messages. They need no claim (the lock of
+ * the coordinator), so a web request never waits for a worker. The exception is the first chunk of
+ * a flow with the option `id`, which must find that id unused.
+ *
+ * Through a view (view.c), all chunks are part of the application's transaction. No round can see
+ * them yet, so the members for other queues are pushed directly instead of being forwarded.
+ */
+#include "api/flows/create.h"
+
+#include <jobqueue/sys/binding.h>
+#include <string.h>
+
+#include "core/client/capacity.h"
+#include "core/client/view.h"
+#include "core/job/info.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/flows/graph.h"
+#include "util/alloc.h"
+#include "util/str.h"
+
+enum {
+    MAX_QUEUES = 100,
+    MAX_GRAPH_MEMBERS = 100000,
+    MAX_BATCH_MEMBERS = 2000000000,
+    CHUNK_BYTES = 2 << 20, /* includes the headers and the encoding */
+    /* A slow producer must store its chunks often enough that the flow is not abandoned. */
+    CHUNK_AGE_MS = 60000
+};
+
+typedef struct {
+    char name[JOBQ__QUEUE_SIZE];
+    int64_t in_chunk; /* the members that the current chunk starts in this queue */
+} used_queue;
+
+typedef struct tracked_member {
+    struct tracked_member *next;
+    jobq_info *info;
+} tracked_member;
+
+struct jobq_flow {
+    jobq_queue *queue;
+    jobq__flow_summary summary;
+    char id[JOBQ_FLOW_ID_SIZE], home[JOBQ__QUEUE_SIZE], name[256];
+    jobq_message *callbacks[JOBQ_FLOW_CALLBACKS];
+    jobq__graph graph;
+    used_queue queues[MAX_QUEUES];
+    size_t queue_count;
+    /* The current chunk. Jobs for other queues go into `events`, and a round forwards them. */
+    jobq__txn txn;
+    jobq__event_list events;
+    size_t chunk_jobs, chunk_bytes;
+    int64_t chunk_began_ms;
+    bool is_stored; /* a chunk may have been stored */
+    bool is_closed, is_committed;
+    bool is_dry_run, tracks_members;
+    char given_id[JOBQ_FLOW_ID_SIZE]; /* empty unless jobq_flow_set_id was called */
+    char alias[JOBQ_ID_SIZE];         /* the option `id`, or "" */
+    bool is_idempotent;
+    bool is_repeated; /* `id` is that of an earlier flow with the alias, and nothing is stored */
+    /* For jobq_flow_next_stored, oldest first. The first `tracked_stored` members are stored. */
+    tracked_member *first_tracked, *last_tracked;
+    size_t tracked_count, tracked_stored;
+};
+
+/* ---- validation ------------------------------------------------------------------------------ */
+
+static int check_options(const jobq_message *m)
+{
+    const jobq__settings *s = &m->options->s;
+    const char *option = s->id ? "id" : s->unique ? "unique" : m->has_guard ? "guard" : NULL;
+    char name[JOBQ__OPTION_NAME_SIZE];
+
+    if (option)
+        return jobq__error_invalid(option, "option \"%s\" cannot be used for a job in a flow",
+                                   option);
+    if (s->on_expire != JOBQ__ON_EXPIRE_DROP)
+        return 0;
+    jobq__conf_format_merged_name(m->options, "on_expire", name, sizeof(name));
+    return jobq__error_invalid(name, "option \"%s\" must be \"dead\" for a job in a flow", name);
+}
+
+int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *default_queue,
+                         int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push)
+{
+    /* A job that the store would reject must be refused now, and not in a later round. */
+    const int64_t max_body = (int64_t)jobq__store_driver(store)->max_body;
+    int rc = check_options(m);
+
+    if (rc < 0)
+        return rc;
+    m->flow = link;
+    rc = jobq__message_prepare(m, default_queue, max_payload < max_body ? max_payload : max_body,
+                               push);
+    m->flow = (jobq__flow_link){0};
+    if (rc < 0)
+        return rc;
+    jobq__member_id(link.id, index, push->queue, m->id);
+    push->journaled = true;
+    return 0;
+}
+
+static int prepare_job(jobq_flow *flow, jobq_message *m, const char *key, int64_t index,
+                       jobq_push *push)
+{
+    const jobq__flow_link link = {jobq__slice_text(flow->id), jobq__slice_text(flow->home),
+                                  jobq__slice_text(key)};
+
+    return jobq__member_prepare(flow->queue->store, m, jobq_queue_default(flow->queue),
+                                flow->queue->conf->s.max_payload, link, index, push);
+}
+
+static int check_open(const jobq_flow *flow)
+{
+    if (flow && !flow->is_closed)
+        return 0;
+    jobq__error_set(JOBQ_EINVAL, "the flow is NULL, was committed, or could not be stored");
+    return JOBQ_EINVAL;
+}
+
+static int check_member(const jobq_flow *flow, const char *key, const char *const *after,
+                        size_t after_count)
+{
+    const jobq_flow_kind kind = (jobq_flow_kind)flow->summary.kind;
+    const int max = kind == JOBQ_FLOW_BATCH ? MAX_BATCH_MEMBERS : MAX_GRAPH_MEMBERS;
+
+    if (flow->summary.created == max)
+        return jobq__error_set(JOBQ_ELIMIT, "a %s can have at most %d members",
+                               jobq_flow_kind_name(kind), max);
+    if (kind != JOBQ_FLOW_GRAPH && (key || after_count > 0))
+        return jobq__error_invalid("after", "the members of a %s cannot have keys or dependencies",
+                                   jobq_flow_kind_name(kind));
+    if (after_count > 0 && !after)
+        return jobq__error_invalid("after", "after must not be NULL");
+    return kind == JOBQ_FLOW_GRAPH ? jobq__graph_check_key(key) : 0;
+}
+
+/* Returns NULL, with the last error set, if the flow would use too many queues. */
+static used_queue *use_queue(jobq_flow *flow, jobq_slice name)
+{
+    used_queue *used = flow->queues;
+
+    for (; used < flow->queues + flow->queue_count; used++)
+        if (jobq__slice_equal(jobq__slice_text(used->name), name))
+            return used;
+    if (flow->queue_count == MAX_QUEUES) {
+        jobq__error_set(JOBQ_ELIMIT, "a flow can use at most %d queues", MAX_QUEUES);
+        return NULL;
+    }
+    flow->queue_count++;
+    jobq__format(used->name, sizeof(used->name), "%.*s", (int)name.n, (const char *)name.p);
+    return used;
+}
+
+/* ---- the option `id` ------------------------------------------------------------------------- */
+
+static void report_repetition(jobq_flow *flow, jobq__txn *txn, jobq_slice owner, bool is_abandoned)
+{
+    /* Success would hide that the rest of an abandoned flow never runs, and a new flow would repeat
+     * the members that did run. */
+    if (!flow->is_idempotent || is_abandoned) {
+        jobq__txn_fail(
+            txn, jobq__error_set_subject(
+                     JOBQ_EEXISTS, owner.p, owner.n, "the id \"%s\" belongs to flow \"%.*s\"%s",
+                     flow->alias, (int)owner.n, (const char *)owner.p,
+                     is_abandoned
+                         ? ", which was abandoned while it was being stored; check which of its "
+                           "members ran, and use another id"
+                         : ""));
+        return;
+    }
+    memcpy(flow->id, owner.p, owner.n);
+    flow->is_repeated = flow->is_dry_run = true;
+}
+
+/* Sets `is_repeated`, or fails the transaction, if another flow has the alias. */
+static void check_alias(jobq_flow *flow, jobq__txn *txn)
+{
+    jobq__flow_summary summary = {0};
+    jobq_slice owner;
+    const jobq__record_state state = jobq__flow_alias_get(txn, flow->summary.alias, &owner);
+
+    if (state == JOBQ__RECORD_UNREADABLE)
+        jobq__txn_fail(txn,
+                       jobq__error_set(JOBQ_EPAYLOAD,
+                                       "cannot create a flow with the id \"%s\": the record of "
+                                       "that id is damaged or was written by a later version",
+                                       flow->alias));
+    if (state != JOBQ__RECORD_READABLE || !jobq__flow_exists(txn, owner) ||
+        (jobq__flow_summary_get(txn, owner, &summary) &&
+         jobq__flow_is_expired(&summary, txn->now_ms)))
+        return;
+    report_repetition(flow, txn, owner, summary.state == JOBQ_FLOW_ABANDONED);
+}
+
+/* Commits the first chunk together with the alias. */
+static void store_with_alias(jobq__txn *txn, void *user_data)
+{
+    jobq_flow *flow = user_data;
+    jobq_slice key, previous;
+
+    check_alias(flow, txn);
+    if (flow->is_repeated)
+        return;
+    key = jobq__txn_key(txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
+    previous = jobq__txn_get(txn, key);
+    txn->commit.expected = (jobq_kv){key, previous.p ? previous : jobq__slice_text("")};
+    jobq__flow_alias_put(txn, flow->summary.alias, flow->summary.id);
+    jobq__txn_merge(txn, &flow->txn);
+    txn->commit.must_fit = txn->commit.no_wait = true; /* a view may have written the alias */
+}
+
+/* A view must not hold the claim until the application commits. It writes the alias on the
+ * condition that nobody else has done so since the check. */
+static int store_with_alias_in_view(jobq_flow *flow)
+{
+    jobq_slice key, previous, ours, current = {0}, owner;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, flow->queue->store, flow->txn.queue);
+    check_alias(flow, &txn);
+    key = jobq__txn_key(&txn, JOBQ__KEY_FLOW_ALIAS, flow->summary.alias);
+    previous = jobq__txn_get(&txn, key);
+    jobq__flow_alias_put(&txn, flow->summary.alias, flow->summary.id);
+    ours = jobq__txn_get(&txn, key);
+    if (!txn.error && !flow->is_repeated)
+        jobq__txn_fail(&txn, jobq__view_swap_key(flow->queue, txn.queue, (jobq_kv){key, ours},
+                                                 previous, &txn.batch, &current));
+    if (!txn.error && !flow->is_repeated && !jobq__slice_equal(current, ours)) {
+        jobq__txn_put(&txn, key, current);
+        if (jobq__flow_alias_get(&txn, flow->summary.alias, &owner) == JOBQ__RECORD_READABLE)
+            report_repetition(flow, &txn, owner, /* is_abandoned */ false);
+        else
+            check_alias(flow, &txn); /* reports the damage */
+    }
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc < 0 || flow->is_repeated ? rc : jobq__txn_commit(&flow->txn);
+}
+
+/* ---- chunks ---------------------------------------------------------------------------------- */
+
+static void begin_chunk(jobq_flow *flow)
+{
+    jobq__txn_free(&flow->txn);
+    jobq__txn_init(&flow->txn, flow->queue->store, jobq__slice_text(flow->home));
+    flow->txn.commit.must_fit = true;
+    jobq__buf_reset(&flow->events.events);
+    flow->events.count = flow->chunk_jobs = flow->chunk_bytes = 0;
+    flow->chunk_began_ms = jobq__clock_mono_ms();
+    for (size_t i = 0; i < flow->queue_count; i++)
+        flow->queues[i].in_chunk = 0;
+}
+
+static void add_event(jobq_flow *flow, const jobq__flow_event *event)
+{
+    jobq__flow_event_encode(&flow->events.events, event);
+    flow->events.count++;
+}
+
+static jobq_slice encode_queues(jobq_flow *flow)
+{
+    jobq__buf *out = jobq__txn_encoder(&flow->txn);
+
+    for (size_t i = 0; i < flow->queue_count; i++)
+        jobq__buf_addf(out, "%s\n", flow->queues[i].name);
+    return jobq__txn_encoded(&flow->txn);
+}
+
+/* The commit checks the capacity of the home queue. For other queues, and in a view, this check
+ * comes first, so concurrent producers can exceed their capacity by a chunk. */
+static int check_capacity(jobq_flow *flow, const used_queue *used)
+{
+    jobq_queue *queue = flow->queue;
+    const jobq_slice name = jobq__slice_text(used->name);
+    const int rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, name) : 0;
+
+    if (rc < 0 || (strcmp(used->name, flow->home) == 0 && !queue->parent))
+        return rc;
+    return jobq__capacity_check(queue->store, name, used->in_chunk);
+}
+
+/* Adds the callbacks and the summary to the first chunk. */
+static int add_summary(jobq_flow *flow, bool is_last)
+{
+    jobq__flow_summary *summary = &flow->summary;
+
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
+        const int64_t index = JOBQ__FIRST_CALLBACK_INDEX + which;
+        jobq__node node = {0};
+        jobq_push push;
+        int rc;
+
+        if (!flow->callbacks[which])
+            continue;
+        if ((rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push)) < 0)
+            return rc;
+        jobq__encode_push(jobq__txn_encoder(&flow->txn), &push);
+        node.push = jobq__txn_encoded(&flow->txn);
+        summary->callback_bytes[which] = (int64_t)node.push.n;
+        jobq__node_put(&flow->txn, summary->id, index, node);
+    }
+    summary->name = jobq__slice_text(flow->name);
+    summary->queues = encode_queues(flow);
+    summary->started = (int64_t)flow->chunk_jobs;
+    summary->is_sealed = is_last;
+    summary->created_at_ms = jobq__clock_wall_ms();
+    jobq__flow_summary_put(&flow->txn, summary);
+    jobq__txn_put(&flow->txn, jobq__flow_unfinished_key(&flow->txn, summary->id),
+                  jobq__slice_text(""));
+    return 0;
+}
+
+/* Discards the chunk if the flow has been cancelled. Its members then count as skipped. */
+static int check_still_wanted(jobq_flow *flow)
+{
+    jobq__flow_summary stored;
+    const bool exists = jobq__flow_summary_get(&flow->txn, flow->summary.id, &stored);
+
+    if (flow->txn.error)
+        return flow->txn.error;
+    if (!exists && jobq__flow_exists(&flow->txn, flow->summary.id))
+        return jobq__flow_unreadable(flow->summary.id);
+    if (!exists || stored.is_sealed)
+        return jobq__error_set_subject(JOBQ_ENOTFOUND, flow->id, strlen(flow->id),
+                                       "flow \"%s\" was abandoned, because no members were added "
+                                       "to it for an hour",
+                                       flow->id);
+    if (jobq__flow_is_stopped(&stored))
+        begin_chunk(flow);
+    return 0;
+}
+
+static int commit_chunk(jobq_flow *flow)
+{
+    jobq_queue *queue = flow->queue;
+    struct jobq_error error;
+    int rc;
+
+    jobq__event_list_append(&flow->events, &flow->txn);
+    if (!flow->is_stored && !flow->txn.error)
+        jobq__txn_fail(&flow->txn,
+                       jobq__index_add_queue(queue->store, JOBQ__KEY_FLOW, flow->txn.queue));
+    if (!flow->alias[0] || flow->is_stored || flow->txn.error)
+        rc = jobq__txn_commit(&flow->txn);
+    else if (queue->parent)
+        rc = store_with_alias_in_view(flow);
+    else
+        rc = jobq__txn_run(queue->store, flow->txn.queue, store_with_alias, flow);
+    if (flow->is_repeated)
+        return 0;
+    flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
+    if (rc == JOBQ_EFULL)
+        return jobq__capacity_error(queue, flow->txn.queue, &(jobq__full_queue){0});
+    if (rc == JOBQ_EEXISTS)
+        return rc;
+    if (rc == JOBQ_ENOMEM) /* validating a later job may have cleared the last error */
+        return jobq__error_nomem();
+    if (rc == 0) {
+        jobq__counters_of(queue)[JOBQ__COUNT_PUSHED] += (int64_t)flow->chunk_jobs;
+        return 0;
+    }
+    jobq__error_save(&error);
+    memcpy(error.subject, flow->id, sizeof(flow->id)); /* for a lookup after a lost reply */
+    return jobq__error_restore(&error);
+}
+
+static int check_capacities(jobq_flow *flow)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < flow->queue_count && rc == 0; i++)
+        if (flow->queues[i].in_chunk > 0)
+            rc = check_capacity(flow, &flow->queues[i]);
+    return rc;
+}
+
+/* A round could not see what a view has written, so that is left to the workers. */
+static void catch_up(const jobq_flow *flow, int64_t timeout_ms)
+{
+    if (!flow->queue->parent)
+        jobq__coordinator_catch_up(flow->queue->store, jobq__slice_text(flow->home), timeout_ms);
+}
+
+static int write_chunk(jobq_flow *flow, bool is_last)
+{
+    const bool is_first = !flow->is_stored;
+    int rc = is_first ? add_summary(flow, is_last) : check_still_wanted(flow);
+    /* The home queue may have no worker to forward jobs, or to finish an empty flow. */
+    const bool needs_round = flow->events.count > 0 || (is_last && flow->chunk_jobs == 0);
+
+    rc = rc < 0 ? rc : check_capacities(flow);
+    if (!is_first || !is_last || needs_round)
+        add_event(flow, &(jobq__flow_event){.type = is_last ? JOBQ__FLOW_EVENT_SEAL
+                                                            : JOBQ__FLOW_EVENT_CHUNK,
+                                            .to = flow->txn.queue,
+                                            .flow = flow->summary.id,
+                                            .index = flow->summary.created,
+                                            .count = is_first ? 0 : (int64_t)flow->chunk_jobs,
+                                            .data = encode_queues(flow)});
+    rc = jobq__count_if_failed(flow->queue, rc < 0 ? rc : commit_chunk(flow));
+    if (rc == 0 && (needs_round || (is_last && !is_first)))
+        catch_up(flow, /* timeout_ms */ 0);
+    return rc;
+}
+
+static int store_chunk(jobq_flow *flow, bool is_last)
+{
+    /* Encoding the summary validates the callbacks. */
+    const int rc = flow->is_dry_run ? add_summary(flow, is_last) : write_chunk(flow, is_last);
+
+    if (rc == 0 && !flow->is_dry_run && (is_last || flow->summary.kind == JOBQ_FLOW_BATCH))
+        flow->tracked_stored = flow->tracked_count;
+    flow->is_closed |= rc < 0;
+    begin_chunk(flow);
+    return rc;
+}
+
+/* Stores the current chunk if it has no room for another member. */
+static int make_room(jobq_flow *flow)
+{
+    const bool is_full = flow->chunk_jobs >= JOBQ_PUSH_CHUNK || flow->chunk_bytes >= CHUNK_BYTES ||
+                         !jobq__txn_has_room(&flow->txn) ||
+                         jobq__clock_mono_ms() - flow->chunk_began_ms >= CHUNK_AGE_MS;
+
+    return is_full ? store_chunk(flow, /* is_last */ false) : 0;
+}
+
+/* Adds a member without dependencies to the chunk. `encoded` must last until the commit. */
+static void start_member(jobq_flow *flow, jobq_slice encoded)
+{
+    jobq__decoder in = jobq__decoder_of(encoded);
+    used_queue *used;
+    jobq_push push;
+
+    jobq__decode_push(&in, &push);
+    if (in.failed || !(used = use_queue(flow, push.queue)))
+        return; /* the transaction is out of memory, so its commit fails */
+    used->in_chunk++;
+    flow->chunk_jobs++;
+    flow->chunk_bytes += encoded.n;
+    if (flow->queue->parent || jobq__slice_equal(push.queue, flow->txn.queue))
+        jobq__txn_push(&flow->txn, &push);
+    else
+        add_event(flow, &(jobq__flow_event){
+                            .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = encoded});
+}
+
+/* All nodes are stored before the first member starts, so that a member finds its dependents. */
+static int store_graph(jobq_flow *flow)
+{
+    jobq__graph *graph = &flow->graph;
+    int rc = jobq__graph_link(graph);
+
+    begin_chunk(flow);
+    for (size_t i = 0; i < graph->count && rc == 0; i++)
+        if ((rc = make_room(flow)) == 0)
+            flow->chunk_bytes += jobq__graph_store_member(graph, i, &flow->txn, flow->summary.id);
+    for (size_t i = 0; i < graph->count && rc == 0; i++)
+        if (graph->members[i].dependency_count == 0 && (rc = make_room(flow)) == 0)
+            start_member(flow, graph->members[i].push);
+    return rc;
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+int jobq_flow_new(jobq_queue *queue, jobq_flow_kind kind, const jobq_conf *conf,
+                  jobq_flow **flow_out)
+{
+    jobq__settings settings;
+    jobq_flow *flow;
+
+    jobq__error_clear();
+    if (!queue || !flow_out || (unsigned)kind > JOBQ_FLOW_GRAPH ||
+        (conf && conf->scope != JOBQ_SCOPE_FLOW))
+        return jobq__error_set(JOBQ_EINVAL, "expected a queue, a JOBQ_FLOW_* kind, options with "
+                                            "JOBQ_SCOPE_FLOW or NULL, and flow_out");
+    if (conf && conf->s.idempotent && !conf->s.id)
+        return jobq__error_invalid("idempotent", "option \"idempotent\" requires \"id\"");
+    flow = jobq__zalloc(sizeof(*flow));
+    if (!flow)
+        return jobq__error_nomem();
+    if (conf)
+        settings = conf->s;
+    else
+        jobq__settings_default(&settings);
+    if (settings.id)
+        jobq__format(flow->alias, sizeof(flow->alias), "%s", settings.id);
+    flow->is_idempotent = settings.idempotent;
+    flow->queue = queue;
+    flow->summary =
+        (jobq__flow_summary){.alias = jobq__slice_text(settings.id ? flow->alias : NULL),
+                             .kind = kind,
+                             .cancels_on_failure = settings.on_failure == JOBQ__ON_FAILURE_CANCEL,
+                             .keep_for_ms = settings.keep_for_ms,
+                             .keep_dead_ms = queue->conf->s.keep_dead_ms};
+    *flow_out = flow;
+    return 0;
+}
+
+jobq_message *jobq_flow_callback(jobq_flow *flow, jobq_flow_callback_kind which)
+{
+    jobq__error_clear();
+    if (check_open(flow) < 0)
+        return NULL;
+    if ((unsigned)which >= JOBQ_FLOW_CALLBACKS || flow->summary.created > 0) {
+        jobq__error_set(JOBQ_EINVAL,
+                        "a callback must be then, catch or finally, and precede the members");
+        return NULL;
+    }
+    if (!flow->callbacks[which])
+        flow->callbacks[which] = jobq_message_new();
+    return flow->callbacks[which];
+}
+
+void jobq_flow_set_dry_run(jobq_flow *flow)
+{
+    if (flow && flow->summary.created == 0)
+        flow->is_dry_run = true;
+}
+
+int jobq_flow_set_id(jobq_flow *flow, const char *id)
+{
+    jobq__error_clear();
+    if (check_open(flow) < 0)
+        return JOBQ_EINVAL;
+    if (!id || !jobq_id_is_flow(id, strlen(id)) || flow->summary.created > 0)
+        return jobq__error_invalid("id", "expected the id of a flow, before the first member");
+    memcpy(flow->given_id, id, sizeof(flow->given_id));
+    return 0;
+}
+
+void jobq_flow_track_members(jobq_flow *flow)
+{
+    if (flow)
+        flow->tracks_members = true;
+}
+
+static int track_member(jobq_flow *flow, const jobq_push *push, size_t after_count)
+{
+    const bool waits =
+        after_count > 0 || (flow->summary.kind == JOBQ_FLOW_CHAIN && flow->summary.created > 0);
+    const jobq_state own_state = push->delay_ms > 0 || push->at_ms > 0 ? JOBQ_DELAYED : JOBQ_READY;
+    tracked_member *member = jobq__zalloc(sizeof(*member));
+
+    if (!member || !(member->info = jobq__info_from_push(push, waits ? JOBQ_BLOCKED : own_state))) {
+        jobq__free(member);
+        flow->is_closed = true; /* the member was added, but is not counted */
+        return jobq__error_nomem();
+    }
+    if (flow->tracked_count++ > 0)
+        flow->last_tracked->next = member;
+    else
+        flow->first_tracked = member;
+    flow->last_tracked = member;
+    return 0;
+}
+
+static jobq_info *take_tracked(jobq_flow *flow)
+{
+    tracked_member *member = flow->first_tracked;
+    jobq_info *info = member->info;
+
+    flow->first_tracked = member->next;
+    flow->tracked_count--;
+    jobq__free(member);
+    return info;
+}
+
+jobq_info *jobq_flow_next_stored(jobq_flow *flow)
+{
+    if (!flow || flow->tracked_stored == 0)
+        return NULL;
+    flow->tracked_stored--;
+    return take_tracked(flow);
+}
+
+static int choose_home(jobq_flow *flow, const char *queue, const char *name)
+{
+    jobq__format(flow->home, sizeof(flow->home), "%s", queue);
+    jobq__format(flow->name, sizeof(flow->name), "%s", name);
+    if (!flow->given_id[0])
+        jobq__flow_id_new(jobq__slice_text(flow->home), flow->id);
+    else if (jobq__flow_may_be_in(jobq__slice_text(flow->given_id), jobq__slice_text(flow->home)))
+        memcpy(flow->id, flow->given_id, sizeof(flow->id));
+    else
+        return jobq__error_invalid("id", "the flow's id was not made for the queue \"%s\"", queue);
+    flow->summary.id = jobq__slice_text(flow->id);
+    begin_chunk(flow);
+    if (flow->alias[0]) /* a repetition then succeeds even if the queue is full */
+        check_alias(flow, &flow->txn);
+    return jobq__count_if_failed(flow->queue, flow->txn.error);
+}
+
+static int add_to_batch(jobq_flow *flow, const jobq_push *push)
+{
+    const int rc = make_room(flow);
+
+    if (rc < 0)
+        return rc;
+    jobq__encode_push(jobq__txn_encoder(&flow->txn), push);
+    start_member(flow, jobq__txn_encoded(&flow->txn));
+    return flow->txn.error;
+}
+
+int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char *const *after,
+                  size_t after_count)
+{
+    jobq_push push;
+    int rc;
+
+    jobq__error_clear();
+    if (!m)
+        return jobq__error_set(JOBQ_EINVAL, "message must not be NULL");
+    if ((rc = check_open(flow)) < 0 || (rc = check_member(flow, key, after, after_count)) < 0)
+        return rc;
+    if (flow->summary.created == 0)
+        rc = choose_home(flow, jobq_message_queue(m, flow->queue), jobq__buf_text(&m->name));
+    if (rc < 0 || (rc = prepare_job(flow, m, key, flow->summary.created, &push)) < 0)
+        return rc;
+    if (!use_queue(flow, push.queue))
+        return JOBQ_ELIMIT;
+    if (flow->summary.kind == JOBQ_FLOW_BATCH)
+        rc = add_to_batch(flow, &push);
+    else
+        rc = jobq__graph_add(&flow->graph, &push, key, after, after_count);
+    if (rc == 0 && flow->tracks_members && !flow->is_dry_run)
+        rc = track_member(flow, &push, after_count);
+    flow->summary.created += rc == 0;
+    return rc;
+}
+
+int jobq_flow_commit(jobq_flow *flow)
+{
+    int rc;
+
+    jobq__error_clear();
+    if ((rc = check_open(flow)) < 0)
+        return rc;
+    if (flow->summary.created == 0)
+        rc = choose_home(flow, jobq_queue_default(flow->queue), /* name */ "");
+    if (rc == 0 && flow->summary.kind != JOBQ_FLOW_BATCH)
+        rc = store_graph(flow);
+    rc = rc < 0 ? rc : store_chunk(flow, /* is_last */ true);
+    flow->is_closed = true;
+    flow->is_committed = rc == 0;
+    return rc;
+}
+
+const char *jobq_flow_id(const jobq_flow *flow)
+{
+    return flow && flow->id[0] ? flow->id : NULL;
+}
+
+/* If this fails, a timer abandons the flow after an hour. If a commit whose reply was lost has
+ * sealed the flow, the event is ignored. */
+static void abandon(jobq_flow *flow)
+{
+    const jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_ABANDON,
+                                    .to = jobq__slice_text(flow->home),
+                                    .flow = flow->summary.id};
+    struct jobq_error cause;
+
+    jobq__error_save(&cause);
+    if (jobq__flow_send(flow->queue->store, &event) == 0)
+        catch_up(flow, JOBQ__CATCH_UP_MS);
+    jobq__error_restore(&cause);
+}
+
+void jobq_flow_free(jobq_flow *flow)
+{
+    if (!flow)
+        return;
+    if (flow->is_stored && !flow->is_committed)
+        abandon(flow);
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
+        jobq_message_free(flow->callbacks[which]);
+    while (flow->first_tracked)
+        jobq_info_free(take_tracked(flow));
+    jobq__graph_free(&flow->graph);
+    jobq__txn_free(&flow->txn);
+    jobq__buf_free(&flow->events.events);
+    jobq__free(flow);
+}

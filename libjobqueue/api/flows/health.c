@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the flows that need attention: those that are stalled, unreadable or overdue for deletion.
+ * The cost depends on the number of queues, and not on the number of flows or members.
+ */
+#include <stdarg.h>
+
+#include "api/flows/flows.h"
+#include "core/workers.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/flows/tasks.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MAX_FLOWS = 500, MAX_TIMERS = 100, IDLE_MS = 60000, SOON_MS = 1000, PRUNE_MS = 60000 };
+
+typedef struct queue_state {
+    struct queue_state *next;
+    jobq_slice name;
+    bool is_served, has_jobs, has_entries;
+    bool is_due; /* a timer or an undelivered message needs a round */
+} queue_state;
+
+/* The check of one home queue. */
+typedef struct {
+    jobq__txn txn;
+    const jobq_workers *workers;
+    queue_state *queues;
+    void (*found)(void *user_data, const jobq_finding *finding);
+    void *user_data;
+    int problems;
+} check;
+
+JOBQ_PRINTF(5, 6)
+static void report(check *c, jobq_finding_severity severity, jobq_slice id, const char *advice,
+                   const char *fmt, ...)
+{
+    char cause[400], text[700];
+    va_list args;
+
+    va_start(args, fmt);
+    jobq__vformat(cause, sizeof(cause), fmt, args);
+    va_end(args);
+    jobq__format(text, sizeof(text), "flow \"%.*s\" in queue \"%.*s\" %s", (int)id.n,
+                 (const char *)id.p, (int)c->txn.queue.n, (const char *)c->txn.queue.p, cause);
+    c->problems += severity == JOBQ_FINDING_PROBLEM;
+    c->found(c->user_data, &(jobq_finding){severity, "flows", text, advice});
+}
+
+/* Reads a page of keys that consist of `kind` and a flow's id. The keys are reduced to the ids. */
+static jobq_kv_range read_ids(jobq__txn *txn, jobq__key_kind kind)
+{
+    jobq_kv_range page =
+        jobq__txn_prefix_range(txn, jobq__txn_key(txn, kind, jobq__slice(NULL, 0)), MAX_FLOWS);
+    size_t count = 0;
+
+    jobq__txn_next_page(txn, &page);
+    for (size_t i = 0; i < page.count; i++) {
+        const jobq_kv item = page.items[i];
+        const jobq_slice id = jobq__slice((const char *)item.key.p + 1, item.key.n - 1);
+
+        if (jobq_id_is_flow(id.p, id.n)) {
+            page.items[count++] = (jobq_kv){id, item.value};
+        }
+    }
+    page.count = count;
+    return page;
+}
+
+/* ---- stalled flows --------------------------------------------------------------------------- */
+
+/* A job that ends leaves a journal entry, so the journal is read after the counts. Returns NULL
+ * after an error. */
+static const queue_state *read_queue(check *c, jobq_slice name)
+{
+    jobq__txn *txn = &c->txn;
+    jobq_kv_read read = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
+    jobq_counts counts = {0};
+    queue_state *state = c->queues;
+
+    while (state && !jobq__slice_equal(state->name, name))
+        state = state->next;
+    if (state || txn->error)
+        return state;
+    jobq__txn_fail(txn, jobq__store_counts(txn->store, name, &counts));
+    if (!txn->error)
+        jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &read));
+    if (txn->error || !(state = jobq__txn_alloc(txn, sizeof(*state))))
+        return NULL;
+    *state = (queue_state){
+        .next = c->queues,
+        .name = name,
+        .is_served = jobq__is_served(c->workers, name, counts.reserved > 0),
+        .has_jobs = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
+        .has_entries = read.entry_count > 0,
+        .is_due = read.wake_at_ms > 0 && read.wake_at_ms <= read.now_ms + SOON_MS};
+    return c->queues = state;
+}
+
+/* Returns whether the flow is stalled. *waits_for_out is then the queue that needs a worker, or
+ * absent if no worker could advance the flow. */
+static bool is_stalled(check *c, const jobq__flow_summary *summary, jobq_slice *waits_for_out)
+{
+    jobq_slice names = summary->queues, name = c->txn.queue;
+    bool has_jobs = false, needs_round = false;
+
+    *waits_for_out = jobq__slice(NULL, 0);
+    do {
+        const queue_state *state = read_queue(c, name);
+
+        if (!state)
+            return false;
+        if (!state->is_served && (state->has_entries || state->is_due))
+            *waits_for_out = name;
+        if (!state->is_served && state->has_entries)
+            return true;
+        has_jobs |= state->has_jobs;
+        needs_round |= state->has_entries || state->is_due;
+    } while (jobq__flow_next_queue(&names, &name));
+    return !has_jobs && (waits_for_out->p || (!needs_round && summary->is_sealed));
+}
+
+typedef struct {
+    jobq_slice id, waits_for;
+    int64_t changed_at_ms;
+} suspect;
+
+/* The queues were read after the summaries, so a flow that has changed since is not stalled. */
+static void report_unchanged(check *c, const suspect *suspects, size_t count)
+{
+    jobq__flow_summary summary;
+    jobq__txn again;
+
+    jobq__txn_init(&again, c->txn.store, c->txn.queue);
+    for (size_t i = 0; i < count; i++)
+        jobq__txn_prefetch(&again, jobq__flow_summary_key(&again, suspects[i].id));
+    for (const suspect *s = suspects; s < suspects + count; s++) {
+        if (!jobq__flow_summary_get(&again, s->id, &summary) ||
+            summary.changed_at_ms != s->changed_at_ms)
+            continue;
+        if (s->waits_for.p)
+            report(c, JOBQ_FINDING_PROBLEM, s->id,
+                   "start a worker for that queue, or cancel the flow",
+                   "is stalled: queue \"%.*s\" has changes to process and no live worker",
+                   (int)s->waits_for.n, (const char *)s->waits_for.p);
+        else
+            report(c, JOBQ_FINDING_PROBLEM, s->id,
+                   "the store may have lost writes; list the members with \"jobqueue jobs ID\", "
+                   "and cancel the flow",
+                   "is stalled: it is unfinished, but its queues have no jobs");
+    }
+    jobq__txn_fail(&c->txn, again.error);
+    jobq__txn_free(&again);
+}
+
+static void check_unfinished(check *c)
+{
+    jobq__txn *txn = &c->txn;
+    const jobq_kv_range page = read_ids(txn, JOBQ__KEY_UNFINISHED_FLOW);
+    suspect *suspects = jobq__txn_alloc(txn, page.count * sizeof(*suspects));
+    size_t count = 0;
+
+    for (size_t i = 0; i < page.count; i++)
+        jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, page.items[i].key));
+    for (size_t i = 0; suspects && i < page.count; i++) {
+        const jobq_slice id = page.items[i].key;
+        jobq__flow_summary s;
+        jobq_slice waits_for;
+
+        if (jobq__flow_summary_get(txn, id, &s)) {
+            if (txn->now_ms - (s.changed_at_ms ? s.changed_at_ms : s.created_at_ms) > IDLE_MS &&
+                s.finished_at_ms == 0 && is_stalled(c, &s, &waits_for))
+                suspects[count++] = (suspect){id, waits_for, s.changed_at_ms};
+        } else if (jobq__flow_exists(txn, id)) {
+            report(c, JOBQ_FINDING_PROBLEM, id, "upgrade, or cancel the flow",
+                   "is damaged or was written by a later version");
+        }
+    }
+    if (count > 0)
+        report_unchanged(c, suspects, count);
+}
+
+/* ---- damaged and expired flows --------------------------------------------------------------- */
+
+static void check_damaged(check *c)
+{
+    const jobq_kv_range page = read_ids(&c->txn, JOBQ__KEY_DAMAGED_FLOW);
+
+    for (size_t i = 0; i < page.count; i++) {
+        jobq__decoder in = jobq__record_open(page.items[i].value);
+        jobq_slice record = jobq__decode_rest(&in);
+
+        record = in.failed ? jobq__slice_text("a record") : record;
+        report(c, JOBQ_FINDING_PROBLEM, page.items[i].key,
+               "push the jobs that did not run again, and find out what changed the store's data",
+               "cannot complete: %.*s is damaged", (int)record.n, (const char *)record.p);
+    }
+}
+
+/* Returns the flow whose deletion is overdue the longest, if that is more than `margin_ms`. */
+static jobq_slice find_expired(jobq__txn *txn, int64_t margin_ms)
+{
+    jobq_kv_range range = jobq__timers_range(txn, MAX_TIMERS);
+    jobq__timer timer;
+
+    jobq__txn_next_page(txn, &range);
+    for (size_t i = 0; i < range.count; i++)
+        if (jobq__timer_decode(range.items[i], &timer) && timer.at_ms <= txn->now_ms - margin_ms &&
+            jobq__flow_deleted_by(&timer).p)
+            return jobq__flow_deleted_by(&timer);
+    return jobq__slice(NULL, 0);
+}
+
+static void check_expired(check *c)
+{
+    const jobq_slice id = find_expired(&c->txn, IDLE_MS);
+
+    if (id.p)
+        report(c, JOBQ_FINDING_NOTE, id, "run \"jobqueue prune\", or start a worker for this queue",
+               "has expired, but no worker has deleted it");
+}
+
+int jobq__flows_prune(jobq__store *store)
+{
+    jobq_batch homes = {0};
+    int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &homes);
+
+    for (const jobq_record *home = homes.first; home && rc == 0; home = home->next) {
+        jobq__txn txn;
+
+        jobq__txn_init(&txn, store, home->queue);
+        if (find_expired(&txn, /* margin_ms */ 0).p)
+            jobq__coordinator_catch_up(store, home->queue, PRUNE_MS);
+        rc = txn.error;
+        jobq__txn_free(&txn);
+    }
+    jobq__batch_free(&homes);
+    return rc;
+}
+
+/* ---- entry point ----------------------------------------------------------------------------- */
+
+/* One queue that cannot be read must not hide the others. Fails if the store is down. */
+static int report_unchecked(check *c)
+{
+    char text[1024];
+    int64_t now_ms;
+    int rc;
+
+    jobq__format(text, sizeof(text), "cannot check the flows of queue \"%.*s\": %s",
+                 (int)c->txn.queue.n, (const char *)c->txn.queue.p,
+                 jobq_error_message(jobq_error_last()));
+    if ((rc = jobq__store_now(c->txn.store, &now_ms)) < 0)
+        return rc;
+    c->problems++;
+    c->found(c->user_data, &(jobq_finding){JOBQ_FINDING_PROBLEM, "flows", text,
+                                           "remove the cause, then run doctor again"});
+    return 0;
+}
+
+int jobq_queue_check_flows(jobq_queue *queue,
+                           void (*found)(void *user_data, const jobq_finding *finding),
+                           void *user_data)
+{
+    jobq_workers *workers = NULL;
+    jobq_batch homes = {0};
+    int rc, problems = 0;
+
+    jobq__error_clear();
+    if (!queue || !found)
+        return jobq__error_set(JOBQ_EINVAL, "queue and found must not be NULL");
+    rc = jobq__index_queues(queue->store, JOBQ__KEY_FLOW, &homes);
+    if (rc == 0 && homes.first)
+        rc = jobq_queue_workers(queue, &workers);
+    for (const jobq_record *home = homes.first; home && rc == 0; home = home->next) {
+        check c = {.workers = workers, .found = found, .user_data = user_data};
+
+        jobq__txn_init(&c.txn, queue->store, home->queue);
+        check_unfinished(&c);
+        check_damaged(&c);
+        check_expired(&c);
+        if (c.txn.error)
+            rc = report_unchecked(&c);
+        problems += c.problems;
+        jobq__txn_free(&c.txn);
+    }
+    jobq_workers_free(workers);
+    jobq__batch_free(&homes);
+    return rc < 0 ? jobq__count_if_failed(queue, rc) : problems;
+}

@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists the members of a flow. A flow stores no state for each member, so the state is derived from
+ * three sources: the member's result, its node (which holds its job until that is enqueued), and
+ * the job itself. Keys, names and dependencies come from the outline (flows/format.h).
+ */
+#include <jobqueue/sys/array.h>
+#include <string.h>
+
+#include "api/flows/flows.h"
+#include "orchestration/flows/failure.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+enum { MAX_LIST = 1000 };
+
+struct jobq_flow_members {
+    jobq__arena arena;
+    size_t count, limit;
+    jobq_flow_member items[];
+};
+
+typedef struct {
+    jobq__txn txn;
+    const jobq__flow_summary *summary;
+    const char *state; /* NULL = all */
+    jobq_flow_members *out;
+} listing;
+
+/* A position counts the creator's members first, and then the added ones. */
+static int64_t index_at(const jobq__flow_summary *summary, int64_t position)
+{
+    return position < summary->created ? position
+                                       : JOBQ__FIRST_ADDED_INDEX + position - summary->created;
+}
+
+/* Returns NULL for an absent slice, or after recording that memory ran out. */
+static const char *copy_to(listing *list, jobq__arena *arena, jobq_slice text)
+{
+    const char *copy = text.p ? jobq__arena_copy(arena, text.p, text.n) : NULL;
+
+    if (text.p && !copy)
+        jobq__txn_fail(&list->txn, jobq__error_nomem());
+    return copy;
+}
+
+/* The copy lives as long as the transaction, because the member may not be selected. */
+static const char *copy_text(listing *list, jobq_slice text)
+{
+    return copy_to(list, &list->txn.batch.arena, text);
+}
+
+static jobq__outline_entry read_outline(listing *list, int64_t index)
+{
+    if (list->summary->kind == JOBQ_FLOW_BATCH || index >= JOBQ__FIRST_ADDED_INDEX)
+        return (jobq__outline_entry){0};
+    return jobq__outline_get(&list->txn, list->summary->id, index);
+}
+
+static const char *copy_key(listing *list, int64_t index, jobq_slice key)
+{
+    return copy_text(list, key.p ? key : jobq__member_default_key(&list->txn, index));
+}
+
+static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+
+    jobq__member_id(list->summary->id, index, queue, id);
+    member->queue = copy_text(list, queue);
+    member->job_id = copy_text(list, jobq__slice_text(id));
+}
+
+static void describe_member(listing *list, jobq_flow_member *member, int64_t index)
+{
+    const jobq__outline_entry entry = read_outline(list, index);
+    const size_t count = entry.dependencies.n / sizeof(int64_t);
+    const char **after = jobq__txn_alloc(&list->txn, count * sizeof(*after));
+    jobq__decoder dependencies = jobq__decoder_of(entry.dependencies);
+
+    if (!after)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        const int64_t dependency = jobq__decode_int(&dependencies);
+
+        after[i] = copy_key(list, dependency, read_outline(list, dependency).key);
+    }
+    member->state = entry.is_damaged ? "unreadable" : NULL;
+    member->after = after;
+    member->after_count = count;
+    member->key = copy_key(list, index, entry.key);
+    member->name = copy_text(list, entry.name);
+    if (entry.queue.p)
+        set_queue(list, member, index, entry.queue);
+}
+
+/* Returns whether the queue has the member's job, and then takes the member's state from it. */
+static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+    jobq_batch batch = {0};
+    bool is_found;
+    int rc;
+
+    if (list->txn.error)
+        return false;
+    jobq__member_id(list->summary->id, index, queue, id);
+    rc = jobq__store_find(list->txn.store, queue, jobq__slice_text(id), &batch);
+    is_found = rc >= 0 && batch.first;
+    if (is_found) {
+        member->state = jobq_state_name((jobq_state)batch.first->state);
+        member->name = copy_text(list, batch.first->name);
+        member->error = copy_text(list, jobq__failure_text(&list->txn, batch.first));
+        set_queue(list, member, index, queue);
+    } else if (rc != JOBQ_ENOTFOUND) {
+        jobq__txn_fail(&list->txn, rc);
+    }
+    jobq__batch_free(&batch);
+    return is_found;
+}
+
+static bool find_job(listing *list, jobq_flow_member *member, int64_t index)
+{
+    jobq_slice queues = list->summary->queues, queue;
+
+    if (member->queue)
+        return find_in_queue(list, member, index, jobq__slice_text(member->queue));
+    while (jobq__flow_next_queue(&queues, &queue))
+        if (find_in_queue(list, member, index, queue))
+            return true;
+    return false;
+}
+
+/* Decides for a member that has no job, result or node. A batch starts its members in order and
+ * records no empty results. In other flows, the next round will record the member's result. */
+static bool was_started(const jobq__flow_summary *summary, int64_t position)
+{
+    if (summary->kind == JOBQ_FLOW_BATCH)
+        return position < summary->started;
+    return summary->is_sealed && summary->finished_at_ms == 0;
+}
+
+static jobq_slice result_key(listing *list, const jobq_flow_member *member, int64_t index)
+{
+    return jobq__member_result_key(&list->txn, list->summary->id, jobq__slice_text(member->key),
+                                   index);
+}
+
+static bool selects_failures(const listing *list)
+{
+    return list->state && (strcmp(list->state, "dead") == 0 || strcmp(list->state, "deleted") == 0);
+}
+
+/* Returns NULL if the state depends on the member's job. */
+static const char *state_without_job(jobq_slice result, jobq__node node)
+{
+    if (node.is_damaged || jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
+        return "unreadable";
+    return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)) ? "skipped" : NULL;
+}
+
+static void read_completion(listing *list, jobq_flow_member *member, jobq_slice result)
+{
+    jobq__stored_result stored;
+
+    member->run_ms = -1;
+    if (!jobq__stored_result_read(result, &list->txn.batch.arena, &stored) || !stored.name.p)
+        return;
+    member->name = stored.name.p;
+    member->run_ms = stored.run_ms;
+}
+
+/* May leave the state NULL if it is not the selected one. */
+static void read_state(listing *list, jobq_flow_member *member)
+{
+    const int64_t position = member->position;
+    const jobq__flow_summary *summary = list->summary;
+    const int64_t index = index_at(summary, position);
+    const jobq_slice result = jobq__member_result_get(&list->txn, result_key(list, member, index));
+    const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    const bool is_done = result.p && !has_failed;
+    const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
+    const bool is_held = node.push.n > 0;
+
+    read_completion(list, member, result);
+    member->state = member->state ? member->state : state_without_job(result, node);
+    if (member->state || (selects_failures(list) && !has_failed))
+        return;
+    /* The job of a done member is needed only for its queue and id. */
+    if (!is_held && !(is_done && member->queue) && find_job(list, member, index))
+        return;
+    if (has_failed)
+        member->state = "deleted";
+    else if (is_done || (!is_held && was_started(summary, position)))
+        member->state = "done";
+    else
+        member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
+}
+
+static void append_member(listing *list, jobq_flow_member member)
+{
+    const char **const strings[] = {&member.key, &member.name, &member.queue, &member.job_id,
+                                    &member.error};
+    jobq__arena *arena = &list->out->arena;
+    const char **after = jobq__arena_alloc(arena, (member.after_count + 1) * sizeof(*after));
+
+    if (!after) {
+        jobq__txn_fail(&list->txn, jobq__error_nomem());
+        return;
+    }
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        *strings[i] = copy_to(list, arena, jobq__slice_text(*strings[i]));
+    for (size_t i = 0; i < member.after_count; i++)
+        after[i] = copy_to(list, arena, jobq__slice_text(member.after[i]));
+    member.after = after;
+    list->out->items[list->out->count++] = member;
+}
+
+/* Examines `count` members. Their results and nodes are read in one round trip. */
+static void read_members(listing *list, int64_t first_position, size_t count)
+{
+    jobq_flow_member members[JOBQ__OUTLINE_PAGE] = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        members[i].position = first_position + (int64_t)i;
+        describe_member(list, &members[i], index_at(list->summary, members[i].position));
+    }
+    for (size_t i = 0; i < count; i++) {
+        const int64_t index = index_at(list->summary, members[i].position);
+
+        jobq__txn_prefetch(&list->txn, result_key(list, &members[i], index));
+        jobq__txn_prefetch(&list->txn, jobq__member_node_key(&list->txn, list->summary->id, index));
+    }
+    for (size_t i = 0; i < count && list->out->count < list->out->limit; i++) {
+        read_state(list, &members[i]);
+        if (members[i].state && (!list->state || strcmp(members[i].state, list->state) == 0))
+            append_member(list, members[i]);
+    }
+}
+
+/* Results and nodes can be large, so each transaction holds those of only a few members. */
+static int read_page(jobq__txn *home, listing *list, int64_t after)
+{
+    const int64_t last = list->summary->created + list->summary->added - 1;
+    int rc = 0;
+
+    if (selects_failures(list) && list->summary->failed == 0)
+        return 0;
+    while (after < last && list->out->count < list->out->limit && rc == 0) {
+        const int64_t count = last - after < JOBQ__OUTLINE_PAGE ? last - after : JOBQ__OUTLINE_PAGE;
+
+        jobq__txn_init(&list->txn, home->store, home->queue);
+        read_members(list, after + 1, (size_t)count);
+        rc = list->txn.error;
+        jobq__txn_free(&list->txn);
+        after += count;
+    }
+    return rc;
+}
+
+static int check_state(const char *state)
+{
+    static const char *const names[] = {"waiting", "ready", "delayed", "blocked", "reserved",
+                                        "done",    "dead",  "deleted", "skipped", "unreadable"};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
+        if (strcmp(state, names[i]) == 0)
+            return 0;
+    return jobq__error_invalid(
+        "state",
+        "the state of a member must be waiting, ready, delayed, blocked, "
+        "reserved, done, dead, deleted, skipped or unreadable, got \"%.64s\"",
+        state);
+}
+
+int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const char *state,
+                            int64_t after, size_t limit, jobq_flow_members **members_out)
+{
+    jobq_flow_status status = {0};
+    jobq__flow_summary summary;
+    jobq_flow_members *members;
+    jobq__txn txn;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !members_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and members_out must not be NULL");
+    if (state && (rc = check_state(state)) < 0)
+        return rc;
+    if (after < -1)
+        return jobq__error_invalid("after", "after must be the position of a member, got %lld",
+                                   (long long)after);
+    if (limit < 1 || limit > MAX_LIST)
+        return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
+                                   (ptrdiff_t)limit);
+    if ((rc = jobq__flow_find(queue, jobq__slice(id, n), &status)) < 0)
+        return rc;
+    members = jobq__zalloc(sizeof(*members) + limit * sizeof(members->items[0]));
+    if (!members)
+        return jobq__error_nomem();
+    members->limit = limit;
+    jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
+    if ((rc = jobq__flow_load(&txn, jobq__slice(id, n), &summary)) == 0)
+        rc =
+            read_page(&txn, &(listing){.summary = &summary, .state = state, .out = members}, after);
+    jobq__txn_free(&txn);
+    if (rc < 0) {
+        jobq_flow_members_free(members);
+        return jobq__count_if_failed(queue, rc);
+    }
+    jobq__error_clear(); /* a job that was not found is not an error */
+    *members_out = members;
+    return 0;
+}
+
+const jobq_flow_member *jobq_flow_members_get(const jobq_flow_members *members, size_t i)
+{
+    return members && i < members->count ? &members->items[i] : NULL;
+}
+
+void jobq_flow_members_free(jobq_flow_members *members)
+{
+    if (!members)
+        return;
+    jobq__arena_free(&members->arena);
+    jobq__free(members);
+}

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What a running member or callback can do with its flow: read results and add members. These calls
+ * use the store connection of the job's owner.
+ */
+#include <jobqueue/sys/view.h>
+
+#include "api/flows/create.h"
+#include "api/flows/flows.h"
+#include "core/job/job.h"
+#include "orchestration/coordinator/txn/outbox.h"
+
+/* Returns -1 if the job is not in a flow. */
+static int64_t index_of(const jobq_job *job)
+{
+    return job ? jobq__member_index(job->header.flow.id, jobq__slice_text(job->id)) : -1;
+}
+
+const char *jobq_job_flow_id(const jobq_job *job)
+{
+    return index_of(job) >= 0 ? job->header.flow.id.p : NULL;
+}
+
+int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_out)
+{
+    jobq__job_store_access access = {0};
+    jobq__txn txn;
+    int rc;
+
+    jobq__error_clear();
+    if (!job || !result_out)
+        return jobq__error_set(JOBQ_EINVAL, "job and result_out must not be NULL");
+    if (index_of(job) < 0)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "job \"%s\" is not in a flow, so it cannot read results", job->id);
+    if ((rc = jobq__job_acquire_store(job, &access)) < 0)
+        return rc;
+    jobq__txn_init(&txn, access.store, job->header.flow.home);
+    rc = jobq__flow_read_result(&txn, job->header.flow.id, key, index_of(job), &job->scratch,
+                                result_out);
+    jobq__txn_free(&txn);
+    return jobq__job_release_store(job, &access, /* for_done */ false, rc);
+}
+
+static bool is_named(const jobq__pair *pair, const char *key)
+{
+    return jobq__slice_equal(pair->key, jobq__slice_text(key));
+}
+
+void jobq__member_inherit_trace(const jobq_job *job, jobq_message *m)
+{
+    for (size_t i = 0; i < m->context_count; i++)
+        if (is_named(&m->context[i], "traceparent"))
+            return;
+    for (size_t i = 0; i < job->header.context_count; i++) {
+        const jobq__pair *pair = &job->header.context[i];
+
+        if (is_named(pair, "traceparent") || is_named(pair, "tracestate"))
+            jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
+    }
+    jobq__error_clear();
+}
+
+/* The flow assigns the member's index and id later. */
+static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *m,
+                         jobq_push *push)
+{
+    const jobq__flow_link link = {.id = job->header.flow.id, .home = job->header.flow.home};
+    int rc;
+
+    if (!m)
+        return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
+    jobq__member_inherit_trace(job, m);
+    rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
+    m->id[0] = '\0';
+    return rc;
+}
+
+/* Sends the members from *position on, as far as they fit into one message. They go through the
+ * journal of the job's own queue, so that the flow learns of them before the job's end. */
+static int send_added(const jobq_job *job, jobq__store *store, jobq_message *const *m, size_t n,
+                      size_t *position)
+{
+    jobq__flow_event event = {
+        .type = JOBQ__FLOW_EVENT_ADD, .to = job->header.flow.home, .flow = job->header.flow.id};
+    jobq__event_list list = {0};
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, job->queue);
+    for (; *position < n && !jobq__event_list_is_full(&list) && !txn.error; ++*position) {
+        jobq_push push = {0};
+
+        jobq__txn_fail(&txn, prepare_added(job, store, m[*position], &push));
+        jobq__encode_push(jobq__txn_encoder(&txn), &push);
+        event.data = jobq__txn_encoded(&txn);
+        jobq__flow_event_encode(&list.events, &event);
+        list.count++;
+    }
+    jobq__event_list_append(&list, &txn);
+    rc = jobq__txn_commit(&txn);
+    jobq__buf_free(&list.events);
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+static int check_can_add(const jobq_job *job, jobq_message *const *m, size_t n)
+{
+    jobq__error_clear();
+    if (!job || (n > 0 && !m))
+        return jobq__error_set(JOBQ_EINVAL, "job and messages must not be NULL");
+    if (index_of(job) < 0 || index_of(job) >= JOBQ__FIRST_CALLBACK_INDEX)
+        return jobq__error_set(
+            JOBQ_EINVAL, "job \"%s\" is not a member of a flow, so it cannot add members", job->id);
+    return 0;
+}
+
+static int add_members(const jobq_job *job, jobq__store *store, jobq_message *const *m, size_t n)
+{
+    jobq_push push;
+    int rc = 0;
+
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = prepare_added(job, store, m[i], &push);
+    for (size_t position = 0; position < n && rc == 0;)
+        rc = send_added(job, store, m, n, &position);
+    return rc;
+}
+
+int jobq_job_add_members(jobq_job *job, jobq_message *const *m, size_t n)
+{
+    jobq__job_store_access access = {0};
+    int rc = check_can_add(job, m, n);
+
+    if (rc < 0 || (rc = jobq__job_acquire_store(job, &access)) < 0)
+        return rc;
+    rc = add_members(job, access.store, m, n);
+    return jobq__job_release_store(job, &access, /* for_done */ false, rc);
+}
+
+int jobq_view_add_members(jobq_queue *view, jobq_job *job, jobq_message *const *m, size_t n)
+{
+    const int rc = check_can_add(job, m, n);
+
+    return rc < 0 ? rc : add_members(job, view->store, m, n);
+}

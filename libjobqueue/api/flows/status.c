@@ -1,0 +1,388 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the status and results of flows. A flow's summary (its state and counters) is a key of its
+ * home queue, which is the queue of its first member.
+ */
+#include <string.h>
+
+#include "api/flows/flows.h"
+#include "core/job/result.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fd.h"
+#include "util/str.h"
+
+enum { MAX_LIST = 1000, MAX_KEY_BYTES = 255, MIN_POLL_MS = 5, MAX_POLL_MS = 250 };
+
+/* ---- status ---------------------------------------------------------------------------------- */
+
+const char *jobq_flow_kind_name(jobq_flow_kind kind)
+{
+    static const char *const names[] = {"chain", "batch", "graph"};
+
+    return (unsigned)kind <= JOBQ_FLOW_GRAPH ? names[kind] : "unknown";
+}
+
+const char *jobq_flow_state_name(jobq_flow_state state)
+{
+    static const char *const names[] = {"running",   "done",      "failed",
+                                        "cancelled", "abandoned", "unreadable"};
+
+    return (unsigned)state <= JOBQ_FLOW_UNREADABLE ? names[state] : "unknown";
+}
+
+static void copy_string(char *out, size_t size, jobq_slice from)
+{
+    jobq__format(out, size, "%.*s", (int)from.n, from.p ? (const char *)from.p : "");
+}
+
+static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice home)
+{
+    jobq_flow_status s = {.kind = (jobq_flow_kind)summary->kind,
+                          .state = (jobq_flow_state)summary->state,
+                          .total = summary->created + summary->added,
+                          .done = summary->done,
+                          .failed = summary->failed,
+                          .dead = summary->dead,
+                          .created_at_ms = summary->created_at_ms,
+                          .finished_at_ms = summary->finished_at_ms};
+
+    copy_string(s.id, sizeof(s.id), summary->id);
+    copy_string(s.queue, sizeof(s.queue), home);
+    copy_string(s.name, sizeof(s.name), summary->name);
+    copy_string(s.parent_id, sizeof(s.parent_id), summary->parent);
+    if (summary->has_failure) {
+        copy_string(s.failed_job_id, sizeof(s.failed_job_id), summary->failure.job_id);
+        copy_string(s.failed_key, sizeof(s.failed_key), summary->failure.key);
+        copy_string(s.failed_name, sizeof(s.failed_name), summary->failure.name);
+        copy_string(s.failed_error, sizeof(s.failed_error), summary->failure.error);
+    }
+    s.skipped = s.state == JOBQ_FLOW_RUNNING ? 0 : s.total - summary->started + summary->skipped;
+    s.pending = s.total - s.done - s.failed - s.skipped;
+    return s;
+}
+
+/* `value` is the stored summary. */
+static jobq_flow_status describe_stored(jobq_slice id, jobq_slice value, jobq_slice home)
+{
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_decode(id, value, &summary))
+        summary = (jobq__flow_summary){.id = id,
+                                       .kind = JOBQ_FLOW_UNKNOWN,
+                                       .state = JOBQ_FLOW_UNREADABLE,
+                                       .created_at_ms = jobq__flow_id_time_ms(id)};
+    return describe(&summary, home);
+}
+
+int jobq__flow_not_found(jobq_slice id)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
+                                   "no flow has the id \"%.*s\"; a finished flow is deleted after "
+                                   "keep_for, which is a day by default",
+                                   (int)(id.n < 128 ? id.n : 128), (const char *)id.p);
+}
+
+int jobq__flow_load(jobq__txn *txn, jobq_slice id, jobq__flow_summary *out)
+{
+    if (jobq__flow_summary_get(txn, id, out))
+        return 0;
+    if (jobq__flow_exists(txn, id))
+        return jobq__flow_unreadable(id);
+    return txn->error ? txn->error : jobq__flow_not_found(id);
+}
+
+static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_flow_status *out)
+{
+    jobq_slice value;
+    jobq__txn txn;
+    int rc = 0;
+
+    jobq__txn_init(&txn, store, home);
+    value = jobq__txn_get(&txn, jobq__flow_summary_key(&txn, id));
+    if (value.p)
+        *out = describe_stored(id, value, home);
+    else
+        rc = txn.error ? txn.error : jobq__flow_not_found(id);
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+/* Tries each queue whose hash is in the id. */
+static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *out)
+{
+    jobq_batch queues = {0};
+    int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &queues);
+
+    rc = rc < 0 ? rc : jobq__flow_not_found(id);
+    for (const jobq_record *r = queues.first; r && rc == JOBQ_ENOTFOUND; r = r->next)
+        if (jobq__flow_may_be_in(id, r->queue))
+            rc = read_status(store, r->queue, id, out);
+    jobq__batch_free(&queues);
+    return rc;
+}
+
+int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out)
+{
+    const jobq_slice likely = jobq__slice_text(jobq_queue_default(queue));
+    int rc = JOBQ_ENOTFOUND;
+
+    if (!jobq_id_is_flow(id.p, id.n))
+        return jobq__flow_not_found(id.p ? id : jobq__slice_text(""));
+    if (jobq__flow_may_be_in(id, likely))
+        rc = read_status(queue->store, likely, id, out);
+    if (rc == JOBQ_ENOTFOUND)
+        rc = search_queues(queue->store, id, out);
+    if (rc == 0)
+        jobq__error_clear();
+    return jobq__count_if_failed(queue, rc);
+}
+
+int jobq_queue_find_flow(jobq_queue *queue, const char *id, size_t n, jobq_flow_status *status_out)
+{
+    jobq__error_clear();
+    if (!queue || !status_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and status_out must not be NULL");
+    return jobq__flow_find(queue, jobq__slice(id, n), status_out);
+}
+
+/* ---- listing --------------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq_flow_status *items; /* newest first */
+    size_t count, limit;
+    const char *after;
+} flow_list;
+
+static void insert_sorted(flow_list *list, const jobq_flow_status *status)
+{
+    size_t i = list->count;
+
+    while (i > 0 && strcmp(list->items[i - 1].id, status->id) < 0)
+        i--;
+    if (i == list->limit)
+        return;
+    list->count += list->count < list->limit;
+    memmove(&list->items[i + 1], &list->items[i], (list->count - i - 1) * sizeof(*status));
+    list->items[i] = *status;
+}
+
+static int list_queue(jobq__store *store, jobq_slice name, flow_list *list)
+{
+    char id[JOBQ_FLOW_ID_SIZE];
+    jobq_kv_range range;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, name);
+    range = jobq__txn_prefix_range(&txn, jobq__txn_key(&txn, JOBQ__KEY_FLOW, jobq__slice(NULL, 0)),
+                                   list->limit);
+    if (list->after) { /* the range begins just after that key */
+        const jobq_slice key = jobq__flow_summary_key(&txn, jobq__slice_text(list->after));
+        jobq__buf *from = jobq__txn_encoder(&txn);
+
+        jobq__buf_add(from, key.p, key.n);
+        jobq__buf_addc(from, '\0');
+        range.from = jobq__txn_encoded(&txn);
+    }
+    jobq__txn_prefetch_range(&txn, &range);
+    rc = jobq__txn_fetch(&txn);
+    for (size_t i = 0; i < range.count; i++) {
+        if (jobq__flow_id_of_summary_key(range.items[i].key, id)) {
+            const jobq_flow_status status =
+                describe_stored(jobq__slice_text(id), range.items[i].value, name);
+
+            insert_sorted(list, &status);
+        }
+    }
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, size_t limit,
+                     jobq_flow_status *list_out)
+{
+    flow_list list = {.items = list_out, .limit = limit, .after = after};
+    jobq_batch queues = {0};
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !list_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and list_out must not be NULL");
+    if (limit < 1 || limit > MAX_LIST)
+        return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
+                                   (ptrdiff_t)limit);
+    if (after && !jobq_id_is_flow(after, strlen(after)))
+        return jobq__error_invalid("after", "after must be the id of a flow, got \"%.128s\"",
+                                   after);
+    if (name && (rc = jobq__check_queue(name, strlen(name))) < 0)
+        return rc;
+    rc = name ? list_queue(queue->store, jobq__slice_text(name), &list)
+              : jobq__index_queues(queue->store, JOBQ__KEY_FLOW, &queues);
+    for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
+        rc = list_queue(queue->store, r->queue, &list);
+    jobq__batch_free(&queues);
+    return rc < 0 ? jobq__count_if_failed(queue, rc) : (int)list.count;
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* The store does not announce changes of keys, so this polls. */
+static int poll_flow(jobq__store *store, int64_t until_ms, jobq_flow_status *status)
+{
+    const jobq_flow_status found = *status;
+    const jobq_slice home = jobq__slice_text(found.queue), id = jobq__slice_text(found.id);
+    int64_t pause_ms = MIN_POLL_MS;
+    int rc = 0;
+
+    /* A member may just have been retried, which reopens the flow in the next round. */
+    if (status->state == JOBQ_FLOW_FAILED) {
+        jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
+        rc = read_status(store, home, id, status);
+    }
+    while (rc == 0 && status->finished_at_ms == 0) {
+        const int64_t left_ms = until_ms - jobq__clock_mono_ms();
+
+        if (left_ms <= 0)
+            return JOBQ_EPENDING;
+        if (jobq__fd_wait(/* only sleep */ -1, pause_ms < left_ms ? pause_ms : left_ms) < 0)
+            return jobq__error_set(JOBQ_EINTR, "the wait for flow \"%s\" was interrupted",
+                                   found.id);
+        pause_ms = 2 * pause_ms < MAX_POLL_MS ? 2 * pause_ms : MAX_POLL_MS;
+        rc = read_status(store, home, id, status);
+    }
+    return rc;
+}
+
+int jobq_queue_wait_flow(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
+                         jobq_flow_status *status_out)
+{
+    const int64_t started_ms = jobq__clock_mono_ms();
+    jobq_flow_status s = {0};
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !status_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and status_out must not be NULL");
+    if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
+                                   (long long)timeout_ms);
+    rc = jobq__flow_find(queue, jobq__slice(id, n), &s);
+    rc = rc < 0 ? rc : poll_flow(queue->store, started_ms + timeout_ms, &s);
+    if (rc == JOBQ_EPENDING) {
+        jobq__error_set_subject(rc, id, n, "flow \"%s\" did not finish within %.10g s", s.id,
+                                (double)timeout_ms / 1000);
+        return jobq__error_mark_retryable(/* native code */ 0);
+    }
+    if (rc < 0)
+        return rc;
+    *status_out = s;
+    if (s.state == JOBQ_FLOW_DONE)
+        return 0;
+    return jobq__error_set_subject(
+        JOBQ_EDEAD, id, n, "flow \"%s\" %s%s: %lld done, %lld failed, %lld skipped", s.id,
+        s.state == JOBQ_FLOW_FAILED ? "" : "was ", jobq_flow_state_name(s.state), (long long)s.done,
+        (long long)s.failed, (long long)s.skipped);
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* Whether `key` is the key of a member of a batch, written as the flow writes it. */
+static bool is_batch_member(const jobq__flow_summary *summary, const char *key)
+{
+    const bool is_added = key[0] == '#';
+    const char *digits = key + is_added;
+    int64_t position;
+
+    return summary->kind == JOBQ_FLOW_BATCH && jobq__str_int(digits, strlen(digits), &position) &&
+           digits[0] != '-' && (digits[0] != '0' || !digits[1]) &&
+           position < (is_added ? summary->added : summary->created);
+}
+
+static int fail_result(int code, jobq_slice id, const char *key, const char *problem,
+                       const char *detail)
+{
+    return jobq__error_set_subject(code, key, strlen(key),
+                                   "member \"%.300s\" of flow \"%.*s\" %s%s", key, (int)id.n,
+                                   (const char *)id.p, problem, detail);
+}
+
+static int decode_result(jobq_slice id, const char *key, jobq_slice value, jobq_batch *out,
+                         jobq_flow_result *result_out)
+{
+    jobq__stored_result stored = {0};
+
+    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_FAILED)))
+        return fail_result(JOBQ_ENOTFOUND, id, key, "has failed, so it has no result", "");
+    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)))
+        return fail_result(JOBQ_ENOTFOUND, id, key, "was skipped, so it has no result", "");
+    if (jobq__slice_equal(value, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
+        return fail_result(JOBQ_EPAYLOAD, id, key,
+                           "has a result that is damaged or was written by a later version", "");
+    if (value.p && !jobq__stored_result_read(value, &out->arena, &stored))
+        return fail_result(JOBQ_EPAYLOAD, id, key, "is done, but its result was not recorded", "");
+    if (stored.error.p)
+        return fail_result(JOBQ_EPAYLOAD, id, key,
+                           "is done, but its result could not be stored: ", stored.error.p);
+    if (stored.body.p)
+        *result_out = (jobq_flow_result){stored.body.p, stored.body.n, stored.format};
+    else
+        *result_out = (jobq_flow_result){JOBQ__MSGPACK_NIL, 1, JOBQ_FORMAT_MSGPACK};
+    return 0;
+}
+
+int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
+                           jobq_batch *out, jobq_flow_result *result_out)
+{
+    const bool is_step = reader >= 0 && reader < JOBQ__FIRST_ADDED_INDEX;
+    jobq__flow_summary summary;
+    jobq_slice value;
+    char previous[24];
+    int rc;
+
+    if (key && strlen(key) > MAX_KEY_BYTES)
+        return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist", "");
+    if (key || is_step) /* the summary and the result then need only one round trip */
+        jobq__txn_prefetch(txn,
+                           jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
+    if ((rc = jobq__flow_load(txn, id, &summary)) < 0)
+        return rc;
+    if (!key) {
+        const int64_t position = (is_step ? reader : summary.created) - 1;
+
+        if (summary.kind != JOBQ_FLOW_CHAIN || position < 0)
+            return jobq__error_invalid("key", "the key of a member is required, except for the "
+                                              "previous member of a chain");
+        jobq__format(previous, sizeof(previous), "%lld", (long long)position);
+        key = previous;
+    }
+    value =
+        jobq__member_result_get(txn, jobq__member_result_key(txn, id, jobq__slice_text(key), 0));
+    if (txn->error)
+        return txn->error;
+    if (!value.p && !is_batch_member(&summary, key))
+        return fail_result(JOBQ_ENOTFOUND, id, key, "does not exist or is not done", "");
+    return decode_result(id, key, value, out, result_out);
+}
+
+int jobq_queue_flow_result(jobq_queue *queue, const char *id, size_t n, const char *key,
+                           jobq_flow_result *result_out)
+{
+    jobq_flow_status status = {0};
+    jobq__txn txn;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !result_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and result_out must not be NULL");
+    if ((rc = jobq__flow_find(queue, jobq__slice(id, n), &status)) < 0)
+        return rc;
+    jobq__batch_reset(&queue->batch);
+    jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
+    rc = jobq__flow_read_result(&txn, jobq__slice(id, n), key, /* reader */ -1, &queue->batch,
+                                result_out);
+    jobq__txn_free(&txn);
+    return jobq__count_if_failed(queue, rc);
+}

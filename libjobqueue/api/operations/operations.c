@@ -1,0 +1,712 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The administrative operations of jobqueue/sys/admin.h. Each calls the public API and emits one
+ * value. Their table is at the end. The PHP stubs and jobqueue/_admin.py document the methods.
+ */
+#include <jobqueue/sys/array.h>
+#include <jobqueue/sys/binding.h>
+#include <string.h>
+
+#include "api/admin/fields.h"
+#include "api/admin/restarts.h"
+#include "api/operations/document.h"
+#include "core/queue.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+enum { MAX_FLOWS = 1000, MINUTES_PER_DAY = 1440 };
+
+/* One call of an operation. The arguments that it does not have are not set. */
+typedef struct {
+    jobq_queue *handle;
+    jobq_document document;
+    const jobq_field_visitor *out; /* appends to the document */
+    bool has_error_properties;     /* the document belongs to an error */
+    jobq_argument queue, name, id, ids, group, reason, state, key, after, options;
+    jobq_argument limit, count, minutes, capacity, older_than, duration;
+    jobq_argument all, dry_run, fresh, hard;
+} call;
+
+/* Expands to the two arguments, pointer and length, in which the public API takes a name. */
+#define TEXT(argument) (argument).string, (argument).length
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* Each reply_* function emits the result of a library call, and returns 0 or its error code. */
+
+static int reply_count(call *c, int64_t rc)
+{
+    if (rc < 0)
+        return (int)rc;
+    jobq__emit_int(c->out, NULL, rc);
+    return 0;
+}
+
+static int reply_found(call *c, int rc)
+{
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        return rc;
+    jobq__emit_bool(c->out, NULL, rc >= 0);
+    return 0;
+}
+
+/* Also frees the list. */
+static int reply_jobs(call *c, int rc, jobq_list *list)
+{
+    for (size_t i = 0; i < jobq_list_count(list); i++)
+        jobq__emit_job(c->out, NULL, jobq_list_get(list, i), /* payload_error */ NULL);
+    jobq_list_free(list);
+    return rc;
+}
+
+static void begin_map(call *c)
+{
+    jobq__emit_map(c->out, NULL, JOBQ_RECORD_PLAIN);
+}
+
+static void end_map(call *c)
+{
+    jobq__emit_marker(c->out, NULL, JOBQ_FIELD_MAP_END);
+}
+
+static void emit_flow(call *c, const jobq_flow_status *status)
+{
+    jobq__emit_map(c->out, NULL, JOBQ_RECORD_FLOW);
+    jobq_flow_fields(status, c->out);
+    end_map(c);
+}
+
+/* ---- errors with properties ------------------------------------------------------------------ */
+
+/* Replaces the result with a map of properties for the last error's exception. */
+static void begin_error_properties(call *c)
+{
+    jobq__document_clear(&c->document);
+    c->has_error_properties = true;
+    begin_map(c);
+}
+
+/* Lists the ids whose result is an error. */
+static int fail_with_ids(call *c, const char *const *ids, size_t n, const int *results)
+{
+    begin_error_properties(c);
+    jobq__emit_marker(c->out, "ids", JOBQ_FIELD_LIST);
+    for (size_t i = 0; i < n; i++)
+        if (results[i] < 0)
+            jobq__emit_string(c->out, NULL, ids[i]);
+    jobq__emit_marker(c->out, NULL, JOBQ_FIELD_LIST_END);
+    end_map(c);
+    return JOBQ_ENOTFOUND;
+}
+
+/* `job` is NULL for a flow. */
+static int fail_dead(call *c, const char *reason, const jobq_info *job)
+{
+    struct jobq_error error;
+
+    jobq__error_save(&error); /* reading the payload clears it */
+    begin_error_properties(c);
+    jobq__emit_string(c->out, "reason", reason ? reason : "");
+    if (job)
+        jobq__emit_job(c->out, "info", job, /* payload_error */ NULL);
+    end_map(c);
+    return jobq__error_restore(&error);
+}
+
+/* ---- the store and its workers --------------------------------------------------------------- */
+
+static int migrate(call *c)
+{
+    return jobq_queue_migrate(c->handle);
+}
+
+static int ping(call *c)
+{
+    const int64_t microseconds = jobq_queue_ping(c->handle);
+
+    JOBQ__EMIT(c->out, .type = JOBQ_FIELD_REAL, .real = (double)microseconds / 1e6);
+    return microseconds < 0 ? (int)microseconds : 0;
+}
+
+static int advance_time(call *c)
+{
+    return jobq_queue_advance_time(c->handle, c->duration.integer);
+}
+
+static void emit_finding(void *user_data, const jobq_finding *finding)
+{
+    call *c = user_data;
+
+    begin_map(c);
+    jobq_finding_fields(finding, c->out);
+    end_map(c);
+}
+
+/* An unusable store is not an error if a finding explains it. */
+static int list_findings(call *c)
+{
+    const size_t empty = c->document.fields.n;
+    const int rc = jobq_queue_doctor(c->handle, emit_finding, c);
+
+    return c->document.fields.n > empty ? 0 : rc;
+}
+
+static int list_workers(call *c)
+{
+    jobq_workers *workers = NULL;
+    const int rc = jobq_queue_workers(c->handle, &workers);
+
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        begin_map(c);
+        jobq_workers_fields(workers, i, c->out);
+        end_map(c);
+    }
+    jobq_workers_free(workers);
+    return rc;
+}
+
+static int restart_workers(call *c)
+{
+    return jobq_queue_restart_selected(c->handle, TEXT(c->queue), TEXT(c->name));
+}
+
+static int read_restart_version(call *c)
+{
+    const int64_t generation = jobq_queue_restart_mark(c->handle).generation;
+    const int64_t selected = generation < 0 ? -1
+                                            : jobq__restart_latest(c->handle->store, NULL, 0,
+                                                                   jobq__slice(TEXT(c->name)));
+
+    jobq__emit_int(c->out, NULL, selected < 0 ? -1 : generation + selected);
+    return 0;
+}
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+static int list_queues(call *c)
+{
+    char **names = NULL;
+    size_t count = 0;
+    const int rc = jobq_queue_names(c->handle, &names, &count);
+
+    for (size_t i = 0; i < count; i++)
+        jobq__emit_string(c->out, NULL, names[i]);
+    jobq_names_free(names, count);
+    return rc;
+}
+
+static int check_minutes(int64_t minutes)
+{
+    if (minutes >= 0 && minutes <= MINUTES_PER_DAY)
+        return 0;
+    return jobq__error_invalid("minutes", "minutes must be between 0 and %d, got %lld",
+                               MINUTES_PER_DAY, (long long)minutes);
+}
+
+static int emit_stats(call *c, const char *key, const char *queue)
+{
+    const int64_t minutes = c->minutes.integer;
+    int64_t values[JOBQ_STATS];
+    jobq_metrics *metrics = NULL;
+    size_t count = 0;
+    int rc = jobq_queue_stats(c->handle, queue, strlen(queue), values);
+
+    if (rc == 0 && minutes > 0)
+        rc = jobq_queue_metrics(c->handle, queue, strlen(queue), minutes, &metrics, &count);
+    if (rc < 0)
+        return rc;
+    jobq__emit_map(c->out, key, JOBQ_RECORD_STATS);
+    jobq_stats_fields(queue, strlen(queue), values, c->out);
+    jobq_metrics_fields(metrics, count, c->out);
+    end_map(c);
+    jobq_metrics_free(metrics);
+    return 0;
+}
+
+static int read_stats(call *c)
+{
+    const int rc = check_minutes(c->minutes.integer);
+
+    return rc < 0 ? rc : emit_stats(c, NULL, c->queue.string);
+}
+
+static int read_all_stats(call *c)
+{
+    char **names = NULL;
+    size_t count = 0;
+    int rc = check_minutes(c->minutes.integer);
+
+    rc = rc < 0 ? rc : jobq_queue_names(c->handle, &names, &count);
+    jobq__emit_map(c->out, NULL, JOBQ_RECORD_DATA);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = emit_stats(c, names[i], names[i]);
+    end_map(c);
+    jobq_names_free(names, count);
+    return rc;
+}
+
+static int pause_queue(call *c)
+{
+    return jobq_queue_pause(c->handle, TEXT(c->queue), c->duration.integer);
+}
+
+static int resume_queue(call *c)
+{
+    return jobq_queue_resume(c->handle, TEXT(c->queue));
+}
+
+static int is_paused(call *c)
+{
+    const int rc = jobq_queue_is_paused(c->handle, TEXT(c->queue), /* until */ NULL);
+
+    jobq__emit_bool(c->out, NULL, rc > 0);
+    return rc;
+}
+
+static int clear_queue(call *c)
+{
+    return reply_count(c, jobq_queue_clear(c->handle, TEXT(c->queue), /* progress */ NULL, NULL));
+}
+
+static int set_capacity(call *c)
+{
+    return jobq_queue_set_capacity(c->handle, TEXT(c->queue), c->capacity.integer);
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+static int find_job(call *c)
+{
+    jobq_info *job = NULL;
+    const int rc = jobq_queue_find(c->handle, TEXT(c->id), &job);
+
+    if (rc == 0)
+        jobq__emit_job(c->out, NULL, job, /* payload_error */ NULL);
+    jobq_info_free(job);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+static int list_jobs(call *c)
+{
+    jobq_list *list = NULL;
+    jobq_state state;
+    int rc = jobq_state_parse(c->state.string, &state);
+
+    if (rc == 0)
+        rc = jobq_queue_jobs(c->handle, TEXT(c->queue), state, (size_t)c->limit.integer,
+                             c->after.string, &list);
+    return reply_jobs(c, rc, list);
+}
+
+static int cancel(call *c)
+{
+    return reply_found(c, jobq_queue_cancel(c->handle, TEXT(c->id), c->hard.integer));
+}
+
+static void emit_step(const jobq_step_info *step, void *user_data)
+{
+    call *c = user_data;
+
+    jobq__emit_map(c->out, NULL, JOBQ_RECORD_STEP);
+    jobq_step_fields(step, /* value_error_name */ NULL, c->out);
+    end_map(c);
+}
+
+static int list_steps(call *c)
+{
+    const int rc = jobq_queue_steps(c->handle, c->id.string, emit_step, c);
+
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, &c->id.string, 1, &rc) : rc;
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+static int reply_result(call *c, const jobq_info *job)
+{
+    const char *error = NULL;
+    size_t n = 0;
+    int format = 0;
+    const void *body = jobq_info_result(job, &n, &format, &error);
+
+    JOBQ__EMIT(c->out, .type = JOBQ_FIELD_VALUE, .string = body, .length = n, .integer = format);
+    if (!error)
+        return 0;
+    return jobq__error_set_subject(JOBQ_EPAYLOAD, "result", strlen("result"),
+                                   "the result could not be stored: %s", error);
+}
+
+static int wait_for_job(call *c, int64_t timeout_ms)
+{
+    jobq_info *job = NULL;
+    int rc = jobq_queue_wait(c->handle, TEXT(c->id), timeout_ms, &job);
+
+    if (rc == 0)
+        rc = reply_result(c, job);
+    else if (rc == JOBQ_EDEAD)
+        rc = fail_dead(c, jobq_info_text(job, JOBQ_INFO_REASON, NULL), job);
+    jobq_info_free(job);
+    return rc;
+}
+
+static int wait_for_flow(call *c, int64_t timeout_ms)
+{
+    jobq_flow_status status = {0};
+    const int rc = jobq_queue_wait_flow(c->handle, TEXT(c->id), timeout_ms, &status);
+
+    if (rc == 0)
+        emit_flow(c, &status);
+    return rc == JOBQ_EDEAD ? fail_dead(c, jobq_flow_state_name(status.state), NULL) : rc;
+}
+
+/* A signal shortens the timeout to 0. The binding then runs its handlers, and waits again. */
+static int wait_for_end(call *c)
+{
+    int rc = JOBQ_EINTR;
+
+    for (int64_t timeout_ms = c->duration.integer; rc == JOBQ_EINTR; timeout_ms = 0)
+        rc = jobq_id_is_flow(TEXT(c->id)) ? wait_for_flow(c, timeout_ms)
+                                          : wait_for_job(c, timeout_ms);
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, &c->id.string, 1, &rc) : rc;
+}
+
+/* ---- dead jobs ------------------------------------------------------------------------------- */
+
+static jobq_filter make_filter(const call *c)
+{
+    return (jobq_filter){.size = sizeof(jobq_filter),
+                         .queue = c->queue.string,
+                         .name = c->name.string,
+                         .reason = c->reason.string,
+                         .older_than_ms = c->older_than.integer};
+}
+
+static int list_dead(call *c)
+{
+    const jobq_filter filter = make_filter(c);
+    jobq_list *list = NULL;
+    const int rc =
+        jobq_queue_dead(c->handle, &filter, (size_t)c->limit.integer, c->after.string, &list);
+
+    return reply_jobs(c, rc, list);
+}
+
+/* Fails if some ids could not be processed, after the others have been. */
+static int update_dead_by_id(call *c, bool retries, unsigned flags)
+{
+    const char *const *ids = c->ids.ids;
+    const size_t n = c->ids.id_count;
+    int *results = jobq__zalloc(n * sizeof(*results));
+    int rc;
+
+    if (!results)
+        return jobq__error_nomem();
+    rc = reply_count(
+        c, retries ? jobq_queue_retry_dead_ids(c->handle, ids, n, flags, results)
+                   : jobq_queue_delete_dead_ids(c->handle, ids, n, c->dry_run.integer, results));
+    if (rc == 0 && (rc = jobq_queue_partial_error(c->handle, ids, n, results)) == JOBQ_ENOTFOUND)
+        fail_with_ids(c, ids, n, results);
+    jobq__free(results);
+    return rc;
+}
+
+static int update_dead(call *c, bool retries)
+{
+    const jobq_filter filter = make_filter(c);
+    const bool dry_run = c->dry_run.integer;
+    const unsigned flags =
+        (dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (c->fresh.integer ? JOBQ_RETRY_FRESH : 0U);
+    const bool has_filter =
+        c->all.integer || filter.queue || filter.name || filter.reason || c->older_than.is_set;
+    const int rc = jobq_selection_check(c->ids.is_set, c->ids.id_count, has_filter);
+
+    if (rc < 0)
+        return rc;
+    if (c->ids.is_set)
+        return update_dead_by_id(c, retries, flags);
+    return reply_count(c, retries
+                              ? jobq_queue_retry_dead(c->handle, &filter, flags, NULL, NULL, NULL)
+                              : jobq_queue_delete_dead(c->handle, &filter, dry_run, NULL, NULL));
+}
+
+static int retry_dead(call *c)
+{
+    return update_dead(c, /* retries */ true);
+}
+
+static int delete_dead(call *c)
+{
+    return update_dead(c, /* retries */ false);
+}
+
+/* Dead jobs are deleted by age only if an age is given. */
+static int prune(call *c)
+{
+    const jobq_filter filter = make_filter(c);
+
+    return reply_count(c, jobq_queue_prune(c->handle, c->older_than.is_set ? &filter : NULL,
+                                           c->dry_run.integer, /* progress */ NULL, NULL));
+}
+
+/* ---- limits ---------------------------------------------------------------------------------- */
+
+static int set_limit(call *c)
+{
+    return jobq_queue_limit(c->handle, TEXT(c->queue), TEXT(c->group), c->options.options);
+}
+
+static int remove_limit(call *c)
+{
+    const int rc = jobq_queue_remove_limit(c->handle, TEXT(c->queue), TEXT(c->group));
+
+    jobq__emit_bool(c->out, NULL, rc > 0);
+    return rc;
+}
+
+static int list_limits(call *c)
+{
+    jobq_limits *limits = NULL;
+    const int rc = jobq_queue_limits(c->handle, TEXT(c->queue), &limits);
+
+    for (size_t i = 0; i < jobq_limits_count(limits); i++) {
+        begin_map(c);
+        jobq_limit_fields(jobq_limits_get(limits, i), c->out);
+        end_map(c);
+    }
+    jobq_limits_free(limits);
+    return rc;
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+static int pause_schedule(call *c)
+{
+    return jobq_queue_pause_schedule(c->handle, TEXT(c->name));
+}
+
+static int resume_schedule(call *c)
+{
+    return jobq_queue_resume_schedule(c->handle, TEXT(c->name));
+}
+
+static int remove_schedule(call *c)
+{
+    return reply_found(c, jobq_queue_remove_schedule(c->handle, TEXT(c->name)));
+}
+
+static int run_schedule(call *c)
+{
+    char id[JOBQ_ID_SIZE] = "";
+    const int rc = jobq_queue_run_schedule(c->handle, TEXT(c->name), id);
+
+    jobq__emit_string(c->out, NULL, id);
+    return rc;
+}
+
+static int list_schedules(call *c)
+{
+    const jobq_schedule_info *schedule;
+    jobq_schedules *schedules = NULL;
+    const int rc = jobq_queue_schedules(c->handle, TEXT(c->queue), &schedules);
+
+    for (size_t i = 0; rc == 0 && (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
+        begin_map(c);
+        jobq_schedule_fields(schedule, c->out);
+        end_map(c);
+    }
+    jobq_schedules_free(schedules);
+    return rc;
+}
+
+static int list_next_runs(call *c)
+{
+    int64_t runs[JOBQ_SCHEDULE_MAX_RUNS];
+    const int count = jobq_queue_next_runs(c->handle, TEXT(c->name), c->count.integer, runs);
+
+    for (int i = 0; i < count; i++)
+        jobq__emit_time(c->out, NULL, runs[i]);
+    return count;
+}
+
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+static int find_flow(call *c)
+{
+    jobq_flow_status status;
+    const int rc = jobq_queue_find_flow(c->handle, TEXT(c->id), &status);
+
+    if (rc == 0)
+        emit_flow(c, &status);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+static int list_flows(call *c)
+{
+    /* jobq_queue_flows rejects a limit that is out of range. */
+    const size_t limit = (size_t)c->limit.integer;
+    jobq_flow_status *list = jobq__zalloc((limit > MAX_FLOWS ? 1 : limit + 1) * sizeof(*list));
+    const int count =
+        list ? jobq_queue_flows(c->handle, c->queue.string, c->after.string, limit, list)
+             : jobq__error_nomem();
+
+    for (int i = 0; i < count; i++)
+        emit_flow(c, &list[i]);
+    jobq__free(list);
+    return count;
+}
+
+static int list_members(call *c)
+{
+    const jobq_flow_member *member;
+    jobq_flow_members *members = NULL;
+    const int rc = jobq_queue_flow_members(c->handle, TEXT(c->id), c->state.string,
+                                           c->after.integer, (size_t)c->limit.integer, &members);
+
+    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
+        begin_map(c);
+        jobq_flow_member_fields(member, c->out);
+        end_map(c);
+    }
+    jobq_flow_members_free(members);
+    return rc;
+}
+
+static int read_flow_result(call *c)
+{
+    jobq_flow_result result = {0};
+    const int rc = jobq_queue_flow_result(c->handle, TEXT(c->id), c->key.string, &result);
+
+    if (rc == 0)
+        JOBQ__EMIT(c->out, .type = JOBQ_FIELD_VALUE, .string = result.body, .length = result.n,
+                   .integer = result.format);
+    return rc;
+}
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+typedef struct {
+    size_t offset; /* of the argument in a call */
+    jobq_parameter description;
+} parameter;
+
+/* Defines a parameter: the member of `call` that receives it, and its jobq_parameter. */
+#define PARAMETER(member, name, type, is_nullable, default_integer) \
+    (&(const parameter){offsetof(call, member),                     \
+                        {name, JOBQ_ARGUMENT_##type, is_nullable, default_integer}})
+#define REQUIRED(member, type) PARAMETER(member, #member, type, false, 0)
+#define NULLABLE(member, type) PARAMETER(member, #member, type, true, 0)
+#define DEFAULT(member, type, value) PARAMETER(member, #member, type, false, value)
+#define QUEUE REQUIRED(queue, STRING)
+#define ANY_QUEUE NULLABLE(queue, STRING)
+#define ID REQUIRED(id, ANY_ID)
+#define NAME REQUIRED(name, STRING)
+#define FLAG(member) DEFAULT(member, BOOL, false)
+#define LIMIT DEFAULT(limit, INT, 50)
+#define PAGE LIMIT, NULLABLE(after, STRING)
+#define FILTER \
+    ANY_QUEUE, NULLABLE(name, STRING), NULLABLE(reason, STRING), NULLABLE(older_than, DURATION)
+
+/* ONE emits one value, or nothing for null. MANY emits the items of a list. */
+typedef enum { ONE, MANY } cardinality;
+
+struct jobq_operation {
+    const char *name;
+    int (*run)(call *c); /* returns a negative error code on failure */
+    cardinality result;
+    const parameter *parameters[JOBQ_MAX_ARGUMENTS];
+};
+
+/* clang-format off */
+static const jobq_operation operations[] = {
+    {"migrate", migrate, ONE, {NULL}},
+    {"ping", ping, ONE, {NULL}},
+    {"advance_time", advance_time, ONE, {PARAMETER(duration, "seconds", DURATION, false, 0)}},
+    {"doctor", list_findings, MANY, {NULL}},
+    {"workers", list_workers, MANY, {NULL}},
+    {"restart_workers", restart_workers, ONE, {ANY_QUEUE, NULLABLE(name, STRING)}},
+    {"restart_version", read_restart_version, ONE, {NULLABLE(name, STRING)}},
+
+    {"queues", list_queues, MANY, {NULL}},
+    {"stats", read_stats, ONE, {QUEUE, DEFAULT(minutes, INT, 60)}},
+    {"all_stats", read_all_stats, ONE, {DEFAULT(minutes, INT, 0)}},
+    {"pause", pause_queue, ONE, {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0)}},
+    {"resume", resume_queue, ONE, {ANY_QUEUE}},
+    {"is_paused", is_paused, ONE, {QUEUE}},
+    {"clear", clear_queue, ONE, {QUEUE}},
+    {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
+
+    {"find", find_job, ONE, {ID}},
+    {"jobs", list_jobs, MANY, {QUEUE, REQUIRED(state, STATE), PAGE}},
+    {"cancel", cancel, ONE, {ID, FLAG(hard)}},
+    {"steps", list_steps, MANY, {REQUIRED(id, STRING)}},
+    {"wait", wait_for_end, ONE, {ID, PARAMETER(duration, "timeout", DURATION, false, 0)}},
+
+    {"dead", list_dead, MANY, {FILTER, PAGE}},
+    {"retry", retry_dead, ONE, {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run), FLAG(fresh)}},
+    {"forget", delete_dead, ONE, {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run)}},
+    {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
+
+    {"limit", set_limit, ONE, {QUEUE, NULLABLE(group, STRING), REQUIRED(options, OPTIONS)}},
+    {"remove_limit", remove_limit, ONE, {QUEUE, NULLABLE(group, STRING)}},
+    {"limits", list_limits, MANY, {ANY_QUEUE}},
+
+    {"pause_schedule", pause_schedule, ONE, {NAME}},
+    {"resume_schedule", resume_schedule, ONE, {NAME}},
+    {"remove_schedule", remove_schedule, ONE, {NAME}},
+    {"run_schedule", run_schedule, ONE, {NAME}},
+    {"schedules", list_schedules, MANY, {ANY_QUEUE}},
+    {"next_runs", list_next_runs, MANY, {NAME, DEFAULT(count, INT, 5)}},
+
+    {"find_flow", find_flow, ONE, {ID}},
+    {"flows", list_flows, MANY, {ANY_QUEUE, PAGE}},
+    {"flow_members", list_members, MANY,
+     {ID, NULLABLE(state, STRING), LIMIT, PARAMETER(after, "after", INT, true, -1)}},
+    {"flow_result", read_flow_result, ONE, {ID, NULLABLE(key, KEY)}},
+};
+/* clang-format on */
+
+const jobq_operation *jobq_operation_find(const char *name)
+{
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(operations); i++)
+        if (strcmp(operations[i].name, name) == 0)
+            return &operations[i];
+    return NULL;
+}
+
+const jobq_parameter *jobq_operation_parameter(const jobq_operation *operation, size_t i)
+{
+    const parameter *p = i < JOBQ_MAX_ARGUMENTS ? operation->parameters[i] : NULL;
+
+    return p ? &p->description : NULL;
+}
+
+int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
+                       const jobq_argument *arguments, jobq_document **document_out)
+{
+    call c = {.handle = queue};
+    const jobq_field_visitor out = {jobq__document_add, &c.document};
+    int rc;
+
+    c.out = &out;
+    for (size_t i = 0; i < JOBQ_MAX_ARGUMENTS && operation->parameters[i]; i++) {
+        const parameter *p = operation->parameters[i];
+        const jobq_argument omitted = {.integer = p->description.default_integer};
+
+        memcpy((char *)&c + p->offset, arguments[i].is_set ? &arguments[i] : &omitted,
+               sizeof(omitted));
+    }
+    if (operation->result == MANY)
+        jobq__emit_marker(&out, NULL, JOBQ_FIELD_LIST);
+    rc = operation->run(&c);
+    /* This ends the list, or is the value if there is no other. Otherwise nothing reads it. */
+    jobq__emit_marker(&out, NULL,
+                      operation->result == MANY ? JOBQ_FIELD_LIST_END : JOBQ_FIELD_NULL);
+    if (rc < 0 && !c.has_error_properties) {
+        jobq__document_clear(&c.document);
+        *document_out = NULL;
+        return rc;
+    }
+    if (rc >= 0)
+        jobq__error_clear();
+    *document_out = jobq__document_finish(&c.document);
+    return !*document_out ? JOBQ_ENOMEM : rc < 0 ? rc : 0;
+}

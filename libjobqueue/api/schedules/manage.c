@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The public functions that create, control and preview schedules. They validate their arguments
+ * and leave the rest to the parent directory.
+ */
+#include "api/schedules/manage.h"
+
+#include <jobqueue/sys/array.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/client/capacity.h"
+#include "core/client/message.h"
+#include "orchestration/schedules/change.h"
+#include "util/str.h"
+
+/* Each run rewrites the schedule with its payload, and one round may handle a hundred of them. */
+enum { MAX_PAYLOAD = 65536 };
+
+/* ---- validation ------------------------------------------------------------------------------ */
+
+static int check_name(const jobq_queue *queue, const char *name, size_t n)
+{
+    char printable[96];
+
+    jobq__error_clear();
+    if (!queue || !name)
+        return jobq__error_set(JOBQ_EINVAL, "queue and name must not be NULL");
+    if (n <= JOBQ__SCHEDULE_NAME_MAX && jobq__check_label(name, n) == 0)
+        return 0;
+    jobq__str_one_line(printable, sizeof(printable), name, n);
+    return jobq__error_invalid("name",
+                               "the name of a schedule must be 1 to %d bytes of UTF-8 without "
+                               "control characters, got %zu byte%s \"%s\"",
+                               JOBQ__SCHEDULE_NAME_MAX, n, jobq__plural((int64_t)n), printable);
+}
+
+static int read_timing(const jobq_conf *conf, jobq__timing_spec *spec_out)
+{
+    const jobq__settings *s = conf ? &conf->s : NULL;
+
+    if (!s || conf->scope != JOBQ_SCOPE_SCHEDULE)
+        return jobq__error_set(JOBQ_EINVAL, "a schedule needs options of the schedule scope");
+    if (!s->cron == !s->every_ms)
+        return jobq__error_invalid(
+            "cron", "a schedule needs exactly one of the options \"cron\" and \"every\"");
+    if (s->timezone && !s->cron)
+        return jobq__error_invalid("timezone", "option \"timezone\" needs option \"cron\", because "
+                                               "\"every\" counts elapsed time");
+    if (s->missed == JOBQ__MISSED_ALL && s->overlap == JOBQ__OVERLAP_SKIP)
+        return jobq__error_invalid("missed", "missed=all cannot be combined with overlap=skip, "
+                                             "which would skip all missed runs but one");
+    *spec_out = (jobq__timing_spec){.cron = jobq__slice_text(s->cron), .every_ms = s->every_ms};
+    if (s->cron)
+        spec_out->timezone = jobq__slice_text(s->timezone ? s->timezone : "UTC");
+    return 0;
+}
+
+/* Rejects what is only meaningful for a single push. */
+static int check_repeatable(const jobq_message *message)
+{
+    const jobq__settings *s = &message->options->s;
+    const struct {
+        bool is_used;
+        const char *what;
+    } rules[] = {
+        {s->id != NULL, "an id"},
+        {message->has_guard, "a guard"},
+        {s->at_ms > 0, "the option \"at\""},
+        {s->on_duplicate != JOBQ__ON_DUPLICATE_KEEP, "a duplicate policy other than \"keep\""},
+        {(s->expires.set && !s->expires.relative) ||
+             (s->retry_until.set && !s->retry_until.relative),
+         "a fixed time as a deadline; give the deadline in seconds"},
+    };
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(rules); i++)
+        if (rules[i].is_used)
+            return jobq__error_set(JOBQ_EINVAL, "the job of a schedule cannot have %s",
+                                   rules[i].what);
+    for (size_t i = 0; i < message->context_count; i++) {
+        const jobq_slice key = message->context[i].key;
+
+        if (jobq__slice_equal(key, jobq__slice_text(JOBQ__CONTEXT_SCHEDULE)) ||
+            jobq__slice_equal(key, jobq__slice_text(JOBQ__CONTEXT_SCHEDULED_AT)))
+            return jobq__error_invalid("context", "context key \"%.*s\" is set by the schedule",
+                                       (int)key.n, (const char *)key.p);
+    }
+    return 0;
+}
+
+/* overlap=skip gives all jobs of the schedule the same unique key. */
+static int prevent_overlap(jobq_slice name, jobq_message *message, jobq_push *job)
+{
+    char key[sizeof("schedule:") + JOBQ__SCHEDULE_NAME_MAX];
+    const int n = snprintf(key, sizeof(key), "schedule:%.*s", (int)name.n, (const char *)name.p);
+
+    if (job->unique.p)
+        return jobq__error_invalid("overlap", "overlap=skip cannot be combined with a unique key, "
+                                              "which already prevents overlapping jobs");
+    jobq__batch_reset(&message->scratch);
+    job->unique = jobq_batch_copy(&message->scratch, key, (size_t)n);
+    return job->unique.p ? 0 : jobq__error_nomem();
+}
+
+static int prepare_job(const jobq_queue *queue, jobq_message *message, jobq_push *job)
+{
+    int rc = check_repeatable(message);
+
+    rc = rc ? rc
+            : jobq__message_prepare(message, jobq_queue_default(queue), queue->conf->s.max_payload,
+                                    job);
+    if (rc < 0)
+        return rc;
+    if (job->body.n > MAX_PAYLOAD)
+        return jobq__error_set_subject(JOBQ_EPAYLOAD, "payload", strlen("payload"),
+                                       "the payload has %zu bytes, a schedule allows %d",
+                                       job->body.n, MAX_PAYLOAD);
+    job->id = jobq__slice(NULL, 0);
+    return 0;
+}
+
+int jobq__schedule_prepare(const jobq_queue *queue, jobq_slice name, jobq_message *message,
+                           const jobq_conf *conf, jobq__schedule *schedule_out)
+{
+    jobq__schedule schedule = {.name = name};
+    jobq__timing timing;
+    int rc = check_name(queue, name.p, name.n);
+
+    if (rc < 0 || (rc = read_timing(conf, &schedule.timing)) < 0 ||
+        (rc = jobq__timing_load(&schedule.timing, &timing)) < 0)
+        return rc;
+    jobq__timing_free(&timing);
+    if (!message)
+        return jobq__error_set(JOBQ_EINVAL, "message must not be NULL");
+    schedule.missed = (uint8_t)conf->s.missed;
+    schedule.overlap = (uint8_t)conf->s.overlap;
+    rc = jobq__conf_merge_shared(message->options, conf);
+    rc = rc ? rc : prepare_job(queue, message, &schedule.job);
+    if (rc == 0 && schedule.overlap == JOBQ__OVERLAP_SKIP)
+        rc = prevent_overlap(name, message, &schedule.job);
+    if (rc == 0)
+        *schedule_out = schedule;
+    return rc;
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+/* A schedule that does not exist is not a failure of the store. */
+static int count_failure(jobq_queue *queue, int rc)
+{
+    return rc == JOBQ_ENOTFOUND ? rc : jobq__count_if_failed(queue, rc);
+}
+
+int jobq_queue_schedule(jobq_queue *queue, const char *name, size_t n, jobq_message *message,
+                        const jobq_conf *conf)
+{
+    jobq__schedule schedule;
+    const int rc = jobq__schedule_prepare(queue, jobq__slice(name, n), message, conf, &schedule);
+
+    return rc ? rc : count_failure(queue, jobq__schedule_store(queue->store, &schedule));
+}
+
+static int set_paused(jobq_queue *queue, const char *name, size_t n, bool paused)
+{
+    const int rc = check_name(queue, name, n);
+
+    if (rc < 0)
+        return rc;
+    return count_failure(queue,
+                         jobq__schedule_set_paused(queue->store, jobq__slice(name, n), paused));
+}
+
+int jobq_queue_pause_schedule(jobq_queue *queue, const char *name, size_t n)
+{
+    return set_paused(queue, name, n, true);
+}
+
+int jobq_queue_resume_schedule(jobq_queue *queue, const char *name, size_t n)
+{
+    return set_paused(queue, name, n, false);
+}
+
+int jobq_queue_remove_schedule(jobq_queue *queue, const char *name, size_t n)
+{
+    const int rc = check_name(queue, name, n);
+
+    return rc ? rc
+              : count_failure(queue, jobq__schedule_remove(queue->store, jobq__slice(name, n)));
+}
+
+/* The strings in *schedule_out point into queue->batch, which the next call on `queue` reuses. */
+static int find_schedule(jobq_queue *queue, const char *name, size_t n,
+                         jobq__schedule *schedule_out)
+{
+    const int rc = check_name(queue, name, n);
+
+    if (rc < 0)
+        return rc;
+    jobq__batch_reset(&queue->batch);
+    return count_failure(queue, jobq__schedule_find(queue->store, jobq__slice(name, n),
+                                                    &queue->batch, schedule_out));
+}
+
+static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
+{
+    jobq__full_queue full = {0};
+    const int rc = count_failure(queue, jobq__store_push(queue->store, job, 1));
+
+    if (rc < 0)
+        return rc;
+    if (job->result == JOBQ_EFULL)
+        return jobq__capacity_error(queue, job->queue, &full);
+    if (job->result < 0)
+        return jobq__error_set(job->result, "the store rejected the job of the schedule");
+    if (job->result == JOBQ_PUSH_STORED)
+        snprintf(id_out, JOBQ_ID_SIZE, "%.*s", (int)job->id.n, (const char *)job->id.p);
+    else
+        snprintf(id_out, JOBQ_ID_SIZE, "%s", job->key_owner);
+    return job->result;
+}
+
+int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char *id_out)
+{
+    jobq__schedule schedule = {0};
+    jobq__txn memory; /* only owns the job, because a plain push needs no claim */
+    jobq_push job;
+    int64_t now_ms = 0;
+    int rc = find_schedule(queue, name, n, &schedule);
+
+    rc = rc ? rc : count_failure(queue, jobq__store_now(queue->store, &now_ms));
+    if (rc < 0)
+        return rc;
+    jobq__txn_init(&memory, queue->store, schedule.job.queue);
+    job = jobq__schedule_job(&memory, &schedule, now_ms);
+    rc = memory.error ? memory.error : push_now(queue, &job, id_out);
+    jobq__txn_free(&memory);
+    return rc;
+}
+
+/* ---- previews -------------------------------------------------------------------------------- */
+
+/* Lists the runs after `from_ms`. If `is_run` is set, from_ms itself is the first. */
+static int list_runs(const jobq__timing_spec *spec, int64_t from_ms, bool is_run, int64_t count,
+                     int64_t *runs_out)
+{
+    jobq__timing timing;
+    int listed = 0, rc;
+
+    if (count < 1 || count > JOBQ_SCHEDULE_MAX_RUNS)
+        return jobq__error_invalid("count", "count must be an integer from 1 to %d, got %lld",
+                                   JOBQ_SCHEDULE_MAX_RUNS, (long long)count);
+    if ((rc = jobq__timing_load(spec, &timing)) < 0)
+        return rc;
+    for (int64_t run_ms = is_run ? from_ms : jobq__timing_next(&timing, from_ms);
+         listed < count && run_ms < JOBQ__NEVER_MS; run_ms = jobq__timing_next(&timing, run_ms))
+        runs_out[listed++] = run_ms;
+    jobq__timing_free(&timing);
+    return listed;
+}
+
+int jobq_queue_next_runs(jobq_queue *queue, const char *name, size_t n, int64_t count,
+                         int64_t *runs_out)
+{
+    jobq__schedule schedule = {0};
+    const int rc = find_schedule(queue, name, n, &schedule);
+
+    if (rc < 0)
+        return rc;
+    return list_runs(&schedule.timing, schedule.is_paused ? JOBQ__NEVER_MS : schedule.next_ms,
+                     /* is_run */ true, count, runs_out);
+}
+
+int jobq_schedule_preview(const jobq_conf *conf, int64_t after_ms, int64_t count, int64_t *runs_out)
+{
+    jobq__timing_spec spec = {0};
+    int rc;
+
+    jobq__error_clear();
+    if (after_ms < 0 || after_ms > JOBQ__NEVER_MS)
+        return jobq__error_invalid("after", "after must be a time in the years 1970 to 9999");
+    rc = read_timing(conf, &spec);
+    return rc ? rc : list_runs(&spec, after_ms, /* is_run */ false, count, runs_out);
+}

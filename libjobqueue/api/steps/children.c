@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Creates the flow of a call. A worker that has lost the parent's lease may do so at the same time
+ * as its successor. Each chunk is therefore stored with the claim, and continues from the number of
+ * started members in the summary.
+ */
+#include "api/steps/children.h"
+
+#include "api/flows/create.h"
+#include "api/flows/flows.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/flows/parent.h"
+#include "orchestration/limits/rules.h"
+
+enum { KEEP_FOR_MS = 24 * 3600 * 1000 };
+
+typedef struct {
+    const jobq__children *children;
+    /* Of the last chunk: */
+    bool is_sealed, has_events, must_retry;
+} creator;
+
+typedef struct {
+    jobq__event_list events;
+    jobq_slice held_group; /* the parent's ordered group; empty if none, absent until it is read */
+} chunk;
+
+/* Adding a key fails if the child has it already, or has no room for it. */
+static void inherit_context(const jobq_job *parent, jobq_message *m)
+{
+    jobq__member_inherit_trace(parent, m);
+    for (size_t i = 0; i < parent->header.context_count; i++) {
+        const jobq__pair *pair = &parent->header.context[i];
+
+        if (!jobq__slice_equal(pair->key, jobq__slice_text("tracestate")))
+            jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
+    }
+    jobq__error_clear();
+}
+
+int jobq__child_prepare(const jobq__store *store, const jobq__children *children, size_t index,
+                        jobq_push *push)
+{
+    const jobq_job *parent = children->parent;
+    const jobq__flow_link link = {.id = children->flow, .home = parent->queue};
+    jobq_message *m = children->messages[index];
+    int rc;
+
+    inherit_context(parent, m);
+    rc = jobq__member_prepare(store, m, parent->queue.p, jobq__job_max_result(parent), link,
+                              (int64_t)index, push);
+    if (!jobq__conf_is_set(m->options, priority))
+        push->priority = parent->priority;
+    return rc;
+}
+
+static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *children)
+{
+    const jobq__flow_summary summary = {
+        .id = children->flow,
+        .name = jobq__slice_text(jobq__buf_text(&children->messages[0]->name)),
+        .parent = jobq__slice_text(children->parent->id),
+        .kind = JOBQ_FLOW_BATCH,
+        .keep_for_ms = KEEP_FOR_MS,
+        .keep_dead_ms = children->parent->policy.keep_dead_ms,
+        .created = (int64_t)children->count,
+        .created_at_ms = txn->now_ms};
+
+    jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
+    jobq__parent_watch_after(txn, summary.id, JOBQ__MIN_WATCH_MS);
+    return summary;
+}
+
+static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t generation)
+{
+    /* A child that has been asked to stop must be dead before it can be retried. */
+    if (summary->is_withdrawn && jobq__flow_has_active_members(summary))
+        jobq__txn_fail(txn, jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
+                                                   "the child jobs are still being cancelled"));
+    summary->generation = generation;
+    summary->state = JOBQ_FLOW_RUNNING;
+    summary->retrying = summary->dead;
+    summary->finished_at_ms = 0;
+    summary->is_sealed = summary->is_withdrawn = summary->is_reported = summary->cancels_hard =
+        false;
+    jobq__parent_watch_after(txn, summary->id, 0); /* there may be no child to cause a round */
+}
+
+static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
+{
+    jobq_slice held = jobq__slice_text("");
+    jobq_batch found = {0};
+    const int rc =
+        jobq__store_find(txn->store, parent->queue, jobq__slice_text(parent->id), &found);
+    jobq__shared_rules shared;
+    jobq__rule rule;
+
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        jobq__txn_fail(txn, rc);
+    if (rc >= 0 && found.first && found.first->group.n > 0) {
+        const jobq_slice group = jobq__txn_copy(txn, found.first->group);
+
+        if (jobq__shared_rules_load(txn, &shared) &&
+            jobq__rule_for_group(txn, &shared, group, &rule) && rule.ordered == JOBQ__ORDERED_YES)
+            held = group;
+    }
+    jobq__batch_free(&found);
+    return held;
+}
+
+/* A suspended job keeps the slot of an ordered group, so a child in that group would never run. */
+static void check_group(jobq__txn *txn, const jobq_job *parent, jobq_slice group, chunk *current)
+{
+    if (!current->held_group.p)
+        current->held_group = read_held_group(txn, parent);
+    if (!txn->error && jobq__slice_equal(group, current->held_group))
+        jobq__txn_fail(txn, jobq__error_set(JOBQ_EINVAL,
+                                            "job \"%s\" cannot call a child job in its own ordered "
+                                            "group \"%.*s\", because each would wait for the "
+                                            "other; give the child job another group or none",
+                                            parent->id, (int)group.n, (const char *)group.p));
+}
+
+/* Pushes the next child, or adds the event that takes it to its queue. Returns its size. */
+static size_t add_child(jobq__txn *txn, const jobq__children *children, jobq__flow_summary *summary,
+                        chunk *current)
+{
+    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_PUSH};
+    jobq_push push = {0};
+    jobq__decoder in;
+
+    jobq__txn_fail(txn,
+                   jobq__child_prepare(txn->store, children, (size_t)summary->started++, &push));
+    jobq__encode_push(jobq__txn_encoder(txn), &push);
+    event.data = jobq__txn_encoded(txn);
+    if (txn->error)
+        return 0;
+    in = jobq__decoder_of(event.data); /* a copy, because the message may be used again */
+    jobq__decode_push(&in, &push);
+    jobq__flow_note_queue(txn, summary, push.queue);
+    if (jobq__slice_equal(push.queue, txn->queue)) {
+        if (push.group.n > 0)
+            check_group(txn, children->parent, push.group, current);
+        push.ignore_capacity = true; /* the queue may be full of parents */
+        jobq__txn_push(txn, &push);
+    } else {
+        event.to = push.queue;
+        jobq__flow_event_encode(&current->events.events, &event);
+        current->events.count++;
+    }
+    return event.data.n;
+}
+
+static void add_chunk(jobq__txn *txn, creator *self, jobq__flow_summary *summary)
+{
+    chunk current = {0};
+    size_t bytes = 0;
+
+    for (size_t n = 0; n < JOBQ_PUSH_CHUNK && bytes < JOBQ_PUSH_CHUNK_BYTES && !txn->error &&
+                       summary->started < summary->created;
+         n++)
+        bytes += add_child(txn, self->children, summary, &current);
+    self->has_events = current.events.count > 0;
+    jobq__event_list_append(&current.events, txn);
+    jobq__buf_free(&current.events.events);
+}
+
+static void store_chunk(jobq__txn *txn, void *user_data)
+{
+    creator *self = user_data;
+    const jobq_slice flow = self->children->flow;
+    jobq__flow_summary summary;
+
+    self->has_events = false;
+    if (!jobq__flow_exists(txn, flow)) {
+        if (self->children->generation > 0)
+            jobq__txn_fail(txn, txn->error ? txn->error : JOBQ_ENOTFOUND);
+        summary = begin_flow(txn, self->children);
+    } else if (!jobq__flow_summary_get(txn, flow, &summary) || summary.is_discarded ||
+               summary.created != (int64_t)self->children->count || summary.started < 0) {
+        jobq__txn_fail(
+            txn, jobq__error_set(
+                     JOBQ_EPAYLOAD,
+                     "flow \"%.*s\", which has the child jobs of job \"%s\", " JOBQ__IS_UNREADABLE
+                     "; use \"retry --fresh\" to start the job again",
+                     (int)flow.n, (const char *)flow.p, self->children->parent->id));
+        return;
+    }
+    if (summary.generation < self->children->generation)
+        reopen_flow(txn, &summary, self->children->generation);
+    self->must_retry = summary.retrying > 0;
+    /* The event that stops a flow also seals it. */
+    self->is_sealed = summary.is_sealed || jobq__flow_is_stopped(&summary);
+    if (self->is_sealed)
+        return;
+    add_chunk(txn, self, &summary);
+    self->is_sealed = summary.started == summary.created;
+    summary.is_sealed = self->is_sealed;
+    jobq__flow_summary_put(txn, &summary);
+}
+
+int jobq__children_push(jobq__store *store, const jobq__children *children)
+{
+    const jobq_slice home = children->parent->queue;
+    creator self = {.children = children};
+    int rc = jobq__index_add_queue(store, JOBQ__KEY_FLOW, home);
+
+    while (rc == 0 && !self.is_sealed) {
+        rc = jobq__txn_run(store, home, store_chunk, &self);
+        if (rc == 0 && self.has_events)
+            jobq__coordinator_catch_up(store, home, /* timeout_ms */ 0);
+    }
+    /* An id depends on the child's queue, which a run may change before the child is pushed. Only
+     * the flow is sure to have the right ids. */
+    return rc == 0 && self.must_retry ? jobq__flow_retry_dead(store, home, children->flow) : rc;
+}

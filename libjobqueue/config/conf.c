@@ -1,0 +1,531 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Option sets: name lookup, error messages, defaults and merging. conf_table.c defines the options,
+ * and conf_parse.c parses their values.
+ *
+ * An option's scope is where it may be given (connection, worker, handler or push). A set's style
+ * is the spelling of its option names: max_time, maxTime or --max-time.
+ */
+#include <jobqueue/sys/array.h>
+#include <jobqueue/sys/binding.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "config/conf_table.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { NAME_SIZE = JOBQ__OPTION_NAME_SIZE };
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+static const char *format_name(int style, const char *snake, char *out, size_t size)
+{
+    size_t used = 0;
+    bool upper = false;
+
+    if (style == JOBQ_STYLE_KEBAB)
+        used = (size_t)snprintf(out, size, "--");
+    for (; *snake && used + 1 < size; snake++) {
+        char c = *snake;
+
+        if (c == '_' && style == JOBQ_STYLE_CAMEL) {
+            upper = true;
+            continue;
+        }
+        if (c == '_' && style == JOBQ_STYLE_KEBAB)
+            c = '-';
+        out[used++] = (char)(upper ? c - 'a' + 'A' : c);
+        upper = false;
+    }
+    out[used] = '\0';
+    return out;
+}
+
+const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out, size_t size)
+{
+    return format_name(conf->style, snake, out, size);
+}
+
+const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
+                                          size_t size)
+{
+    return format_name(conf->merged_style, snake, out, size);
+}
+
+/* Converts a name in any style to snake_case, truncating it if necessary. */
+static void to_snake(const char *name, char out[NAME_SIZE])
+{
+    size_t used = 0;
+
+    if (strncmp(name, "--", 2) == 0)
+        name += 2;
+    for (; *name && used + 2 < NAME_SIZE; name++) {
+        char c = *name;
+
+        if (c >= 'A' && c <= 'Z') {
+            if (used)
+                out[used++] = '_';
+            c = (char)(c - 'A' + 'a');
+        }
+        out[used++] = (char)(c == '-' ? '_' : c);
+    }
+    out[used] = '\0';
+}
+
+static const jobq__option *find_by_snake_name(const char *snake)
+{
+    for (size_t i = 0; i < jobq__option_count; i++)
+        if (strcmp(jobq__options[i].name, snake) == 0)
+            return &jobq__options[i];
+    return NULL;
+}
+
+static const jobq__option *find_any_case(const char *name)
+{
+    for (size_t i = 0; i < jobq__option_count; i++)
+        if (strcasecmp(jobq__options[i].name, name) == 0)
+            return &jobq__options[i];
+    return NULL;
+}
+
+bool jobq__conf_is_option(const char *snake)
+{
+    return find_any_case(snake) != NULL;
+}
+
+const char *jobq__conf_next_name(void *user_data, size_t i)
+{
+    const jobq_conf *conf = user_data;
+
+    for (size_t k = 0; k < jobq__option_count; k++)
+        if ((jobq__options[k].scopes & conf->scope) && i-- == 0)
+            return jobq__options[k].name;
+    return NULL;
+}
+
+static const char *scope_name(int scope)
+{
+    static const char *const names[] = {"the connection", "the worker", "the handler", "push",
+                                        "a limit",        "a schedule", "a flow"};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
+        if (scope & 1 << i)
+            return names[i];
+    return "no scope";
+}
+
+static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
+{
+    char styled_name[NAME_SIZE];
+
+    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+    return jobq__error_set_subject(JOBQ_ECONF, styled_name, strlen(styled_name),
+                                   "option \"%s\" belongs to %s, not to %s", styled_name,
+                                   scope_name(o->scopes), scope_name(conf->scope));
+}
+
+struct name_iterator {
+    jobq_conf *conf;
+    char last[NAME_SIZE];
+};
+
+static const char *next_styled_name(void *user_data, size_t i)
+{
+    struct name_iterator *s = user_data;
+    const char *name = jobq__conf_next_name(s->conf, i);
+
+    return name ? jobq__conf_format_name(s->conf, name, s->last, sizeof(s->last)) : NULL;
+}
+
+/* Reports an unknown option that resembles no known one. Valid names are listed only for the
+ * connection scope, because the bindings add options to the other scopes. */
+static int fail_without_suggestion(jobq_conf *conf, const char *name)
+{
+    struct name_iterator name_iterator = {.conf = conf};
+    char allowed[700];
+
+    jobq__str_list(allowed, sizeof(allowed), next_styled_name, &name_iterator);
+    return conf->scope == JOBQ_SCOPE_CONNECTION
+               ? jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
+                                         "unknown option \"%.64s\" (allowed: %s)", name, allowed)
+               : jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\"",
+                                         name);
+}
+
+/* Options that the bindings handle themselves. They are listed here for spelling suggestions. */
+static const struct {
+    int scope;
+    const char *name;
+} binding_options[] = {{JOBQ_SCOPE_HANDLER, "failed"},
+                       {JOBQ_SCOPE_PUSH | JOBQ_SCOPE_SCHEDULE, "context"},
+                       {JOBQ_SCOPE_PUSH, "guard"}};
+
+static const char *next_binding_option(void *user_data, size_t i)
+{
+    const jobq_conf *conf = user_data;
+
+    for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(binding_options); k++)
+        if (conf->scope & binding_options[k].scope && i-- == 0)
+            return binding_options[k].name;
+    return NULL;
+}
+
+/* Reports an unknown option and suggests a similar one. The search uses both the snake_case form
+ * and the name as given, because to_snake() garbles upper-case names like READ_TIMOUT. */
+static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
+{
+    char styled_name[NAME_SIZE];
+    const jobq__option *elsewhere = find_any_case(name);
+    const char *suggestion = jobq__str_nearest(snake, jobq__conf_next_name, conf);
+
+    if (!suggestion)
+        suggestion = jobq__str_nearest(name, jobq__conf_next_name, conf);
+    if (!suggestion && elsewhere)
+        return fail_wrong_scope(conf, elsewhere);
+    if (!suggestion)
+        suggestion = jobq__str_nearest(name, next_binding_option, conf);
+    if (!suggestion)
+        return fail_without_suggestion(conf, name);
+    return jobq__error_set_subject(
+        JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\", did you mean \"%s\"?", name,
+        jobq__conf_format_name(conf, suggestion, styled_name, sizeof(styled_name)));
+}
+
+/* A binding's value is looked up twice: to check its type and to set it. */
+static void cache_lookup(jobq_conf *conf, const jobq__option *o, const char *name)
+{
+    const size_t n = strlen(name);
+
+    if (n >= sizeof(conf->cached_name))
+        return;
+    memcpy(conf->cached_name, name, n + 1);
+    conf->cached_option = o;
+}
+
+/* Finds an option by its name in the conf's style. Sets the error and returns NULL on failure. */
+static const jobq__option *find_option(jobq_conf *conf, const char *name)
+{
+    char snake[NAME_SIZE], styled_name[NAME_SIZE];
+    const jobq__option *o;
+    const char *bare_name = name;
+
+    jobq__error_clear();
+    if (!conf || !name) {
+        jobq__error_set(JOBQ_EINVAL, "conf and name must not be NULL");
+        return NULL;
+    }
+    if (conf->cached_option && strcmp(name, conf->cached_name) == 0)
+        return conf->cached_option;
+    if (conf->style == JOBQ_STYLE_KEBAB && strncmp(bare_name, "--", 2) == 0)
+        bare_name += 2;
+    to_snake(name, snake);
+    o = find_by_snake_name(snake);
+    if (o) {
+        const char *expected =
+            jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+
+        if (strcmp(bare_name, expected + (conf->style == JOBQ_STYLE_KEBAB ? strlen("--") : 0)) != 0)
+            o = NULL;
+    }
+    if (!o)
+        fail_unknown_option(conf, name, snake);
+    else if (!(o->scopes & conf->scope))
+        fail_wrong_scope(conf, o);
+    else {
+        cache_lookup(conf, o, name);
+        return o;
+    }
+    return NULL;
+}
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, const char *p, size_t n)
+{
+    char styled_name[NAME_SIZE], printable[80];
+    bool truncated = n >= sizeof(printable);
+
+    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__str_one_line(printable, sizeof(printable), p, n);
+    return jobq__error_invalid(
+        styled_name, "option \"%s\" must be %s%s, got \"%s%s\"", styled_name,
+        o->keywords && o->type == JOBQ__TYPE_INT ? "" : jobq__type_info[o->type].range_prefix,
+        o->range, printable, truncated ? "..." : "");
+}
+
+static void mark_set(jobq_conf *conf, const jobq__option *o)
+{
+    if (!conf->is_set[o->offset])
+        conf->set_rows[conf->set_count++] = (uint8_t)(o - jobq__options);
+    conf->is_set[o->offset] = 1;
+}
+
+static int finish_set(jobq_conf *conf, const jobq__option *o, int rc, const char *p, size_t n)
+{
+    if (rc == 0)
+        mark_set(conf, o);
+    else if (rc == JOBQ_EINVAL)
+        fail_invalid_value(conf, o, p, n);
+    return rc;
+}
+
+int jobq_conf_check(jobq_conf *conf, const char *name)
+{
+    return find_option(conf, name) ? 0 : jobq__error_code();
+}
+
+int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n)
+{
+    const jobq__option *o = find_option(conf, name);
+
+    if (!o)
+        return jobq__error_code();
+    if (!value)
+        return fail_invalid_value(conf, o, "", 0);
+    return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->strings, value, n), value, n);
+}
+
+static int set_number(jobq_conf *conf, const char *name, double value, const char *printable)
+{
+    const jobq__option *o = find_option(conf, name);
+
+    if (!o)
+        return jobq__error_code();
+    if (o->type == JOBQ__TYPE_BOOL)
+        return jobq_conf_set(conf, name, printable, strlen(printable));
+    return finish_set(conf, o, jobq__option_set_number(o, &conf->s, value), printable,
+                      strlen(printable));
+}
+
+int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value)
+{
+    char printable[32];
+
+    snprintf(printable, sizeof(printable), "%lld", (long long)value);
+    return set_number(conf, name, (double)value, printable);
+}
+
+int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
+{
+    char printable[40];
+
+    jobq__str_put_double(printable, /* digits */ 15, value);
+    return set_number(conf, name, value, printable);
+}
+
+int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
+{
+    const char *printable = value ? "true" : "false";
+    const jobq__option *o = find_option(conf, name);
+
+    if (!o)
+        return jobq__error_code();
+    if (o->type != JOBQ__TYPE_BOOL)
+        return fail_invalid_value(conf, o, printable, strlen(printable));
+    return jobq_conf_set(conf, name, printable, strlen(printable));
+}
+
+int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
+{
+    const jobq__option *o = find_option(conf, name);
+    jobq__settings before;
+    int rc;
+
+    if (!o)
+        return jobq__error_code();
+    if (!(jobq__type_info[o->type].kinds & 1 << JOBQ_LIST))
+        return fail_invalid_value(conf, o, "a list", strlen("a list"));
+    before = conf->s;
+    if (!conf->is_set[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
+        conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
+    rc = value ? jobq__option_append(o, &conf->s, &conf->strings, value, n) : JOBQ_EINVAL;
+    if (rc < 0)
+        conf->s = before;
+    return finish_set(conf, o, rc, value ? value : "", value ? n : 0);
+}
+
+/* ---- values of a binding --------------------------------------------------------------------- */
+
+/* Times before 1970 are clamped. */
+static int set_time(jobq_conf *conf, const char *name, const jobq_token *value)
+{
+    const int64_t seconds = value->as.time.seconds, end_of_9999 = 253402300799;
+    char text[40];
+
+    if (seconds >= end_of_9999)
+        return jobq__error_invalid(name, "%s: the year must be 9999 or earlier", name);
+    snprintf(text, sizeof(text), "@%lld.%03u", (long long)(seconds < 0 ? 0 : seconds),
+             value->as.time.nanoseconds / 1000000);
+    return jobq_conf_set(conf, name, text, strlen(text));
+}
+
+int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
+                        bool numeric_strings, const char **expected_out)
+{
+    const jobq__option *o = find_option(conf, name);
+
+    *expected_out = NULL;
+    if (!o || value->kind == JOBQ_NIL)
+        return jobq__error_code();
+    if (!(numeric_strings && value->kind == JOBQ_STR &&
+          jobq__type_info[o->type].kinds & 1 << JOBQ_INT) &&
+        (*expected_out = jobq__option_expects(o, value)))
+        return jobq__error_invalid(name, "%s: expected %s", name, *expected_out);
+    switch (value->kind) {
+    case JOBQ_BOOL:
+        return jobq_conf_set_bool(conf, name, value->as.boolean);
+    case JOBQ_INT:
+        return jobq_conf_set_int(conf, name, value->as.integer);
+    case JOBQ_DOUBLE:
+        return jobq_conf_set_double(conf, name, value->as.number);
+    case JOBQ_STR:
+        return jobq_conf_set(conf, name, value->as.text.p, value->as.text.n);
+    case JOBQ_TIME:
+        return set_time(conf, name, value);
+    default:
+        if (value->as.count > 0 || strcmp(name, "tags") == 0)
+            return 0;
+        return jobq__error_invalid(
+            name, "%s: the list is empty; omit the option to use its default", name);
+    }
+}
+
+int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *element,
+                        const char **expected_out)
+{
+    char text[40];
+
+    *expected_out = NULL;
+    if (element->kind == JOBQ_STR)
+        return jobq_conf_add(conf, name, element->as.text.p, element->as.text.n);
+    if (element->kind != JOBQ_INT && element->kind != JOBQ_DOUBLE) {
+        *expected_out = "a string or a number as each element";
+        return jobq__error_invalid(name, "%s: expected %s", name, *expected_out);
+    }
+    jobq__str_put_double(text, /* digits */ 15,
+                         element->kind == JOBQ_INT ? (double)element->as.integer
+                                                   : element->as.number);
+    return jobq_conf_add(conf, name, text, strlen(text));
+}
+
+/* ---- sets ------------------------------------------------------------------------------------ */
+
+static bool owns_strings(const jobq__option *o)
+{
+    return o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD ||
+           o->type == JOBQ__TYPE_NAMES;
+}
+
+static jobq__settings defaults;
+static pthread_once_t defaults_read = PTHREAD_ONCE_INIT;
+
+static void read_defaults(void)
+{
+    for (size_t i = 0; i < jobq__option_count; i++) {
+        const jobq__option *o = &jobq__options[i];
+
+        if (o->default_value && !owns_strings(o))
+            jobq__option_parse(o, &defaults, NULL, o->default_value, strlen(o->default_value));
+    }
+}
+
+void jobq__settings_default(jobq__settings *s)
+{
+    pthread_once(&defaults_read, read_defaults);
+    *s = defaults;
+}
+
+jobq_conf *jobq_conf_new(int scope, int style)
+{
+    jobq_conf *conf;
+
+    jobq__error_clear();
+    conf = jobq__zalloc(sizeof(*conf));
+    if (!conf) {
+        jobq__error_nomem();
+        return NULL;
+    }
+    conf->scope = scope;
+    conf->style = conf->merged_style = style;
+    jobq__settings_default(&conf->s);
+    return conf;
+}
+
+void jobq_conf_free(jobq_conf *conf)
+{
+    if (!conf)
+        return;
+    jobq__arena_free(&conf->strings);
+    jobq__free(conf);
+}
+
+void jobq_conf_set_style(jobq_conf *conf, int style)
+{
+    if (conf->style != style)
+        conf->cached_option = NULL;
+    conf->style = conf->merged_style = style;
+}
+
+static void unset_option(jobq_conf *conf, const jobq__option *o)
+{
+    conf->is_set[o->offset] = 0;
+    jobq__option_restore(o, &conf->s, &defaults);
+}
+
+/* This runs for every push, so it restores only the options that were set. */
+void jobq_conf_reset(jobq_conf *conf)
+{
+    if (!conf)
+        return;
+    conf->merged_style = conf->style;
+    for (size_t i = 0; i < conf->set_count; i++)
+        unset_option(conf, &jobq__options[conf->set_rows[i]]);
+    conf->set_count = 0;
+    jobq__arena_reset(&conf->strings);
+}
+
+int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
+{
+    conf->merged_style = overrides->merged_style;
+    conf->is_work_command |= overrides->is_work_command;
+    conf->check_queue_names |= overrides->check_queue_names;
+    for (size_t i = 0; i < overrides->set_count; i++) {
+        const jobq__option *o = &jobq__options[overrides->set_rows[i]];
+
+        if (!(o->scopes & conf->scope))
+            continue;
+        if (jobq__option_copy(o, &conf->s, &conf->strings, &overrides->s) < 0)
+            return jobq__error_nomem();
+        mark_set(conf, o);
+    }
+    return 0;
+}
+
+int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides)
+{
+    jobq__error_clear();
+    if (!conf || !overrides || conf->scope != overrides->scope)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "cannot merge option sets that are NULL or differ in scope");
+    return jobq__conf_merge_shared(conf, overrides);
+}
+
+jobq_conf *jobq__conf_copy(const jobq_conf *conf)
+{
+    jobq_conf *copy = jobq_conf_new(conf->scope, conf->style);
+
+    if (copy && jobq_conf_merge(copy, conf) < 0) {
+        jobq_conf_free(copy);
+        return NULL;
+    }
+    return copy;
+}
+
+bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset)
+{
+    return conf->is_set[offset];
+}

@@ -1,0 +1,443 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * One parser for each option type. Malformed input is always an error and never falls back to a
+ * default.
+ */
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "config/conf_table.h"
+#include "payload/json_text.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* 9999-12-31T23:59:59Z */
+static const int64_t max_timestamp = 253402300799;
+
+typedef struct {
+    const jobq__option *o;
+    void *field;
+    jobq__arena *strings;
+} target;
+
+static void *field_of(const jobq__option *o, jobq__settings *s)
+{
+    return (char *)s + o->offset;
+}
+
+/* ---- numbers --------------------------------------------------------------------------------- */
+
+static bool in_range(const jobq__option *o, double value)
+{
+    return value >= o->min && value <= o->max;
+}
+
+/* A positive duration is never rounded down to 0, which would disable the option. */
+static int64_t to_ms(double seconds)
+{
+    int64_t ms = (int64_t)llround(seconds * 1000);
+
+    return ms == 0 && seconds > 0 ? 1 : ms;
+}
+
+static int set_integer(const target *t, double value)
+{
+    if (!in_range(t->o, value) || value != floor(value))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = (int64_t)value;
+    return 0;
+}
+
+static int set_seconds(const target *t, double value)
+{
+    if (!in_range(t->o, value))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = to_ms(value);
+    return 0;
+}
+
+static int set_double(const target *t, double value)
+{
+    if (!in_range(t->o, value))
+        return JOBQ_EINVAL;
+    *(double *)t->field = value;
+    return 0;
+}
+
+static int set_relative_deadline(const target *t, double value)
+{
+    if (!(value > 0 && value <= JOBQ__TEN_YEARS_S))
+        return JOBQ_EINVAL;
+    *(jobq__deadline_option *)t->field =
+        (jobq__deadline_option){.set = true, .relative = true, .ms = to_ms(value)};
+    return 0;
+}
+
+/* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
+static int set_unix_time(const target *t, double value)
+{
+    if (!(fabs(value) <= (double)max_timestamp))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = value <= 0 ? 1 : to_ms(value);
+    return 0;
+}
+
+static int set_fixed_backoff(const target *t, double value)
+{
+    if (!(value >= 0 && value <= JOBQ__TEN_YEARS_S))
+        return JOBQ_EINVAL;
+    *(jobq__backoff *)t->field = (jobq__backoff){.count = 1, .list_ms = {to_ms(value)}};
+    return 0;
+}
+
+/* ---- strings --------------------------------------------------------------------------------- */
+
+static int find_keyword(const char *const *keywords, const char *p, size_t n)
+{
+    for (int i = 0; keywords[i]; i++)
+        if (strlen(keywords[i]) == n && memcmp(keywords[i], p, n) == 0)
+            return i;
+    return -1;
+}
+
+static int read_bool(const target *t, const char *p, size_t n)
+{
+    static const char *const keywords[] = {"false", "true", "0",  "1", "no",
+                                           "yes",   "off",  "on", NULL};
+    int i = find_keyword(keywords, p, n);
+
+    if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
+        *(int8_t *)t->field = -1;
+        return 0;
+    }
+    if (i < 0)
+        return JOBQ_EINVAL;
+    *(bool *)t->field = i & 1; /* the keywords alternate between false and true */
+    return 0;
+}
+
+static int read_int(const target *t, const char *p, size_t n)
+{
+    int64_t value;
+
+    if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
+        *(int64_t *)t->field = -1; /* the keyword, such as "auto" */
+        return 0;
+    }
+    return jobq__str_int(p, n, &value) ? set_integer(t, (double)value) : JOBQ_EINVAL;
+}
+
+static int read_number(const target *t, const char *p, size_t n)
+{
+    double value;
+
+    if (!jobq__str_double(p, n, &value))
+        return JOBQ_EINVAL;
+    return t->o->type == JOBQ__TYPE_SECONDS ? set_seconds(t, value) : set_double(t, value);
+}
+
+/* Each string is prefixed with its capacity, so that setting an option again can reuse the arena's
+ * memory. */
+static char *copy_string(jobq__arena *strings, char *old, const char *p, size_t n)
+{
+    enum { PREFIX_SIZE = 16 };
+    size_t cap = 0;
+    char *base;
+
+    if (old)
+        memcpy(&cap, old - PREFIX_SIZE, sizeof(cap));
+    if (cap <= n) {
+        cap = (n + 1 + PREFIX_SIZE) * 2;
+        base = jobq__arena_alloc(strings, PREFIX_SIZE + cap);
+        if (!base)
+            return NULL;
+        memcpy(base, &cap, sizeof(cap));
+        old = base + PREFIX_SIZE;
+    }
+    memcpy(old, p, n);
+    old[n] = '\0';
+    return old;
+}
+
+static int read_string(const target *t, const char *p, size_t n)
+{
+    char *text;
+    int rc = t->o->check ? t->o->check(p, n) : 0;
+
+    if (rc < 0)
+        return rc;
+    text = copy_string(t->strings, *(char **)t->field, p, n);
+    if (!text)
+        return jobq__error_nomem();
+    *(char **)t->field = text;
+    return 0;
+}
+
+static int read_keyword(const target *t, const char *p, size_t n)
+{
+    return find_keyword(t->o->keywords, p, n) < 0 ? JOBQ_EINVAL : read_string(t, p, n);
+}
+
+static int read_enum(const target *t, const char *p, size_t n)
+{
+    int i = find_keyword(t->o->keywords, p, n);
+
+    if (i < 0)
+        return JOBQ_EINVAL;
+    *(int *)t->field = i;
+    return 0;
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+/* Consumes the next element of a comma-separated list. Returns false at the end. */
+static bool next_element(const char **p, size_t *n, const char **element, size_t *element_n)
+{
+    const char *comma;
+
+    if (!*p)
+        return false;
+    comma = *n ? memchr(*p, ',', *n) : NULL;
+    *element = *p;
+    *element_n = comma ? (size_t)(comma - *p) : *n;
+    *n -= comma ? *element_n + 1 : *n;
+    *p = comma ? comma + 1 : NULL;
+    return true;
+}
+
+static int add_backoff(jobq__backoff *b, const char *p, size_t n)
+{
+    double value;
+
+    if (!jobq__str_double(p, n, &value) || !(value >= 0 && value <= JOBQ__TEN_YEARS_S) ||
+        b->count == JOBQ__BACKOFF_MAX)
+        return JOBQ_EINVAL;
+    b->list_ms[b->count++] = to_ms(value);
+    return 0;
+}
+
+static int read_backoff(const target *t, const char *p, size_t n)
+{
+    static const char prefix[] = "exponential:";
+    jobq__backoff b = {0};
+    const char *element;
+    size_t element_n;
+
+    if (n > sizeof(prefix) - 1 && memcmp(p, prefix, sizeof(prefix) - 1) == 0) {
+        b.exponential = true;
+        p += sizeof(prefix) - 1;
+        n -= sizeof(prefix) - 1;
+    }
+    while (next_element(&p, &n, &element, &element_n))
+        if (add_backoff(&b, element, element_n) < 0)
+            return JOBQ_EINVAL;
+    if (b.exponential && (b.count != 2 || b.list_ms[0] == 0 || b.list_ms[1] < b.list_ms[0]))
+        return JOBQ_EINVAL;
+    if (b.exponential)
+        b.count = 0;
+    *(jobq__backoff *)t->field = b;
+    return 0;
+}
+
+static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size_t n)
+{
+    char **names;
+    char *name;
+
+    if (n == 0 || n > 1024 || !jobq__utf8_valid(p, n) || memchr(p, '\0', n))
+        return JOBQ_EINVAL;
+    names = jobq__arena_alloc(strings, (list->count + 1) * sizeof(*names));
+    name = names ? jobq__arena_copy(strings, p, n) : NULL;
+    if (!name)
+        return jobq__error_nomem();
+    if (list->count)
+        memcpy(names, list->names, list->count * sizeof(*names));
+    names[list->count] = name;
+    list->names = names;
+    list->count++;
+    return 0;
+}
+
+static int add_valid_name(const jobq__option *o, jobq__names *list, jobq__arena *strings,
+                          const char *p, size_t n)
+{
+    if ((o->max > 0 && (double)list->count >= o->max) || (o->check && o->check(p, n) < 0))
+        return JOBQ_EINVAL;
+    return add_name(list, strings, p, n);
+}
+
+static int read_names(const target *t, const char *p, size_t n)
+{
+    jobq__names list = {0};
+    const char *element;
+    size_t element_n;
+    int rc;
+
+    while (next_element(&p, &n, &element, &element_n))
+        if ((rc = add_valid_name(t->o, &list, t->strings, element, element_n)) < 0)
+            return rc;
+    *(jobq__names *)t->field = list;
+    return 0;
+}
+
+static int add_weight(jobq__weight_list *list, const char *p, size_t n)
+{
+    int64_t value;
+
+    if (!jobq__str_int(p, n, &value) || value < 1 || value > JOBQ__WEIGHT_MAX ||
+        list->count == JOBQ__WEIGHTS_MAX)
+        return JOBQ_EINVAL;
+    list->values[list->count++] = (uint16_t)value;
+    return 0;
+}
+
+static int read_weights(const target *t, const char *p, size_t n)
+{
+    jobq__weight_list list = {0};
+    const char *element;
+    size_t element_n;
+
+    while (next_element(&p, &n, &element, &element_n))
+        if (add_weight(&list, element, element_n) < 0)
+            return JOBQ_EINVAL;
+    *(jobq__weight_list *)t->field = list;
+    return 0;
+}
+
+/* ---- timestamps ------------------------------------------------------------------------------ */
+
+/* Parses RFC 3339 ("2026-11-30T10:00:00Z") or a Unix time ("@1780000000.5"). */
+static bool parse_time(const char *p, size_t n, int64_t *ms_out)
+{
+    int64_t seconds;
+    uint32_t nanoseconds = 0;
+    double unix_seconds;
+
+    if (n > 1 && p[0] == '@') {
+        if (!jobq__str_double(p + 1, n - 1, &unix_seconds) ||
+            fabs(unix_seconds) > (double)max_timestamp)
+            return false;
+        *ms_out = (int64_t)llround(unix_seconds * 1000);
+        return true;
+    }
+    if (!jobq__rfc3339_parse(p, n, &seconds, &nanoseconds) || seconds > max_timestamp ||
+        seconds < -max_timestamp)
+        return false;
+    *ms_out = seconds * 1000 + nanoseconds / 1000000;
+    return true;
+}
+
+static int read_time(const target *t, const char *p, size_t n)
+{
+    int64_t ms;
+
+    if (!parse_time(p, n, &ms))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = ms <= 0 ? 1 : ms;
+    return 0;
+}
+
+static int read_deadline(const target *t, const char *p, size_t n)
+{
+    int64_t ms;
+    double seconds;
+
+    if (jobq__str_double(p, n, &seconds))
+        return set_relative_deadline(t, seconds);
+    if (!parse_time(p, n, &ms))
+        return JOBQ_EINVAL;
+    *(jobq__deadline_option *)t->field =
+        (jobq__deadline_option){.set = true, .ms = ms <= 0 ? 1 : ms};
+    return 0;
+}
+
+/* ---- dispatch by type ------------------------------------------------------------------------ */
+
+static const struct {
+    int (*read)(const target *t, const char *p, size_t n);
+    int (*set_number)(const target *t, double value); /* NULL if numbers are not accepted */
+    size_t size;
+} types[JOBQ__TYPES] = {
+    [JOBQ__TYPE_BOOL] = {read_bool, NULL, sizeof(bool)},
+    [JOBQ__TYPE_INT] = {read_int, set_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_BYTES] = {read_int, set_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_MEGABYTES] = {read_int, set_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_SECONDS] = {read_number, set_seconds, sizeof(int64_t)},
+    [JOBQ__TYPE_NUMBER] = {read_number, set_double, sizeof(double)},
+    [JOBQ__TYPE_TEXT] = {read_string, NULL, sizeof(char *)},
+    [JOBQ__TYPE_KEYWORD] = {read_keyword, NULL, sizeof(char *)},
+    [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
+    [JOBQ__TYPE_BACKOFF] = {read_backoff, set_fixed_backoff, sizeof(jobq__backoff)},
+    [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
+    [JOBQ__TYPE_WEIGHTS] = {read_weights, NULL, sizeof(jobq__weight_list)},
+    [JOBQ__TYPE_DEADLINE] = {read_deadline, set_relative_deadline, sizeof(jobq__deadline_option)},
+    [JOBQ__TYPE_TIME] = {read_time, set_unix_time, sizeof(int64_t)},
+};
+
+int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
+                       const char *p, size_t n)
+{
+    target t = {o, field_of(o, s), strings};
+
+    return types[o->type].read(&t, p, n);
+}
+
+int jobq__option_set_number(const jobq__option *o, jobq__settings *s, double value)
+{
+    target t = {o, field_of(o, s), NULL};
+
+    return types[o->type].set_number ? types[o->type].set_number(&t, value) : JOBQ_EINVAL;
+}
+
+int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
+                        const char *p, size_t n)
+{
+    if (o->type == JOBQ__TYPE_BACKOFF) {
+        jobq__backoff *b = field_of(o, s);
+
+        return b->exponential ? JOBQ_EINVAL : add_backoff(b, p, n);
+    }
+    if (o->type == JOBQ__TYPE_NAMES)
+        return add_valid_name(o, field_of(o, s), strings, p, n);
+    if (o->type == JOBQ__TYPE_WEIGHTS)
+        return add_weight(field_of(o, s), p, n);
+    return JOBQ_EINVAL;
+}
+
+void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__settings *defaults)
+{
+    memcpy(field_of(o, s), (const char *)defaults + o->offset, types[o->type].size);
+}
+
+static int copy_names(jobq__names *to, jobq__arena *strings, const jobq__names *from)
+{
+    jobq__names list = {0};
+
+    for (size_t i = 0; i < from->count; i++)
+        if (add_name(&list, strings, from->names[i], strlen(from->names[i])) < 0)
+            return JOBQ_ENOMEM;
+    *to = list;
+    return 0;
+}
+
+int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *strings,
+                      const jobq__settings *from)
+{
+    const void *source = (const char *)from + o->offset;
+    void *field = field_of(o, to);
+
+    if (o->type == JOBQ__TYPE_NAMES)
+        return copy_names(field, strings, source);
+    if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD) {
+        const char *text = *(char *const *)source;
+        char *copy = copy_string(strings, *(char **)field, text, strlen(text));
+
+        if (!copy)
+            return jobq__error_nomem();
+        *(char **)field = copy;
+        return 0;
+    }
+    memcpy(field, source, types[o->type].size);
+    return 0;
+}

@@ -1,0 +1,361 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The option table. To add an option, add a row here and a field in settings.h.
+ */
+#include "config/conf_table.h"
+
+#include <jobqueue/sys/array.h>
+#include <jobqueue/sys/binding.h>
+#include <string.h>
+
+#include "config/validate.h"
+
+/* Abbreviations for the scope column. */
+#define C JOBQ_SCOPE_CONNECTION
+#define W JOBQ_SCOPE_WORKER
+#define H JOBQ_SCOPE_HANDLER
+#define P JOBQ_SCOPE_PUSH
+#define S JOBQ_SCOPE_SCHEDULE
+#define L JOBQ_SCOPE_LIMIT
+#define F JOBQ_SCOPE_FLOW
+
+/* The values of the column `advanced`. */
+#define COMMON false
+#define ADVANCED true
+
+#define FIELD(field) offsetof(jobq__settings, field)
+/* These macros expand to min, max and a description. RANGE_0 also explains the value 0. */
+#define RANGE(lo, hi) (lo), (hi), #lo " to " #hi
+#define RANGE_0(lo, hi, zero) (lo), (hi), #lo " to " #hi " (0 = " zero ")"
+#define FORMAT(description) 0, 0, description
+
+static const char *const auto_keyword[] = {"auto", NULL};
+static const char *const error_keywords[] = {"full", "class", NULL};
+static const char *const expire_keywords[] = {"dead", "drop", NULL};
+static const char *const scope_keywords[] = {"until_done", "until_started", NULL};
+static const char *const duplicate_keywords[] = {"keep", "replace", "error", NULL};
+static const char *const failure_keywords[] = {"continue", "cancel", NULL};
+static const char *const missed_keywords[] = {"once", "skip", "all", NULL};
+static const char *const overlap_keywords[] = {"allow", "skip", NULL};
+static const char *const map_keywords[] = {"array", "object", NULL};
+static const char *const synchronous_keywords[] = {"full", "normal", NULL};
+
+#define BACKOFF_FORMAT                                             \
+    "a number of seconds, a list like 10,60,300 (at most 16), or " \
+    "exponential:BASE,CAP; each 0 to 315619200"
+#define DEADLINE_FORMAT                                                                         \
+    "seconds after the push (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
+    "1970"
+
+/* name, type, scopes, advanced, field, range, default, keywords, validator, description */
+const jobq__option jobq__options[] = {
+    /* connection */
+    {"queue", JOBQ__TYPE_TEXT, C | P | S, COMMON, FIELD(queue), FORMAT(JOBQ__QUEUE_FORMAT),
+     "default", NULL, jobq__check_queue, "default queue for pushing and processing jobs"},
+    {"max_payload", JOBQ__TYPE_BYTES, C, ADVANCED, FIELD(max_payload), RANGE(1, 67108864),
+     "1048576", NULL, NULL, "maximum payload size in bytes"},
+    {"capacity", JOBQ__TYPE_INT, C, COMMON, FIELD(capacity), RANGE_0(0, 1000000000000, "no limit"),
+     "0", NULL, NULL,
+     "maximum number of jobs per queue; applied on push if the queue never had a capacity"},
+    {"migrate", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(migrate), FORMAT("true or false"), "true", NULL,
+     NULL, "create or upgrade the schema on first use"},
+    {"persistent", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(persistent), FORMAT("true or false"), "true",
+     NULL, NULL,
+     "PHP: keep the connection open for later requests and Queue objects of the same process"},
+    {"connect_timeout", JOBQ__TYPE_SECONDS, C, COMMON, FIELD(connect_timeout_ms),
+     RANGE(0.001, 3600), "5", NULL, NULL,
+     "Redis, PostgreSQL, MariaDB: timeout for establishing a connection"},
+    {"read_timeout", JOBQ__TYPE_SECONDS, C, COMMON, FIELD(read_timeout_ms), RANGE(0.001, 3600), "5",
+     NULL, NULL, "timeout for a reply from the store, or for acquiring a lock on SQLite"},
+    {"synchronous", JOBQ__TYPE_KEYWORD, C, ADVANCED, FIELD(synchronous), FORMAT("full or normal"),
+     "full", synchronous_keywords, NULL,
+     "SQLite: full survives a power failure, normal only a process crash"},
+    {"prefix", JOBQ__TYPE_TEXT, C, COMMON, FIELD(prefix),
+     FORMAT("1 to 128 bytes of UTF-8 without control characters"), "jobqueue", NULL,
+     jobq__check_prefix, "Redis: prefix of all keys; keys without it are never accessed"},
+    {"schema", JOBQ__TYPE_TEXT, C, COMMON, FIELD(schema),
+     FORMAT("1 to 63 bytes: letters, digits and _, not beginning with a digit or pg_"), "jobqueue",
+     NULL, jobq__check_schema, "PostgreSQL: schema that contains the tables and functions"},
+    {"listen", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(listen), FORMAT("true or false"), "true", NULL,
+     NULL,
+     "PostgreSQL: wake workers with LISTEN; set to false to poll behind a transaction pooler"},
+    {"ca", JOBQ__TYPE_TEXT, C, COMMON, FIELD(ca), FORMAT("a path of at most 4096 bytes"), NULL,
+     NULL, jobq__check_path, "TLS: CA certificate file to use instead of the system trust store"},
+    {"cert", JOBQ__TYPE_TEXT, C, COMMON, FIELD(cert), FORMAT("a path of at most 4096 bytes"), NULL,
+     NULL, jobq__check_path, "TLS: client certificate file"},
+    {"key", JOBQ__TYPE_TEXT, C, COMMON, FIELD(key), FORMAT("a path of at most 4096 bytes"), NULL,
+     NULL, jobq__check_path, "TLS: private key file for the client certificate"},
+    {"verify", JOBQ__TYPE_BOOL, C, COMMON, FIELD(verify), FORMAT("true or false"), "true", NULL,
+     NULL, "TLS: verify the certificate and host name of the server"},
+
+    /* retry policy: push options override handler options, which override worker options */
+    {"tries", JOBQ__TYPE_INT, W | H | P | S, COMMON, FIELD(tries), RANGE_0(0, 1000000, "no limit"),
+     "3", NULL, NULL, "maximum number of attempts; both failures and crashes count"},
+    {"timeout", JOBQ__TYPE_SECONDS, W | H | P | S, COMMON, FIELD(timeout_ms),
+     RANGE_0(0, 31536000, "no limit"), "60", NULL, NULL, "maximum run time of one attempt"},
+    {"backoff", JOBQ__TYPE_BACKOFF, W | H | P | S, COMMON, FIELD(backoff), FORMAT(BACKOFF_FORMAT),
+     "10,60,300", NULL, NULL, "delay before each retry; the last entry of a list repeats"},
+    {"max_crashes", JOBQ__TYPE_INT, C | W | H, ADVANCED, FIELD(max_crashes),
+     RANGE_0(0, 1000000, "no limit"), "3", NULL, NULL,
+     "number of process crashes after which the job is marked dead"},
+    {"max_releases", JOBQ__TYPE_INT, W | H, ADVANCED, FIELD(max_releases),
+     RANGE_0(0, 1000000, "no limit"), "0", NULL, NULL,
+     "maximum number of times a job may release itself"},
+    {"dont_retry", JOBQ__TYPE_NAMES, W | H, ADVANCED, FIELD(dont_retry),
+     FORMAT("names, separated by commas"), NULL, NULL, NULL,
+     "exception classes that mark the job dead without a retry"},
+    {"retry_on", JOBQ__TYPE_NAMES, W | H, ADVANCED, FIELD(retry_on),
+     FORMAT("names, separated by commas"), NULL, NULL, NULL,
+     "the only exception classes that are retried; any other marks the job dead"},
+    {"fail_on_timeout", JOBQ__TYPE_BOOL, W | H, ADVANCED, FIELD(fail_on_timeout),
+     FORMAT("true or false"), "false", NULL, NULL,
+     "mark a job dead after a timeout instead of retrying it"},
+    {"keep_done", JOBQ__TYPE_SECONDS, W | H, ADVANCED, FIELD(keep_done_ms),
+     RANGE_0(0, 315619200, "none"), "0", NULL, NULL, "how long completed jobs are retained"},
+    {"keep_dead", JOBQ__TYPE_SECONDS, C | W | H, ADVANCED, FIELD(keep_dead_ms),
+     RANGE_0(0, 315619200, "forever"), "0", NULL, NULL,
+     "how long dead jobs are retained and can be retried"},
+    {"maps", JOBQ__TYPE_ENUM, H, COMMON, FIELD(maps), FORMAT("array or object"), "array",
+     map_keywords, NULL, "PHP: decode payload maps as arrays or as objects"},
+    {"async_concurrency", JOBQ__TYPE_INT, H, COMMON, FIELD(async_concurrency), RANGE(1, 1000), "1",
+     NULL, NULL, "Python: maximum number of concurrent jobs of an async handler per child process"},
+    {"jitter", JOBQ__TYPE_NUMBER, W | H, ADVANCED, FIELD(jitter), RANGE_0(0, 1, "none"), "0.1",
+     NULL, NULL, "maximum random fraction added to the backoff to spread out retries"},
+
+    /* worker */
+    {"processes", JOBQ__TYPE_INT, W, COMMON, FIELD(processes),
+     RANGE_0(0, 1024, "inline, without a fork"), "1", NULL, NULL,
+     "number of child processes that run jobs"},
+    {"max_processes", JOBQ__TYPE_INT, W, COMMON, FIELD(max_processes),
+     RANGE_0(0, 1024, "no autoscaling"), "0", NULL, NULL,
+     "add child processes up to this number while jobs are waiting"},
+    {"scale_down_after", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(scale_down_after_ms),
+     RANGE(0.1, 86400), "30", NULL, NULL,
+     "idle time after which autoscaling removes a child process"},
+    {"weights", JOBQ__TYPE_WEIGHTS, W, ADVANCED, FIELD(weights),
+     FORMAT("one integer from 1 to 1000 per queue, like 3,1 (at most 64)"), NULL, NULL, NULL,
+     "take jobs from the queues in this ratio instead of in strict order"},
+    {"long_wait", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(long_wait_ms), RANGE_0(0, 31536000, "off"),
+     "60", NULL, NULL,
+     "log a warning and emit queue.long_wait when the next job of a queue has waited this long"},
+    {"timeout_grace", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(timeout_grace_ms),
+     RANGE_0(0, 86400, "kill immediately"), "5", NULL, NULL,
+     "time between the timeout exception and killing the process"},
+    {"lease", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(lease_ms), RANGE(0.1, 86400), "30", NULL, NULL,
+     "how long an unresponsive worker keeps its jobs; renewed after a third of this time"},
+    {"sleep", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(sleep_ms), RANGE_0(0, 3600, "10 ms"), "1",
+     NULL, NULL, "maximum polling interval when the store cannot notify the worker"},
+    {"rest", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(rest_ms), RANGE_0(0, 3600, "none"), "0", NULL,
+     NULL, "pause after each job"},
+    {"max_jobs", JOBQ__TYPE_INT, W, COMMON, FIELD(max_jobs), RANGE_0(0, 1000000000000, "no limit"),
+     "0", NULL, NULL, "stop after this many jobs"},
+    {"max_time", JOBQ__TYPE_SECONDS, W, COMMON, FIELD(max_time_ms),
+     RANGE_0(0, 315619200, "no limit"), "0", NULL, NULL,
+     "stop after running for this long, including idle time"},
+    {"memory", JOBQ__TYPE_MEGABYTES, W, COMMON, FIELD(memory_mb), RANGE_0(0, 1048576, "no limit"),
+     "128", NULL, NULL,
+     "replace a child after its current job if its private memory exceeds this limit"},
+    {"recycle_jobs", JOBQ__TYPE_INT, W, ADVANCED, FIELD(recycle_jobs),
+     RANGE_0(0, 1000000000000, "never"), "0", NULL, NULL, "replace a child after this many jobs"},
+    {"recycle_time", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(recycle_time_ms),
+     RANGE_0(0, 315619200, "never"), "0", NULL, NULL,
+     "replace a child after it has run for this long"},
+    {"stop_when_empty", JOBQ__TYPE_BOOL, W, COMMON, FIELD(stop_when_empty), FORMAT("true or false"),
+     "false", NULL, NULL,
+     "stop when no job is ready or running in this worker, without waiting for delayed "
+     "jobs or retries"},
+    {"stop_when_empty_for", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(stop_when_empty_for_ms),
+     RANGE_0(0, 315619200, "off"), "0", NULL, NULL,
+     "stop after being idle for this long; set it above the longest backoff to include retries"},
+    {"once", JOBQ__TYPE_BOOL, W, COMMON, FIELD(once), FORMAT("true or false"), "false", NULL, NULL,
+     "run at most one job, and exit immediately if none is ready"},
+    {"drain", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(drain_ms), RANGE_0(0, 315619200, "no limit"),
+     "0", NULL, NULL, "how long running jobs may continue after a stop request"},
+    {"rolling_restart", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(rolling_restart),
+     FORMAT("true or false"), "false", NULL, NULL,
+     "on a restart request or HUP, start the new code at once while running jobs finish"},
+    {"max_reserve_failures", JOBQ__TYPE_INT, W, ADVANCED, FIELD(max_reserve_failures),
+     RANGE_0(0, 1000000, "no limit"), "0", NULL, NULL,
+     "consecutive failed store calls after which the worker stops"},
+    {"unknown_handler_timeout", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(unknown_handler_timeout_ms),
+     RANGE_0(0, 315619200, "none"), "3600", NULL, NULL,
+     "how long a job waits for a worker with a matching handler before it is marked dead"},
+    {"errors", JOBQ__TYPE_ENUM, W, ADVANCED, FIELD(errors), FORMAT("full or class"), "full",
+     error_keywords, NULL, "store the full exception of a failed job, or only its class name"},
+    {"name", JOBQ__TYPE_TEXT, W, ADVANCED, FIELD(name),
+     FORMAT("1 to 255 bytes of UTF-8 without control characters"), NULL, NULL, jobq__check_label,
+     "worker name, shown next to its id"},
+    {"forward_signals", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(forward_signals),
+     FORMAT("true or false"), "false", NULL, NULL,
+     "pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers"},
+    {"force", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(force), FORMAT("true or false"), "false", NULL,
+     NULL, "ignore the global pause; individually paused queues stay paused"},
+    {"prefetch", JOBQ__TYPE_INT, W, ADVANCED, FIELD(prefetch), 0, 100000,
+     "auto, or 0 to 100000 (0 = none)", "auto", auto_keyword, NULL,
+     "number of jobs to reserve in advance; auto reserves about 30 ms of work"},
+    {"record_starts_from", JOBQ__TYPE_INT, W | P, ADVANCED, FIELD(record_starts_from),
+     RANGE_0(0, 1000000, "only final attempts"), "0", NULL, NULL,
+     "store the start of this and every later run in advance; a release also ends a run"},
+    {"output", JOBQ__TYPE_TEXT, W, COMMON, FIELD(output),
+     FORMAT("auto, jobs, summary, json, quiet, or a path with a slash"), "auto", NULL,
+     jobq__check_output, "log format, or the path of a log file"},
+    {"verbose", JOBQ__TYPE_BOOL, W, COMMON, FIELD(verbose), FORMAT("true or false"), "false", NULL,
+     NULL, "also log the start of each job"},
+    {"preload", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(preload), FORMAT("auto, or true or false"),
+     "true", auto_keyword, NULL,
+     "load the application once and fork it; auto, the default of the work commands, loads it in "
+     "each child if it has connected while loading"},
+    {"check_connections", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(check_connections),
+     FORMAT("true or false"), "true", NULL, NULL,
+     "refuse to fork while the application has a database connection open"},
+    {"shared_sockets", JOBQ__TYPE_TEXT, W, ADVANCED, FIELD(shared_sockets),
+     FORMAT("IP:PORT addresses or socket paths, separated by commas"), NULL, NULL, jobq__check_path,
+     "write-only connections that stay open in forked children"},
+    {"ready_file", JOBQ__TYPE_TEXT, W, ADVANCED, FIELD(ready_file),
+     FORMAT("a path of at most 4096 bytes"), NULL, NULL, jobq__check_path,
+     "file that exists only while the worker accepts jobs, for readiness probes"},
+
+    /* schedule; the cron expression and the time zone are validated by schedules/timing.c */
+    {"cron", JOBQ__TYPE_TEXT, S, COMMON, FIELD(cron),
+     FORMAT("five fields (minute, hour, day, month, weekday) in at most 255 bytes"), NULL, NULL,
+     jobq__check_cron, "cron expression that says when the job is pushed, such as 30 2 * * *"},
+    {"every", JOBQ__TYPE_SECONDS, S, COMMON, FIELD(every_ms), RANGE(1, 315619200), NULL, NULL, NULL,
+     "interval at which the job is pushed, instead of a cron expression"},
+    {"timezone", JOBQ__TYPE_TEXT, S, COMMON, FIELD(timezone),
+     FORMAT("an IANA name such as Europe/Berlin"), "UTC", NULL, jobq__check_label,
+     "time zone of the cron expression"},
+    {"missed", JOBQ__TYPE_ENUM, S, COMMON, FIELD(missed), FORMAT("once, skip or all"), "once",
+     missed_keywords, NULL,
+     "after runs were missed: push one job for all of them, none, or one for each (at most 100)"},
+    {"overlap", JOBQ__TYPE_ENUM, S, COMMON, FIELD(overlap), FORMAT("allow or skip"), "allow",
+     overlap_keywords, NULL,
+     "whether a job is pushed while the previous one is waiting or running"},
+
+    /* push */
+    {"delay", JOBQ__TYPE_SECONDS, P | S, COMMON, FIELD(delay_ms),
+     RANGE_0(0, 315619200, "immediately"), "0", NULL, NULL,
+     "delay before the job becomes ready, measured by the store"},
+    {"at", JOBQ__TYPE_TIME, P, COMMON, FIELD(at_ms),
+     FORMAT("an RFC 3339 time or @SECONDS since 1970"), NULL, NULL, NULL,
+     "time at which the job becomes ready on the store clock; a past time means immediately"},
+    {"priority", JOBQ__TYPE_INT, P | S, COMMON, FIELD(priority), RANGE(0, 9), "0", NULL, NULL,
+     "jobs with a higher priority run first within their queue"},
+    {"id", JOBQ__TYPE_TEXT, P | F, COMMON, FIELD(id), FORMAT(JOBQ__ID_FORMAT), NULL, NULL,
+     jobq__check_id,
+     "job id, a UUIDv7 by default; for a flow, an id that prevents creating it twice"},
+    {"version", JOBQ__TYPE_INT, P | S, COMMON, FIELD(version), RANGE(1, 2147483647), "1", NULL,
+     NULL, "version of the payload format, used to select the handler"},
+    {"group", JOBQ__TYPE_TEXT, P | S, COMMON, FIELD(group), FORMAT(JOBQ__GROUP_FORMAT), NULL, NULL,
+     jobq__check_group,
+     "tenant or resource that the job belongs to; groups take turns and can have limits"},
+    {"tags", JOBQ__TYPE_NAMES, P | S, COMMON, FIELD(tags), 0, JOBQ__TAGS_MAX,
+     "at most 16 tags, each " JOBQ__QUEUE_FORMAT, NULL, NULL, jobq__check_queue,
+     "labels such as user:42, which the dashboard shows and searches"},
+    {"unique", JOBQ__TYPE_TEXT, P | S, COMMON, FIELD(unique),
+     FORMAT("1 to 255 bytes of UTF-8 without NUL"), NULL, NULL, jobq__check_unique,
+     "deduplication key; only one waiting or running job per queue can have it"},
+    {"unique_scope", JOBQ__TYPE_ENUM, P | S, COMMON, FIELD(unique_scope),
+     FORMAT("until_done or until_started"), "until_done", scope_keywords, NULL,
+     "release the unique key when the job finishes, or when it first starts"},
+    {"on_duplicate", JOBQ__TYPE_ENUM, P, COMMON, FIELD(on_duplicate),
+     FORMAT("keep, replace or error"), "keep", duplicate_keywords, NULL,
+     "if the unique key is in use: keep the existing job, replace it, or fail the push"},
+    {"max_wait", JOBQ__TYPE_SECONDS, P, COMMON, FIELD(max_wait_ms),
+     RANGE_0(0, 315619200, "no limit"), "0", NULL, NULL,
+     "with on_duplicate=replace: maximum delay since the first push with this key"},
+    {"idempotent", JOBQ__TYPE_BOOL, P | F, COMMON, FIELD(idempotent), FORMAT("true or false"),
+     "false", NULL, NULL,
+     "do nothing if a job or flow with this id already exists; requires an id"},
+    {"idempotent_for", JOBQ__TYPE_SECONDS, P, COMMON, FIELD(idempotent_for_ms),
+     RANGE_0(0, 315619200, "none"), "3600", NULL, NULL,
+     "how long an idempotent id is remembered after the job has finished"},
+    {"track", JOBQ__TYPE_BOOL, P | S, COMMON, FIELD(track), FORMAT("true or false"), "false", NULL,
+     NULL, "retain the result for keep_done seconds, and for at least one hour"},
+    {"retry_until", JOBQ__TYPE_DEADLINE, P | S, COMMON, FIELD(retry_until), FORMAT(DEADLINE_FORMAT),
+     NULL, NULL, NULL,
+     "deadline for retries; attempts are unlimited until then unless tries is set"},
+    {"expires", JOBQ__TYPE_DEADLINE, P | S, COMMON, FIELD(expires), FORMAT(DEADLINE_FORMAT), NULL,
+     NULL, NULL, "deadline for starting the job; an expired job is not run"},
+    {"on_expire", JOBQ__TYPE_ENUM, P | S, COMMON, FIELD(on_expire), FORMAT("dead or drop"), "dead",
+     expire_keywords, NULL, "whether an expired job is marked dead or dropped"},
+
+    /* limit */
+    {"concurrency", JOBQ__TYPE_INT, L, COMMON, FIELD(concurrency), RANGE(1, 1000000000), NULL, NULL,
+     NULL, "maximum number of jobs that run at the same time, across all workers"},
+    {"rate", JOBQ__TYPE_INT, L, COMMON, FIELD(rate), RANGE(1, 1000000000), NULL, NULL, NULL,
+     "maximum number of jobs that start in any period, including retries"},
+    {"per", JOBQ__TYPE_SECONDS, L, COMMON, FIELD(per_ms), RANGE(0.01, 31622400), "1", NULL, NULL,
+     "length of the period for the rate"},
+    {"weight", JOBQ__TYPE_INT, L, COMMON, FIELD(weight), RANGE(1, 1000), "1", NULL, NULL,
+     "a group's share of the job starts, relative to the other groups that have waiting jobs"},
+    {"ordered", JOBQ__TYPE_BOOL, L, COMMON, FIELD(ordered), FORMAT("true or false"), "false", NULL,
+     NULL, "run a group's jobs one at a time, and let no job overtake one that waits for a retry"},
+
+    /* flow */
+    {"on_failure", JOBQ__TYPE_ENUM, F, COMMON, FIELD(on_failure), FORMAT("continue or cancel"),
+     "continue", failure_keywords, NULL,
+     "when a member fails: continue with the members that do not depend on it, or cancel the flow"},
+    {"keep_for", JOBQ__TYPE_SECONDS, F, COMMON, FIELD(keep_for_ms), RANGE(1, 315619200), "86400",
+     NULL, NULL, "how long a finished flow is retained, once none of its jobs is waiting or dead"},
+};
+const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
+_Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");
+
+enum {
+    BOOL = 1 << JOBQ_BOOL,
+    NUMBER = 1 << JOBQ_INT | 1 << JOBQ_DOUBLE,
+    STRING = 1 << JOBQ_STR,
+    LIST = 1 << JOBQ_LIST,
+    TIME = 1 << JOBQ_TIME
+};
+
+const struct jobq__type_info jobq__type_info[JOBQ__TYPES] = {
+    [JOBQ__TYPE_BOOL] = {"boolean", "", BOOL, "true or false"},
+    [JOBQ__TYPE_INT] = {"integer", "an integer from ", NUMBER, "a number"},
+    [JOBQ__TYPE_BYTES] = {"bytes", "a number of bytes from ", NUMBER, "a number"},
+    [JOBQ__TYPE_MEGABYTES] = {"megabytes", "a number of megabytes from ", NUMBER, "a number"},
+    [JOBQ__TYPE_SECONDS] = {"seconds", "a number of seconds from ", NUMBER, "a number"},
+    [JOBQ__TYPE_NUMBER] = {"number", "a number from ", NUMBER, "a number"},
+    [JOBQ__TYPE_TEXT] = {"string", "", STRING, "a string"},
+    [JOBQ__TYPE_KEYWORD] = {"keyword", "", STRING, "a string"},
+    [JOBQ__TYPE_ENUM] = {"keyword", "", STRING, "a string"},
+    [JOBQ__TYPE_BACKOFF] = {"backoff", "", NUMBER | STRING | LIST,
+                            "a number, a string or a list of numbers"},
+    [JOBQ__TYPE_NAMES] = {"names", "", STRING | LIST, "a string or a list of strings"},
+    [JOBQ__TYPE_WEIGHTS] = {"weights", "", STRING | LIST, "a string or a list of integers"},
+    [JOBQ__TYPE_DEADLINE] = {"deadline", "", NUMBER | STRING | TIME,
+                             "a number, a string or a time"},
+    [JOBQ__TYPE_TIME] = {"time", "", NUMBER | STRING | TIME, "a number, a string or a time"},
+};
+
+/* Returns true if `text` is the keyword of an integer or boolean option, such as "auto". */
+static bool is_keyword(const jobq__option *o, const char *text)
+{
+    return (o->type == JOBQ__TYPE_INT || o->type == JOBQ__TYPE_BOOL) && o->keywords && text &&
+           strcmp(o->keywords[0], text) == 0;
+}
+
+const char *jobq__option_expects(const jobq__option *o, const jobq_token *value)
+{
+    const struct jobq__type_info *type = &jobq__type_info[o->type];
+    const char *text = value->kind == JOBQ_STR ? value->as.text.p : NULL;
+
+    return (type->kinds & 1 << value->kind) || is_keyword(o, text) ? NULL : type->expected;
+}
+
+bool jobq_conf_describe(size_t i, jobq_option_info *info_out)
+{
+    const jobq__option *o;
+
+    if (i >= jobq__option_count)
+        return false;
+    o = &jobq__options[i];
+    *info_out = (jobq_option_info){.name = o->name,
+                                   .type = jobq__type_info[o->type].name,
+                                   .range = o->range,
+                                   .description = o->description,
+                                   .default_value = o->default_value,
+                                   .scopes = o->scopes,
+                                   .advanced = o->advanced};
+    return true;
+}

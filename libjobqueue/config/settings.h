@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Parsed option values. conf_table.c maps each option to one field of jobq__settings.
+ */
+#ifndef JOBQ_CONFIG_SETTINGS_H
+#define JOBQ_CONFIG_SETTINGS_H
+
+#include <jobqueue/conf.h>
+
+#include "util/buf.h"
+
+/* Values of options that take a keyword, in the order of their names in conf_table.c. */
+enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
+enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
+enum { JOBQ__MISSED_ONCE, JOBQ__MISSED_SKIP, JOBQ__MISSED_ALL };
+enum { JOBQ__OVERLAP_ALLOW, JOBQ__OVERLAP_SKIP };
+enum { JOBQ__ON_EXPIRE_DEAD, JOBQ__ON_EXPIRE_DROP };
+enum { JOBQ__ON_FAILURE_CONTINUE, JOBQ__ON_FAILURE_CANCEL };
+enum { JOBQ__UNIQUE_UNTIL_DONE, JOBQ__UNIQUE_UNTIL_STARTED };
+
+/* The maximum of any duration: ten years, including three leap days. */
+#define JOBQ__TEN_YEARS_S 315619200
+#define JOBQ__TEN_YEARS_MS ((int64_t)JOBQ__TEN_YEARS_S * 1000)
+
+enum { JOBQ__PRELOAD_AUTO = -1 };
+enum { JOBQ__BACKOFF_MAX = 16 };
+
+/* Retry delays: either a list, or a base that doubles after each failure up to a cap. */
+typedef struct {
+    uint8_t count; /* length of list_ms; 0 if exponential */
+    bool exponential;
+    int64_t list_ms[JOBQ__BACKOFF_MAX]; /* list_ms[0] = base, list_ms[1] = cap when exponential */
+} jobq__backoff;
+
+/* A deadline, either absolute or relative to the job's push or manual retry. */
+typedef struct {
+    bool set, relative;
+    int64_t ms;
+} jobq__deadline_option;
+
+/* A list of names; owned by the conf. */
+typedef struct {
+    char **names;
+    size_t count;
+} jobq__names;
+
+enum { JOBQ__TAGS_MAX = 16, JOBQ__TAG_MAX_BYTES = 128 };
+
+enum { JOBQ__WEIGHTS_MAX = 64, JOBQ__WEIGHT_MAX = 1000 };
+
+/* The weights of a worker's queues, in the order of the queues. */
+typedef struct {
+    uint16_t count, values[JOBQ__WEIGHTS_MAX];
+} jobq__weight_list;
+
+/* Values of on_duplicate. The first two must match the drivers' JOBQ_DUPLICATE_* values. */
+enum { JOBQ__ON_DUPLICATE_KEEP, JOBQ__ON_DUPLICATE_REPLACE, JOBQ__ON_DUPLICATE_ERROR };
+
+typedef struct {
+    /* connection */
+    char *queue, *synchronous, *prefix, *schema, *ca, *cert, *key;
+    int64_t max_payload, read_timeout_ms, connect_timeout_ms, capacity;
+    bool migrate, persistent, verify, listen;
+    /* worker, handler, push */
+    int64_t tries, timeout_ms, max_crashes, max_releases, keep_done_ms, keep_dead_ms;
+    int64_t record_starts_from;
+    bool fail_on_timeout;
+    jobq__backoff backoff;
+    double jitter;
+    jobq__names dont_retry, retry_on;
+    int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
+    int64_t async_concurrency; /* handler (Python) */
+    /* worker */
+    int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
+        memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
+        max_reserve_failures, unknown_handler_timeout_ms;
+    int64_t prefetch; /* -1 = auto */
+    int64_t max_processes, scale_down_after_ms, long_wait_ms;
+    jobq__weight_list weights;
+    bool stop_when_empty, once, verbose, force, forward_signals;
+    int8_t preload; /* 1, 0 or JOBQ__PRELOAD_AUTO, which the master resolves before it forks */
+    bool check_connections, rolling_restart;
+    char *shared_sockets;
+    int errors; /* JOBQ__ERRORS_* */
+    char *name, *output, *ready_file;
+    /* schedule */
+    char *cron, *timezone;
+    int64_t every_ms;
+    int missed, overlap; /* JOBQ__MISSED_*, JOBQ__OVERLAP_* */
+    /* push */
+    int64_t delay_ms, at_ms, priority, version;
+    char *id, *unique, *group;
+    jobq__names tags;
+    jobq__deadline_option retry_until, expires;
+    int on_expire;    /* JOBQ__ON_EXPIRE_* */
+    int unique_scope; /* JOBQ__UNIQUE_* */
+    int on_duplicate; /* JOBQ__ON_DUPLICATE_* */
+    int64_t max_wait_ms, idempotent_for_ms;
+    bool idempotent, track;
+    /* limit */
+    int64_t concurrency, rate, per_ms, weight;
+    bool ordered;
+    /* flow */
+    int on_failure; /* JOBQ__ON_FAILURE_* */
+    int64_t keep_for_ms;
+} jobq__settings;
+
+enum { JOBQ__OPTIONS_MAX = 192 };
+
+/* `is_set` is indexed by field offset and marks the options that were set explicitly. The arena
+ * `strings` owns all strings. */
+struct jobq_conf {
+    int scope, style;
+    int merged_style; /* naming style of the most recently merged set, used in errors */
+    uint8_t is_set[sizeof(jobq__settings)];
+    uint8_t set_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
+    size_t set_count;
+    const struct jobq__option *cached_option; /* cached lookup of cached_name, or NULL */
+    char cached_name[32];
+    bool is_work_command;   /* preload defaults to auto */
+    bool check_queue_names; /* warn about queue names that were typed on the command line */
+    jobq__arena strings;
+    jobq__settings s; /* unset options have their default values */
+};
+
+/* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
+bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset);
+#define jobq__conf_is_set(conf, field) jobq__conf_is_set_at((conf), offsetof(jobq__settings, field))
+
+jobq_conf *jobq__conf_copy(const jobq_conf *conf);
+/* Like jobq_conf_merge for sets of different scopes. It skips the options that `conf` lacks. */
+int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides);
+void jobq__settings_default(jobq__settings *s);
+/* Helpers for callers that have additional options. The first checks for an option of any scope.
+ * The second iterates over the options of the conf's scope, for jobq__str_nearest. */
+bool jobq__conf_is_option(const char *snake);
+const char *jobq__conf_next_name(void *conf, size_t i);
+/* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
+enum { JOBQ__OPTION_NAME_SIZE = 48 };
+const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out,
+                                   size_t size);
+/* Formats an option name in the style of the last merged set, for errors found after merging. */
+const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
+                                          size_t size);
+
+#endif

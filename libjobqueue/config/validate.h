@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Validates names, ids, keys and paths supplied by the user. Each check returns 0 or
+ * JOBQ_EINVAL.
+ */
+#ifndef JOBQ_CONFIG_VALIDATE_H
+#define JOBQ_CONFIG_VALIDATE_H
+
+#include <jobqueue/statement.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#define JOBQ__FLOW_ID_PREFIX "flow~" /* no job id contains "~" */
+
+/* In a queue that has a limit of its own, jobs without a group are put into this group. Users
+ * cannot name it, because it is a control character. */
+#define JOBQ__DEFAULT_GROUP "\x01"
+
+#define JOBQ__QUEUE_FORMAT \
+    "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"
+#define JOBQ__GROUP_FORMAT "1 to 128 bytes of UTF-8 without control characters or *"
+#define JOBQ__ID_FORMAT \
+    "1 to 128 characters of A-Z a-z 0-9 _ . : - and begin with a letter or digit"
+
+/* These set an error that states the valid format. */
+int jobq__check_name(const char *p, size_t n);
+int jobq__check_queue(const char *p, size_t n);
+int jobq__check_id(const char *p, size_t n);
+
+/* Validates a name that was read from the store, without setting an error. */
+bool jobq__is_queue_name(jobq_slice name);
+
+/* These check option values. They set no error, because the option parser reports it. */
+int jobq__check_unique(const char *p, size_t n);
+int jobq__check_group(const char *p, size_t n);
+int jobq__check_label(const char *p, size_t n);
+int jobq__check_cron(const char *p, size_t n);
+int jobq__check_prefix(const char *p, size_t n);
+int jobq__check_schema(const char *p, size_t n);
+int jobq__check_path(const char *p, size_t n);
+int jobq__check_output(const char *p, size_t n);
+
+#endif

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes the keys, values and messages that the coordinator stores. Each is a sequence of integers
+ * and byte strings without field names. Integers have eight bytes and are big-endian, so that keys
+ * which contain non-negative integers sort by them.
+ *
+ * A record is a value or message that ends with a seal: the format version (one byte) and a
+ * checksum of everything before the checksum.
+ *
+ * A later version can add fields to any record in an extension, which this version skips. The
+ * extension and its length then precede the seal, and the version byte has its top bit set.
+ */
+#ifndef JOBQ_CORE_CODEC_H
+#define JOBQ_CORE_CODEC_H
+
+#include "driver/driver.h"
+
+/* The queue that holds the coordinator's store-wide index. The name starts with
+ * JOBQ__INTERNAL_QUEUE_MARK. No application's queue has a comma. */
+#define JOBQ__INDEX_QUEUE jobq__slice_text("\x01,index")
+
+void jobq__encode_int(jobq__buf *out, int64_t value);
+/* Writes the length and the bytes. An absent slice (a NULL pointer) is decoded as absent. */
+void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes);
+/* Writes a job that is to be pushed later. Guards and replacement options are not supported. */
+void jobq__encode_push(jobq__buf *out, const jobq_push *push);
+
+/* The unread part of an encoded value. Initialize it with jobq__decoder_of. */
+typedef struct {
+    const unsigned char *p;
+    size_t n;
+    bool failed;    /* a read was past the end or out of range; later ones return 0 or absent */
+    bool is_absent; /* jobq__record_open was given an absent slice */
+} jobq__decoder;
+
+static inline jobq__decoder jobq__decoder_of(jobq_slice encoded)
+{
+    return (jobq__decoder){.p = encoded.p, .n = encoded.n};
+}
+
+/* The returned slices point into the decoder's input. */
+uint8_t jobq__decode_byte(jobq__decoder *in);
+int64_t jobq__decode_int(jobq__decoder *in);
+/* Fails and returns 0 unless the integer is between `min` and `max`, inclusive. */
+int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max);
+jobq_slice jobq__decode_bytes(jobq__decoder *in);
+/* Reads bytes that must be absent, or the start of a range of the keys that begin with `kind`. */
+jobq_slice jobq__decode_cursor(jobq__decoder *in, char kind);
+jobq_slice jobq__decode_rest(jobq__decoder *in); /* everything that has not been read */
+void jobq__decode_push(jobq__decoder *in, jobq_push *push_out);
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+/* Another version makes every record unreadable for older libraries. Prefer an extension. */
+enum { JOBQ__RECORD_VERSION = 1, JOBQ__SEAL_SIZE = 9 };
+/* The bound of stored times and counts. Sums of a few of them cannot overflow. */
+#define JOBQ__RECORD_NUMBER_MAX (INT64_C(1) << 52)
+/* Follows the name of a record in a message. */
+#define JOBQ__IS_UNREADABLE "is damaged or was written by a later version"
+
+typedef enum {
+    JOBQ__RECORD_ABSENT,
+    JOBQ__RECORD_READABLE,
+    JOBQ__RECORD_UNREADABLE /* damaged, or of another format version; it must not be changed */
+} jobq__record_state;
+
+/* Makes a record of the bytes from offset `start` on. See also jobq__txn_sealed. */
+void jobq__record_seal(jobq__buf *out, size_t start);
+/* Adds an extension to the record that starts at offset `start`, which must not have one yet. */
+void jobq__record_extend(jobq__buf *out, size_t start, jobq_slice extension);
+/* Returns an absent slice if the record has no extension, or is absent or unreadable. */
+jobq_slice jobq__record_extension(jobq_slice stored);
+/* Returns a decoder for the record's fields. It has failed already if the record is absent or its
+ * seal is wrong. */
+jobq__decoder jobq__record_open(jobq_slice stored);
+/* Call after the last field. A record is also unreadable if a read has failed or bytes remain. */
+jobq__record_state jobq__record_close(const jobq__decoder *in);
+
+/* A text is stored with its NUL, so that it can be used without a copy. */
+void jobq__encode_text(jobq__buf *out, const char *text);
+
+/* Returns NULL if the text is absent or the decoder has failed. */
+const char *jobq__decode_text(jobq__decoder *in);
+
+#endif

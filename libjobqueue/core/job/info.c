@@ -1,0 +1,416 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Implements jobq_info, a snapshot of a stored job. The header, error and history are decoded on
+ * demand, so a corrupt part does not hide the other fields. jobqueue/inspect.h describes them.
+ */
+#include "core/job/info.h"
+
+#include <jobqueue/sys/array.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "config/validate.h"
+#include "core/job/job_error.h"
+#include "core/job/result.h"
+#include "core/job/retry.h"
+#include "driver/common.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+
+enum { OPTIONS_MAX = 12, OPTION_VALUE_SIZE = 512 };
+
+struct jobq__info_option {
+    const char *name;
+    char value[OPTION_VALUE_SIZE];
+};
+
+/* ---- allocation ------------------------------------------------------------------------------ */
+
+void jobq__page_release(jobq__page *p)
+{
+    if (!p || --p->refcount > 0)
+        return;
+    jobq__batch_free(&p->batch);
+    jobq__free(p);
+}
+
+jobq__page *jobq__page_new(void)
+{
+    jobq__page *p = jobq__zalloc(sizeof(*p));
+
+    if (p)
+        p->refcount = 1;
+    else
+        jobq__error_nomem();
+    return p;
+}
+
+jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record)
+{
+    jobq_info *info = jobq__zalloc(sizeof(*info));
+
+    if (!info) {
+        jobq__error_nomem();
+        return NULL;
+    }
+    info->page = p;
+    info->record = record;
+    p->refcount++;
+    return info;
+}
+
+void jobq_info_free(jobq_info *info)
+{
+    if (!info)
+        return;
+    jobq__page_release(info->page);
+    jobq__arena_free(&info->arena);
+    jobq__free(info);
+}
+
+jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
+{
+    jobq__page *p = jobq__page_new();
+    jobq_record *r = p ? jobq_batch_alloc(&p->batch, sizeof(*r)) : NULL;
+    jobq_info *info = NULL;
+
+    if (r && jobq__batch_copy_slice(&p->batch, &r->id, push->id) &&
+        jobq__batch_copy_slice(&p->batch, &r->queue, push->queue) &&
+        jobq__batch_copy_slice(&p->batch, &r->name, push->name) &&
+        jobq__batch_copy_slice(&p->batch, &r->header, push->header) &&
+        jobq__batch_copy_slice(&p->batch, &r->body, push->body) &&
+        jobq__batch_copy_slice(&p->batch, &r->group, push->group)) {
+        r->version = push->version;
+        r->priority = push->priority;
+        r->state = (uint8_t)state;
+        r->enqueued_at_ms = r->deadline_base_ms = jobq__clock_wall_ms();
+        r->available_at_ms = push->at_ms ? push->at_ms : r->enqueued_at_ms + push->delay_ms;
+        info = jobq__info_new(p, r);
+    } else {
+        jobq__error_nomem();
+    }
+    jobq__page_release(p);
+    return info;
+}
+
+/* ---- fields ---------------------------------------------------------------------------------- */
+
+/* Decodes the header on first use. An unreadable header is treated as empty. */
+static jobq_info *decode_header(const jobq_info *const_info)
+{
+    jobq_info *info = (jobq_info *)const_info;
+
+    if (info->header_read)
+        return info;
+    info->header_read = true;
+    jobq__header_read(info->record->header, &info->arena, &info->header);
+    return info;
+}
+
+const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
+{
+    const jobq_record *r = info->record;
+    const bool is_default_group =
+        jobq__slice_equal(r->group, jobq__slice_text(JOBQ__DEFAULT_GROUP));
+    const jobq_slice values[] = {
+        [JOBQ_INFO_ID] = r->id,
+        [JOBQ_INFO_NAME] = r->name,
+        [JOBQ_INFO_QUEUE] = r->queue,
+        [JOBQ_INFO_RESERVED_BY] = r->reserved_by,
+        [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
+        [JOBQ_INFO_UNIQUE] = r->unique,
+        [JOBQ_INFO_GROUP] = is_default_group ? jobq__slice(NULL, 0) : r->group,
+        [JOBQ_INFO_CURSOR] = r->cursor,
+        [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
+        [JOBQ_INFO_FLOW_ID] =
+            which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},
+    };
+    const jobq_slice s =
+        (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : (jobq_slice){0};
+
+    if (n_out)
+        *n_out = s.p ? s.n : 0;
+    return s.p;
+}
+
+int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
+{
+    const jobq_record *r = info->record;
+    const bool is_finished = r->state == JOBQ_DONE || r->state == JOBQ_DEAD;
+    const int64_t values[] = {
+        [JOBQ_INFO_STATE] = r->state,
+        [JOBQ_INFO_VERSION] = r->version,
+        [JOBQ_INFO_PRIORITY] = r->priority,
+        [JOBQ_INFO_ATTEMPT] = r->counters.failures + r->counters.crashes + (r->state != JOBQ_DEAD),
+        [JOBQ_INFO_DELIVERIES] = r->counters.deliveries,
+        [JOBQ_INFO_FAILURES] = r->counters.failures,
+        [JOBQ_INFO_CRASHES] = r->counters.crashes,
+        [JOBQ_INFO_RELEASES] = r->counters.releases,
+        [JOBQ_INFO_SUSPENSIONS] = r->counters.suspensions,
+        [JOBQ_INFO_STALLS] = r->counters.stalls, /* deliveries lost to an expired lease */
+        [JOBQ_INFO_FENCE] = r->fence,            /* increases with every delivery */
+        [JOBQ_INFO_ENQUEUED_AT_MS] = r->enqueued_at_ms,
+        [JOBQ_INFO_AVAILABLE_AT_MS] = r->available_at_ms,
+        [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
+        [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
+        [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? r->keep_until_ms : 0,
+        [JOBQ_INFO_BLOCKED_UNTIL_MS] = info->blocked_until_ms,
+        [JOBQ_INFO_SNOOZED] = !is_finished && r->state != JOBQ_RESERVED &&
+                              (r->counters.snoozed_since_ms || r->counters.snoozed_for_ms),
+        [JOBQ_INFO_CANCEL] = r->cancel,
+    };
+
+    return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;
+}
+
+/* ---- the header ------------------------------------------------------------------------------ */
+
+const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out)
+{
+    if (n_out)
+        *n_out = info->record->body.n;
+    if (format_out)
+        *format_out = decode_header(info)->header.format;
+    return info->record->body.p;
+}
+
+bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
+                       const char **value, size_t *value_n)
+{
+    return jobq__header_context(&decode_header(info)->header, i, key, key_n, value, value_n);
+}
+
+const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
+{
+    const char *tag = decode_header(info)->header.tags.p;
+
+    for (; tag && i > 0; i--) {
+        tag = strchr(tag, ',');
+        tag = tag ? tag + 1 : NULL;
+    }
+    *n_out = tag ? strcspn(tag, ",") : 0;
+    return tag;
+}
+
+int jobq_info_check(const jobq_info *info)
+{
+    const jobq_record *r = info->record;
+    jobq__arena arena = {0};
+    jobq__header header;
+    int rc;
+
+    jobq__error_clear();
+    if (info->deleted)
+        return jobq__error_set(JOBQ_EPAYLOAD,
+                               "the payload is unavailable because the job was deleted");
+    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
+        return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
+    /* Decode again to set the error message. */
+    rc = jobq__header_read(r->header, &arena, &header);
+    jobq__arena_free(&arena);
+    if (rc == 0)
+        return jobq_payload_check(header.format, r->body.p, r->body.n);
+    return rc == JOBQ_ENOMEM
+               ? rc
+               : jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
+}
+
+/* ---- push options as strings ----------------------------------------------------------------- */
+
+/* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
+static size_t format_seconds(char *out, size_t size, int64_t ms)
+{
+    int n = snprintf(out, size, "%lld.%03d", (long long)(ms / 1000), (int)(ms % 1000));
+
+    while (n > 1 && out[n - 1] == '0')
+        out[--n] = '\0';
+    if (n > 1 && out[n - 1] == '.')
+        out[--n] = '\0';
+    return (size_t)n;
+}
+
+static char *add_option(jobq_info *info, const char *name)
+{
+    jobq__info_option *o = &info->options[info->option_count++];
+
+    o->name = name;
+    return o->value;
+}
+
+static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
+{
+    char *out = add_option(info, name);
+
+    if (!relative)
+        *out++ = '@';
+    format_seconds(out, OPTION_VALUE_SIZE - 1, ms);
+}
+
+static void add_backoff_option(jobq_info *info, const jobq__header *h)
+{
+    char *out = add_option(info, "backoff");
+    size_t used = 0;
+
+    if (h->backoff_exponential)
+        used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
+    for (int i = 0; i < (h->backoff_exponential ? 2 /* base and cap */ : h->backoff_count) &&
+                    used + 32 < OPTION_VALUE_SIZE;
+         i++) {
+        if (i)
+            out[used++] = ',';
+        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, h->backoff_ms[i]);
+    }
+}
+
+static void build_options(jobq_info *info)
+{
+    const jobq__header *h = &decode_header(info)->header;
+
+    if (info->options_built)
+        return;
+    info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
+    if (!info->options)
+        return;
+    info->options_built = true;
+    if (h->has_tries)
+        snprintf(add_option(info, "tries"), OPTION_VALUE_SIZE, "%lld", (long long)h->tries);
+    if (h->has_timeout)
+        format_seconds(add_option(info, "timeout"), OPTION_VALUE_SIZE, h->timeout_ms);
+    if (h->has_backoff)
+        add_backoff_option(info, h);
+    if (h->has_retry_until)
+        add_deadline_option(info, "retry_until", h->retry_until_ms, h->retry_until_relative);
+    if (h->has_expires)
+        add_deadline_option(info, "expires", h->expires_ms, h->expires_relative);
+    if (h->drop_expired)
+        snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
+    if (h->until_started)
+        snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
+    if (h->idempotent_for_ms) {
+        snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");
+        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE, h->idempotent_for_ms);
+    }
+    if (h->track)
+        snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
+    if (h->has_record_starts_from)
+        snprintf(add_option(info, "record_starts_from"), OPTION_VALUE_SIZE, "%lld",
+                 (long long)h->record_starts_from);
+}
+
+bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
+{
+    jobq_info *mutable_info = (jobq_info *)info;
+
+    build_options(mutable_info);
+    if (i >= mutable_info->option_count)
+        return false;
+    *name = mutable_info->options[i].name;
+    *value = mutable_info->options[i].value;
+    return true;
+}
+
+/* ---- progress and result --------------------------------------------------------------------- */
+
+/* Decodes the progress and result on first use. Unreadable data is treated as absent. */
+static const jobq__stored_result *decode_result(const jobq_info *const_info)
+{
+    jobq_info *info = (jobq_info *)const_info;
+
+    if (!info->result_read && info->record->stored_result.p)
+        jobq__stored_result_read(info->record->stored_result, &info->arena, &info->result);
+    info->result_read = true;
+    return &info->result;
+}
+
+bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out)
+{
+    const jobq__stored_result *o = decode_result(info);
+
+    if (percent_out)
+        *percent_out = o->percent;
+    if (note_out)
+        *note_out = o->note.p;
+    return o->has_percent;
+}
+
+const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
+                             const char **error_out)
+{
+    const jobq__stored_result *o = decode_result(info);
+
+    if (n_out)
+        *n_out = o->body.p ? o->body.n : 0;
+    if (format_out)
+        *format_out = o->format;
+    if (error_out)
+        *error_out = o->error.p;
+    return o->body.p;
+}
+
+/* ---- error and history ----------------------------------------------------------------------- */
+
+static void set_output(const char **out, jobq_slice s)
+{
+    if (out)
+        *out = s.p;
+}
+
+bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
+                     const char **where, const char **trace)
+{
+    jobq_info *mutable_info = (jobq_info *)info;
+    jobq__job_error error;
+
+    if (!info->record->error.p)
+        return false;
+    if (!jobq__job_error_read(info->record->error, &mutable_info->arena, &error))
+        error =
+            (jobq__job_error){.message = jobq__slice_text("the stored error cannot be decoded")};
+    set_output(class_name, error.class_name);
+    set_output(message, error.message);
+    set_output(where, error.where);
+    set_output(trace, error.trace);
+    return true;
+}
+
+bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
+{
+    jobq_info *mutable_info = (jobq_info *)info;
+    jobq__history_entry entry;
+
+    return i < info->record->history_count &&
+           jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry) &&
+           entry.had_concurrent_jobs;
+}
+
+const char *jobq_info_attempt_trace(const jobq_info *info, size_t i)
+{
+    jobq__history_entry entry = {0};
+
+    if (i < info->record->history_count)
+        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
+    return entry.trace.p;
+}
+
+bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
+                       int64_t *ended_at_ms, const char **worker, const char **outcome,
+                       const char **class_name, const char **message)
+{
+    jobq_info *mutable_info = (jobq_info *)info;
+    jobq__history_entry entry;
+
+    if (i >= info->record->history_count)
+        return false;
+    if (!jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry))
+        entry = (jobq__history_entry){.outcome = jobq__slice_text("unreadable")};
+    if (started_at_ms)
+        *started_at_ms = entry.started_at_ms;
+    if (ended_at_ms)
+        *ended_at_ms = entry.ended_at_ms;
+    set_output(worker, entry.worker);
+    set_output(outcome, entry.outcome);
+    set_output(class_name, entry.class_name);
+    set_output(message, entry.message);
+    return true;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Internals of jobq_info, a snapshot of a stored job.
+ */
+#ifndef JOBQ_CORE_JOB_INFO_H
+#define JOBQ_CORE_JOB_INFO_H
+
+#include <jobqueue/inspect.h>
+
+#include "core/job/result.h"
+#include "driver/driver.h"
+#include "payload/header.h"
+
+/* A reference-counted page of records, shared by the jobq_info objects that point into it. */
+typedef struct {
+    jobq_batch batch;
+    size_t refcount;
+} jobq__page;
+
+typedef struct jobq__info_option jobq__info_option;
+
+struct jobq_info {
+    jobq__page *page;
+    const jobq_record *record;
+    jobq__arena arena; /* owns the decoded fields */
+    bool header_read, options_built, result_read;
+    bool deleted;           /* the job was deleted and is reconstructed from its failure hook */
+    const char *blocked_by; /* static, or NULL */
+    int64_t blocked_until_ms;
+    jobq__header header;
+    jobq__stored_result result;
+    jobq__info_option *options;
+    size_t option_count;
+};
+
+/* Returns an empty page with one reference, or NULL if out of memory. */
+jobq__page *jobq__page_new(void);
+/* Drops a reference, and frees the page with the last one. Accepts NULL. */
+void jobq__page_release(jobq__page *p);
+
+/* Describes a record of the page, to which it adds a reference. Returns NULL if out of memory. */
+jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record);
+/* Describes a job from a copy of its push, without contacting the store. Returns NULL if there is
+ * no memory. */
+jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
+
+#endif
