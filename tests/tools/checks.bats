@@ -2,12 +2,10 @@
 # Consistency of the source tree: file lists, layering, generated files and the library's public interface.
 load ../helpers
 
-@test "sources.am lists every source file" { "$ROOT/tools/check-lists"; }
+@test "the generated files are up to date" { "$ROOT/tools/generate" --check; }
 @test "includes and calls respect the layers" { "$ROOT/tools/check-includes" "$BUILD"; }
 @test "functions stay within the length and complexity limits" { "$ROOT/tools/check-budgets"; }
 @test "every copy of the version number agrees with version.h" { "$ROOT/tools/check-version"; }
-@test "the option and error references are up to date" { "$ROOT/tools/gen-docs" --check; }
-@test "the types of the Python options are up to date" { "$ROOT/tools/gen-python-options" --check; }
 
 @test "the layering check finds a cycle of calls that the includes do not show" {
     cd "$BATS_TEST_TMPDIR"
@@ -29,11 +27,6 @@ load ../helpers
     rm build/libjobqueue/core/admin/core_la-a.o
     run -1 tools/check-includes build
     output_matches 'core/admin/a.c: has no object file'
-}
-
-@test "the arginfo headers and IDE stubs are up to date" {
-    [[ $("$PHP_CONFIG" --version) == 8.2.* ]] || skip "these files are generated with PHP 8.2"
-    "$ROOT/tools/check-arginfo"
 }
 
 @test "each public header compiles on its own, as C and as C++" {

@@ -86,7 +86,8 @@ lint() {
     sh "$ROOT/libjobqueue/embed-sql.sh" "$BUILD/embedded"
     sh "$ROOT/libjobqueue/embed-lua.sh" "$BUILD/embedded"
     sh "$ROOT/libjobqueue/embed-assets.sh" "$BUILD/embedded"
-    for tool in check-lists check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
+    lint_step generate "$ROOT/dev" generate --check
+    for tool in check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
     lint_step check-rules "$ROOT/tools/check-rules" --strict
     "$ROOT/tools/check-size" || LINT_FAILED=$((LINT_FAILED + 1))
     lint_step clang-format check_c_format
