@@ -120,6 +120,9 @@ build_for_suites() {
     build_target install prefix="$BUILD/installed"
 }
 
+# compile_python INTERPRETER: the tests write no bytecode, so each of their processes would compile the package again.
+compile_python() { [ ! -d "$BUILD/python-ext/lib" ] || "$1" -m compileall -q "$BUILD/python-ext/lib"; }
+
 export_test_environment() {
     JOBQUEUE_EXTENSION=$(php_extension) JOBQUEUE_PYTHONPATH=$BUILD/python-ext/lib TEST_PHP_EXECUTABLE=$(command -v "$PHP")
     PYTHONPATH=$(python_path) LD_LIBRARY_PATH=$(library_path)
@@ -148,8 +151,11 @@ run_suites() {
     [[ ! " $* " =~ \ (frameworks|dashboard)\  ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
     [[ " $* " != *' frameworks '* ]] || conda_environment "$BUILD/interpreters/php-8.5" php=8.5
 
+    compile_python "${TEST_PYTHON:-$PYTHON}"
+    [[ $* != *frameworks* ]] || compile_python "$ROOT/build/frameworks/bin/python"
+
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0
-    servers_for_tests
+    [ "$*" = unit ] || servers_for_tests
     export_test_environment
     for suite; do
         [[ $suite =~ ^(dashboard|package)$ ]] || concurrent+=("$suite")

@@ -70,7 +70,12 @@ class Application:
         directory.mkdir()
         self.project, self.directory, self.worker = project, directory, worker
         self.commands = []
-        self.php_options = [f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
+        self.php_options = [
+            f"-dextension={os.environ['JOBQUEUE_EXTENSION']}",
+            "-dopcache.enable_cli=1",
+            "-dopcache.file_cache_only=1",
+            f"-dopcache.file_cache={project}/var",
+        ]
         self.store = f"sqlite:{directory}/queue.db"
         self.env = {**os.environ, "TEST_DIRECTORY": str(directory), "COLUMNS": "300"}
         self.env["TEST_DATABASE_URL"] = f"sqlite:///{directory}/app.db"
