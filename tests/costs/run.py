@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -194,10 +195,13 @@ def measure_all():
     sources = [HERE / "preload.c", ROOT / "tools/dev/no_deepbind.c"]
     flags = ["-O2", "-D_GNU_SOURCE", "-U_FORTIFY_SOURCE", "-fPIC", "-shared", "-pthread"]
     output_of(COMPILER[0], *flags, *sources, "-o", OUTPUT / "preload.so")
+    with ThreadPoolExecutor(os.cpu_count()) as executor:
+        python = executor.submit(measure, "redis", "Python")
+        php = [executor.submit(measure, store, "PHP") for store in (*SERVER_ARGUMENTS, "sqlite")]
     # Only the producer and the child depend on the language.
-    counts = {name: n for name, n in measure("redis", "Python").items() if "Python" in name}
-    for store in ("sqlite", *SERVER_ARGUMENTS):
-        counts.update(measure(store, "PHP"))
+    counts = {name: n for name, n in python.result().items() if "Python" in name}
+    for measurement in php:
+        counts.update(measurement.result())
     return dict(sorted(counts.items()))
 
 
