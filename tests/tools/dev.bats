@@ -31,6 +31,13 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
     output_matches 'unknown suite "nope" \(allowed: .*unit .*--all'
 }
 
+@test "a path that is not a test file is reported with an example" {
+    for file in tests/cli/nope.bats tools/dev/common.sh; do
+        run -2 ./dev test $file
+        output_matches "unknown test file \"$file\" .*such as tests/"
+    done
+}
+
 @test "an unknown option of the cost check is reported with the allowed one" {
     run -2 ./dev costs --nope
     output_matches 'unknown option "--nope" \(allowed: --write\)'

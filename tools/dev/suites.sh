@@ -23,10 +23,11 @@ driver_lists() {
     for driver in $(built_drivers); do source_list "${driver^^}_$1"; done
 }
 
-# suite_files SUITE: prints the suite's test files, relative to the repository root.
+# suite_files SUITE: prints the suite's test files, relative to the repository root. A test file is a suite of its own.
 suite_files() (
     cd "$ROOT" || exit
     case $1 in
+        */*) echo "${1%.c}" ;;
         unit) source_list UNIT_TESTS ;;
         contract) driver_lists TESTS && source_list CONTRACT_TESTS ;;
         integration) source_list INTEGRATION_TESTS ;;
@@ -38,6 +39,18 @@ suite_files() (
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;
     esac
 )
+
+# validate_suites OPTIONS ARGUMENT...: exits unless each argument is one of the options, a suite or a test file.
+validate_suites() {
+    local argument
+    for argument in "${@:2}"; do
+        if [[ $argument != */* ]]; then
+            one_of suite "${SUITES[*]} $1" "$argument"
+        elif [[ ! -f $ROOT/$argument || ! $argument =~ ^[a-z].*(/test_[^/]*\.(c|py)|\.bats)$ ]]; then
+            die_usage "unknown test file \"$argument\" (allowed: test_*.c, test_*.py or *.bats, such as tests/cli/push.bats)"
+        fi
+    done
+}
 
 # count_cases LOG: prints "passed failed skipped" from the output of cmocka or bats (TAP), pytest or run-tests.php.
 count_cases() {
@@ -104,7 +117,7 @@ run_together() {
 # needs only its module, and the server suite needs no test program.
 build_for_suites() {
     local suite
-    if [[ $* =~ ^((unit|contract|integration)\ ?)+$ ]]; then
+    if [[ $* =~ ^((unit|contract|integration|tests/[a-z_/]+\.c)\ ?)+$ ]]; then
         # shellcheck disable=SC2046 # word splitting is intended
         build_target all $(for suite; do suite_files "$suite"; done)
         return
@@ -130,29 +143,30 @@ export_test_environment() {
         JOBQ_SRCDIR=$ROOT JOBQUEUE_BUILD=$BUILD JOBQUEUE_BIN=${TEST_PROGRAM:-$BUILD/.libs/jobqueue} JOBQUEUE_TEST_PACKAGES=$BUILD/packages
 }
 
-# run_suites [--all | --slow | --list | SUITE...]
+# run_suites [--all | --list | [--slow] SUITE...]
 run_suites() {
-    local suite concurrent=() start
+    local suite concurrent=() start needed
     case ${1:-} in
         '') SPEED=fast; set -- "${DEFAULT_SUITES[@]}" ;;
-        --slow) SPEED=slow; set -- "${SUITES[@]}" ;;
+        --slow) SPEED=slow; shift; [ $# -gt 0 ] || set -- "${SUITES[@]}" ;;
         --all) set -- "${SUITES[@]}" ;;
         --list) printf '%s\n' "${SUITES[@]}"; return ;;
     esac
+    needed=" ${*//\// } "   # a file needs what the suite in its path needs
     # Two runs in one build directory would overwrite each other's logs.
     mkdir -p "$BUILD"
     exec 8>"$BUILD/.suites"
     flock -n 8 || { note "waiting for another test run to finish"; flock 8; }
     # The release packages contain the dashboard. Building it now keeps it from changing while tests run.
-    [[ ! " $* " =~ \ (package|frameworks|dashboard)\  ]] || build_dashboard
-    [[ " $* " != *' dashboard '* ]] || need_packages browser
+    [[ ! $needed =~ \ (package|frameworks|dashboard)\  ]] || build_dashboard
+    [[ $needed != *' dashboard '* ]] || need_packages browser
     locked configure_tree
     build_for_suites "$@"
     [[ ! " $* " =~ \ (frameworks|dashboard)\  ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
     [[ " $* " != *' frameworks '* ]] || conda_environment "$BUILD/interpreters/php-8.5" php=8.5
 
     compile_python "${TEST_PYTHON:-$PYTHON}"
-    [[ $* != *frameworks* ]] || compile_python "$ROOT/build/frameworks/bin/python"
+    [[ $needed != *' frameworks '* ]] || compile_python "$ROOT/build/frameworks/bin/python"
 
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0
     [ "$*" = unit ] || servers_for_tests
@@ -167,5 +181,6 @@ run_suites() {
 
     note "the tests took $((SECONDS - start)) s"
     echo "$PASSED passed, $FAILED failed, $SKIPPED skipped"
+    [ $((PASSED + FAILED + SKIPPED)) != 0 ] || die "no test was selected"
     [ "$FAILED" = 0 ]
 }
