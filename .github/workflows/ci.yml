@@ -1,4 +1,4 @@
-# Runs the checks of .ci/run in parallel, with one job per store. ./dev installs the Debian packages that each command needs.
+# Runs the checks that every change must pass. .ci/run installs the packages that it needs.
 name: CI
 
 on:
@@ -14,45 +14,13 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  actionlint:
+  ci:
     runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - uses: docker://rhysd/actionlint:1.7.7
-
-  ruff:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
-      - run: micromamba create --yes --prefix "$RUNNER_TEMP/ruff" --override-channels --channel conda-forge ruff
-      - run: '"$RUNNER_TEMP/ruff/bin/ruff" check'
-
-  check:
-    name: ${{ matrix.store || matrix.command }}
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 45
     container:
       image: debian:12
       # The tests create orphaned processes, which need an init process to reap them.
       options: --init
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - store: sqlite
-          - store: redis
-          - store: postgres
-          - store: mariadb
-          - command: test frameworks docs examples unit tools fuzz dashboard package
-          - command: lint
-          - command: costs
-          - command: asan unit
-          - command: asan --fast server contract integration
-          - command: tsan --fast server
-    env:
-      JOBQUEUE_TEST_STORES: ${{ matrix.store }}
-      STORE_TESTS: test faults compatibility contract phpt interop laravel symfony integration python cli server fpm
     steps:
       - name: Install git, which the checkout and the packaging tests need
         run: |
@@ -60,11 +28,10 @@ jobs:
           apt-get install -y --no-install-recommends git ca-certificates
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
-      - if: contains(matrix.command, 'frameworks')
-        uses: mamba-org/setup-micromamba@v2
-      - run: ./dev ${{ matrix.command || env.STORE_TESTS }}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ strategy.job-index }}
+          name: ci-logs
           path: build/**/*.log

@@ -11,6 +11,10 @@ permissions:
   contents: read
 
 jobs:
+  check:
+    name: Run the slow checks
+    uses: ./.github/workflows/nightly.yml
+
   sources:
     name: Build the source archives
     runs-on: ubuntu-24.04
@@ -123,7 +127,7 @@ jobs:
 
   github:
     name: Publish the release on GitHub
-    needs: [wheels, debian]
+    needs: [check, wheels, debian]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -60,3 +60,16 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
         [[ $module != [a-z]* || " $watched" == *" $module="* ]]
     done
 }
+
+@test "a failed stage ends the run and fails it" {
+    . tools/dev/stages.sh
+    run -1 run_stages true 'exit 3' 'touch later'
+    output_matches '^FAILED +[0-9]+ s  exit 3$'
+    [ ! -e later ]
+}
+
+@test "with --keep-going, later stages run and do not hide a failure" {
+    . tools/dev/stages.sh
+    run -1 run_stages --keep-going 'exit 3' 'touch later'
+    [ -e later ]
+}

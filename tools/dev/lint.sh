@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-# ./dev lint runs the formatters in check mode and the static analysers. ./dev format applies the formatters.
+# ./dev lint runs the formatters in check mode and the quick linters, and ./dev analyze the slow static analysers.
+# ./dev format applies the formatters.
 # shellcheck shell=bash
 
 c_files() {
@@ -58,11 +59,11 @@ lint_flags() {
         "$(pkg-config --cflags msgpack sqlite3 hiredis openssl libpq libmariadb)"
 }
 
-# One file at a time: clang-tidy 14 carries findings about va_list from one file to the next.
+# tidy [OPTION...]: checks one file at a time, because clang-tidy 14 carries findings about va_list from one file to the next.
 # shellcheck disable=SC2046 # word splitting is intended
 tidy() {
     find "$ROOT/libjobqueue" "$ROOT/cli" -name '*.c' -print0 |
-        xargs -0 -I FILE -P "$(nproc)" clang-tidy --quiet --warnings-as-errors='*' FILE -- $(lint_flags)
+        xargs -0 -I FILE -P "$(nproc)" clang-tidy --quiet --warnings-as-errors='*' "$@" FILE -- $(lint_flags)
 }
 
 # lint_step NAME COMMAND...: records a failure and continues
@@ -78,14 +79,18 @@ lint_step() {
     fi
 }
 
-# shellcheck disable=SC2046 # word splitting is intended
-lint() {
-    local tool
+prepare_lint() {
     LINT_FAILED=0
     mkdir -p "$BUILD/logs"
     sh "$ROOT/libjobqueue/embed-sql.sh" "$BUILD/embedded"
     sh "$ROOT/libjobqueue/embed-lua.sh" "$BUILD/embedded"
     sh "$ROOT/libjobqueue/embed-assets.sh" "$BUILD/embedded"
+}
+
+# shellcheck disable=SC2046 # word splitting is intended
+lint() {
+    local tool
+    prepare_lint
     lint_step generate "$ROOT/dev" generate --check
     for tool in check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
     lint_step check-rules "$ROOT/tools/check-rules" --strict
@@ -107,9 +112,15 @@ lint() {
     else
         printf '%-16s not installed (Debian has no package); the workflows were not checked\n' actionlint
     fi
+    lint_step clang-tidy tidy --checks='-clang-analyzer-*'
+    [ "$LINT_FAILED" = 0 ]
+}
+
+analyze() {
+    prepare_lint
     lint_step cppcheck cppcheck -q -j "$(nproc)" --enable=warning,portability --inline-suppr --error-exitcode=1 --std=c11 \
         --suppress=missingIncludeSystem -I"$ROOT/libjobqueue" -I"$ROOT/libjobqueue/include" -I"$BUILD/embedded" \
         "$ROOT/libjobqueue" "$ROOT/cli"
-    lint_step clang-tidy tidy
+    lint_step clang-analyzer tidy
     [ "$LINT_FAILED" = 0 ]
 }
