@@ -113,6 +113,7 @@ nav:
   - Internals:
       - Architecture: internals/architecture.md
       - Mechanisms: internals/mechanisms.md
+      - Dependencies: internals/dependencies.md
       - Writing a driver: internals/driver-contract.md
       - Changing stored formats: internals/migrations.md
       - Coordination: internals/coordination.md
