@@ -143,12 +143,13 @@ final class Peers extends ApplicationBenchmark
     /* Installs the packages of peers/package.json unless they are up to date, and returns their directory. */
     private function installPeers(): string
     {
-        [$manifest, $directory] = [__DIR__ . '/peers/package.json', "$this->build/bench-peers"];
-        if (@file_get_contents("$directory/installed.json") !== file_get_contents($manifest)) {
+        [$lock, $directory] = [__DIR__ . '/peers/package-lock.json', "$this->build/bench-peers"];
+        if (@file_get_contents("$directory/installed.json") !== file_get_contents($lock)) {
             @mkdir($directory);
-            copy($manifest, "$directory/package.json");
-            $this->execute(['npm', 'install', '--prefix', $directory, '--ignore-scripts', '--no-audit', '--no-fund']);
-            copy($manifest, "$directory/installed.json");
+            copy(__DIR__ . '/peers/package.json', "$directory/package.json");
+            copy($lock, "$directory/package-lock.json");
+            $this->execute(['npm', 'ci', '--prefix', $directory, '--ignore-scripts', '--no-audit', '--no-fund']);
+            copy($lock, "$directory/installed.json");
         }
         return "$directory/node_modules";
     }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs the transaction and failure tests of the Laravel suite on the newest Laravel 13, which needs a newer PHP than Debian 12's.
+"""Runs the transaction and failure tests of the Laravel suite on Laravel 13, which needs a newer PHP than Debian 12's.
 
 The PHP of conda-forge has no pdo_mysql, so the tests on MariaDB are left out.
 """
@@ -10,7 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("JOBQUEUE_BUILD", ROOT / "build"))
-PHP = BUILD / "interpreters/php-8.5"
+PHP = BUILD / "frameworks-php"
 FILES = "test_isolation.py", "test_transactions.py", "test_dead_jobs.py"
 
 

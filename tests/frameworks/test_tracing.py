@@ -6,7 +6,6 @@ The programs tracing/peer.php and tracing/peer.py push or run jobs, and export t
 import json
 import os
 import runpy
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -24,14 +23,8 @@ def php():
     """Installs the Composer packages and returns the command that runs peer.php."""
     executable = os.environ["TEST_PHP_EXECUTABLE"]
     directory = Path(os.environ["JOBQUEUE_BUILD"]) / "tracing"
-    manifest, installed = (PEERS / "composer.json").read_text(), directory / ".installed"
-    if not installed.exists() or installed.read_text() != manifest:
-        directory.mkdir(exist_ok=True)
-        (directory / "composer.json").write_text(manifest)
-        composer = [executable, shutil.which("composer"), "update", "-n", "--no-audit"]
-        environment = {**os.environ, "COMPOSER_ALLOW_SUPERUSER": "1"}
-        subprocess.run(composer, cwd=directory, env=environment, check=True, timeout=600)
-        installed.write_text(manifest)
+    installer = PEERS.parents[2] / "tools/composer-install"
+    subprocess.run([installer, directory, PEERS / "composer.json"], check=True)
     extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
     return [executable, extension, PEERS / "peer.php", directory / "vendor"]
 

@@ -7,12 +7,7 @@ SAMPLES=$BATS_TEST_DIRNAME/stubs
 STUB=$ROOT/php-ext/stubs/jobqueue.php
 ANALYSERS=$ROOT/build/analysers
 
-setup_file() {
-    [ ! -x "$ANALYSERS/vendor/bin/psalm" ] || return 0
-    mkdir -p "$ANALYSERS"
-    cp "$SAMPLES/composer.json" "$ANALYSERS/"
-    COMPOSER_ALLOW_SUPERUSER=1 timeout 600 composer --working-dir="$ANALYSERS" --no-interaction --no-progress install
-}
+setup_file() { TEST_PHP_EXECUTABLE=$PHP "$ROOT/tools/composer-install" "$ANALYSERS" "$SAMPLES/composer.json"; }
 
 setup() { cd "$BATS_TEST_TMPDIR"; }
 

@@ -101,6 +101,10 @@ lint() {
     lint_step prettier prettier_php --check
     lint_step black check_python_format
     lint_step mypy python_types
+    if command -v micromamba >/dev/null; then
+        install_linters
+        local PATH=$BUILD/linters/bin:$PATH
+    fi
     if command -v ruff >/dev/null; then
         lint_step ruff ruff check --no-cache "$ROOT"
     else

@@ -104,14 +104,21 @@ build_dashboard() {
 }
 
 # conda_environment PREFIX ARGUMENT...: creates an environment from conda-forge, unless it exists with these arguments.
-# An argument is a package, or --file=FILE for an environment.yml.
+# An argument is a package, or --file=FILE for an environment.yml. See "Pinned dependencies" in tests/README.md.
 conda_environment() {
-    local prefix=$1 wanted
+    local prefix=$1 update=${JOBQUEUE_UPDATE_PINS:-} pin_file pins=() wanted
     shift
-    wanted="$* $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
-    [ "$(cat "$prefix/.arguments" 2>/dev/null)" != "$wanted" ] || return 0
+    pin_file=$ROOT/tests/pins/${prefix##*/}-$(uname -s)-$(uname -m).txt
+    [ -n "$update" ] || [ ! -f "$pin_file" ] || mapfile -t pins <"$pin_file"
+    wanted="$* ${pins[*]} $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
+    [ -n "$update" ] || [ "$(cat "$prefix/.arguments" 2>/dev/null)" != "$wanted" ] || return 0
     command -v micromamba >/dev/null || die "these tests need micromamba (https://mamba.readthedocs.io) to install: $*"
     step "installing $* into $prefix" "$BUILD/logs/micromamba.log" \
-        micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$@"
+        micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "${pins[@]}" "$@"
+    [ -z "$update" ] || micromamba env export --prefix "$prefix" | sed -n 's/^ *- \([^=]*=[^=][^=]*=\)/\1/p' >"$pin_file"
     echo "$wanted" >"$prefix/.arguments"
 }
+
+install_linters() { conda_environment "$BUILD/linters" actionlint ruff; }
+install_frameworks() { conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"; }
+install_frameworks_php() { conda_environment "$BUILD/frameworks-php" php=8.5; }

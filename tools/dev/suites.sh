@@ -162,8 +162,8 @@ run_suites() {
     [[ $needed != *' dashboard '* ]] || need_packages browser
     locked configure_tree
     build_for_suites "$@"
-    [[ ! " $* " =~ \ (frameworks|dashboard)\  ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
-    [[ " $* " != *' frameworks '* ]] || conda_environment "$BUILD/interpreters/php-8.5" php=8.5
+    [[ ! " $* " =~ \ (frameworks|dashboard)\  ]] || install_frameworks
+    [[ " $* " != *' frameworks '* ]] || install_frameworks_php
 
     compile_python "${TEST_PYTHON:-$PYTHON}"
     [[ $needed != *' frameworks '* ]] || compile_python "$ROOT/build/frameworks/bin/python"

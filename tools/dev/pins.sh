@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: MIT
+# ./dev pins installs the latest versions of the dependencies of the tests and linters, and records them.
+# shellcheck shell=bash
+
+update_pins() {
+    local directory
+    export JOBQUEUE_UPDATE_PINS=1 TEST_PHP_EXECUTABLE=$PHP
+    install_linters
+    install_frameworks
+    install_frameworks_php
+    "$ROOT/integrations/laravel/tests/install-app" "$BUILD"
+    LARAVEL_VERSION=13 TEST_PHP_EXECUTABLE=$BUILD/frameworks-php/bin/php "$ROOT/integrations/laravel/tests/install-app" "$BUILD"
+    "$ROOT/integrations/symfony/tests/install-app" "$BUILD"
+    "$ROOT/tools/composer-install" "$BUILD/tracing" "$ROOT/tests/frameworks/tracing/composer.json"
+    "$ROOT/tools/composer-install" "$BUILD/analysers" "$ROOT/tests/package/stubs/composer.json"
+    command -v npm >/dev/null || need_packages node
+    for directory in . tests/bench/peers tests/dashboard; do
+        (cd "$ROOT/$directory" && npm update --package-lock-only --ignore-scripts --no-audit --no-fund)
+    done
+}
