@@ -62,7 +62,7 @@ struct jobq__queue_activity {
     {                                                                                      \
         &(a)->version, &(a)->priority, &(a)->counters.deliveries, &(a)->counters.failures, \
             &(a)->counters.crashes, &(a)->counters.releases, &(a)->enqueued_at_ms,         \
-            &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us                                 \
+            &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us, &(a)->tracked, &(a)->dedup_ms  \
     }
 #define SUMMARY_STRINGS(a)                              \
     {                                                   \

@@ -36,7 +36,7 @@ enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
 typedef struct {
     jobq_slice queue, id, name, header, group; /* the last two may be absent */
     jobq_counters counters;
-    int64_t version, priority;
+    int64_t version, priority, tracked, dedup_ms;
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
     int64_t wait_ms;                     /* how long the job had been ready at the start */
     int64_t run_us;                      /* -1 if the handler never started */

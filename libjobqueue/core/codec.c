@@ -38,7 +38,9 @@ void jobq__encode_push(jobq__buf *out, const jobq_push *push)
     jobq__encode_int(out, push->version);
     jobq__encode_int(out, push->delay_ms);
     jobq__encode_int(out, push->at_ms);
+    jobq__encode_int(out, push->dedup_ms);
     jobq__buf_addc(out, (char)push->priority);
+    jobq__buf_addc(out, (char)push->tracked);
     jobq__buf_addc(out, (char)push->journaled);
     jobq__buf_addc(out, (char)push->ignore_capacity);
 }
@@ -118,7 +120,9 @@ void jobq__decode_push(jobq__decoder *in, jobq_push *push_out)
     push_out->version = (int32_t)jobq__decode_int(in);
     push_out->delay_ms = jobq__decode_int(in);
     push_out->at_ms = jobq__decode_int(in);
+    push_out->dedup_ms = jobq__decode_int(in);
     push_out->priority = jobq__decode_byte(in);
+    push_out->tracked = jobq__decode_byte(in);
     push_out->journaled = jobq__decode_byte(in);
     push_out->ignore_capacity = jobq__decode_byte(in);
 }

@@ -4,9 +4,8 @@
  * guarantees of each operation, and tests/contract/ verifies them.
  *
  * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
- * bytes, except for the retention flags (doc/reference/payload.md). It retries only transient store
- * errors such as deadlocks. The store layer (driver/store_ops.c) validates arguments and sizes
- * before it calls the driver.
+ * bytes. It retries only transient store errors such as deadlocks. The store layer
+ * (driver/store_ops.c) validates arguments and sizes before it calls the driver.
  *
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
  * batch. A slice is "absent" if its pointer is NULL.
@@ -63,7 +62,9 @@ typedef struct jobq_record {
     jobq_slice group;   /* absent = none */
     uint8_t admission;  /* JOBQ_ADMISSION_* */
     bool journaled;     /* see jobq_push */
+    bool tracked;       /* see jobq_push */
     uint8_t flow_check; /* used by the core; drivers leave it 0 */
+    int64_t dedup_ms;   /* see jobq_push */
     /* Set only by find and list: */
     jobq_slice reserved_by;   /* worker id */
     jobq_slice error;         /* last error record */
@@ -94,8 +95,7 @@ enum {
      * reserved. It takes over the key atomically when the owner releases it, and then waits for its
      * own due time.
      *
-     * A replaced job keeps its deduplication window (how long its id is remembered after it ends).
-     * Its result is retained if either push asked for that (doc/reference/payload.md). */
+     * A replaced job keeps its own dedup_ms, and is tracked if either push was. */
     JOBQ_DUPLICATE_REPLACE,
     JOBQ_DUPLICATE_ERROR /* the same as KEEP for a driver */
 };
@@ -105,6 +105,11 @@ typedef struct jobq_push {
     int32_t version;
     uint8_t priority;
     uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
+    /* The options `track` (keep the result) and `idempotent_for` (how long the id stays in use
+     * after the job ends, or 0). They are not in the header because they survive a replacement. A
+     * driver only stores and returns them. A failure-hook job has neither. */
+    bool tracked;
+    int64_t dedup_ms;
     /* REPLACE: maximum time from the replaced job's enqueue to its due time; 0 = no limit */
     int64_t max_wait_ms;
     /* An optional condition, evaluated atomically with the push. The job is stored only if the

@@ -138,7 +138,7 @@ static void sanitize_job_numbers(jobq_record *job)
                                &c->stalls,     &c->snoozes,  &c->suspensions};
     int64_t *const times[] = {&job->enqueued_at_ms, &job->deadline_base_ms,  &job->available_at_ms,
                               &job->died_at_ms,     &job->reserved_until_ms, &job->keep_until_ms,
-                              &c->snoozed_since_ms, &c->snoozed_for_ms};
+                              &c->snoozed_since_ms, &c->snoozed_for_ms,      &job->dedup_ms};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++)
         sanitize_count(counts[i]);

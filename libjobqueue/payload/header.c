@@ -13,14 +13,8 @@
  *   c  context, a map of strings
  *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
  *   g  tags, as one string in which commas separate them
- *   k  true to keep the result
  *   s  true to release the unique key when the job first starts
- *   i  how long the id is deduplicated after the job finishes
  *   w  the first run whose start is stored in advance
- *
- * If the job has a unique key, i and k (the "retention flags") come first and have a fixed width. A
- * store can then copy them to a replacing job without parsing the header (see
- * doc/reference/payload.md).
  */
 #include "payload/header.h"
 
@@ -42,18 +36,13 @@ typedef enum {
     F_EXPIRES_AT,
     F_EXPIRES_IN,
     F_DROP,
-    F_TRACK,
     F_UNTIL_STARTED,
-    F_IDEMPOTENT,
     F_CONTEXT,
     F_FLOW,
     F_TAGS,
     F_RECORD_STARTS_FROM,
     F_COUNT
 } field;
-enum { EXCLUSIVE_PAIRS = 3 /* a header has at most one of b and e, r and R, x and X */ };
-_Static_assert(F_COUNT - EXCLUSIVE_PAIRS < 16,
-               "the fixed position of the retention flags requires a one-byte map header");
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -71,9 +60,8 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)backoff << (h->backoff_exponential ? F_EXPONENTIAL : F_BACKOFF);
     present |= (unsigned)h->has_retry_until << (h->retry_until_relative ? F_RETRY_IN : F_RETRY_AT);
     present |= (unsigned)h->has_expires << (h->expires_relative ? F_EXPIRES_IN : F_EXPIRES_AT);
-    present |= (unsigned)h->drop_expired << F_DROP | (unsigned)h->track << F_TRACK;
+    present |= (unsigned)h->drop_expired << F_DROP;
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
-    present |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
     present |= (unsigned)(h->tags.n > 0) << F_TAGS;
     present |= (unsigned)h->has_record_starts_from << F_RECORD_STARTS_FROM;
@@ -118,16 +106,11 @@ static size_t backoff_entries(const jobq__header *h)
                                                        : JOBQ__HEADER_BACKOFF_MAX;
 }
 
-static const char letters[F_COUNT + 1] = "toberRxXdksicfgw"; /* indexed by `field` */
-
-static void put_key(msgpack_packer *packer, field f)
-{
-    put_string(packer, (jobq_slice){&letters[f], 1});
-}
+static const char letters[F_COUNT + 1] = "toberRxXdscfgw"; /* indexed by `field` */
 
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
 {
-    put_key(packer, f);
+    put_string(packer, (jobq_slice){&letters[f], 1});
     switch (f) {
     case F_TRIES:
         msgpack_pack_int64(packer, h->tries);
@@ -150,12 +133,8 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         msgpack_pack_int64(packer, h->expires_ms);
         break;
     case F_DROP:
-    case F_TRACK:
     case F_UNTIL_STARTED:
         msgpack_pack_true(packer);
-        break;
-    case F_IDEMPOTENT:
-        msgpack_pack_int64(packer, h->idempotent_for_ms);
         break;
     case F_FLOW:
         put_flow(packer, &h->flow);
@@ -171,23 +150,11 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
     }
 }
 
-static void put_retention_flags(msgpack_packer *packer, const jobq__header *h)
-{
-    put_key(packer, F_IDEMPOTENT);
-    msgpack_pack_fix_int64(packer, h->idempotent_for_ms);
-    put_key(packer, F_TRACK);
-    if (h->track)
-        msgpack_pack_true(packer);
-    else
-        msgpack_pack_false(packer);
-}
-
 int jobq__header_write(jobq__buf *out, const jobq__header *h)
 {
     const char prefix[PREFIX_SIZE] = {JOBQ__HEADER_VERSION,
                                       h->format == JOBQ_FORMAT_JSON ? 'j' : 'm'};
-    const unsigned retention = h->replaceable ? 1u << F_IDEMPOTENT | 1u << F_TRACK : 0;
-    const unsigned present = present_fields(h) | retention;
+    const unsigned present = present_fields(h);
     const size_t start = out->n;
     msgpack_packer packer;
     size_t count = h->unknown_count;
@@ -200,10 +167,8 @@ int jobq__header_write(jobq__buf *out, const jobq__header *h)
         for (int f = 0; f < F_COUNT; f++)
             count += present >> f & 1;
         msgpack_pack_map(&packer, count);
-        if (retention)
-            put_retention_flags(&packer, h);
         for (int f = 0; f < F_COUNT; f++)
-            if ((present & ~retention) >> f & 1)
+            if (present >> f & 1)
                 put_field(&packer, h, (field)f);
         if (h->unknown_count > 0)
             jobq__buf_add(out, h->unknown.p, h->unknown.n);
@@ -430,14 +395,9 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
         return read_deadline(in, t, f);
     case F_DROP:
         return read_flag(t, &in->h.drop_expired, "\"d\" (drop when expired) must be true or false");
-    case F_TRACK:
-        return read_flag(t, &in->h.track, "\"k\" (track) must be true or false");
     case F_UNTIL_STARTED:
         return read_flag(t, &in->h.until_started,
                          "\"s\" (key until started) must be true or false");
-    case F_IDEMPOTENT:
-        return read_number(t, &in->h.idempotent_for_ms,
-                           "\"i\" (idempotent) must be a number of ms >= 0");
     case F_CONTEXT:
         return read_context(in, t);
     case F_FLOW:

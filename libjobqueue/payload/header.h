@@ -36,11 +36,9 @@ typedef struct {
     int format; /* JOBQ_FORMAT_* */
     bool has_tries, has_timeout, has_backoff, has_retry_until, has_expires, has_record_starts_from;
     bool backoff_exponential, retry_until_relative, expires_relative, drop_expired;
-    bool track, until_started; /* keep the result; release the unique key at start */
-    bool replaceable;          /* the job has a unique key; only used for encoding */
+    bool until_started; /* release the unique key at start */
     uint8_t backoff_count;
     int64_t tries, timeout_ms, retry_until_ms, expires_ms, record_starts_from;
-    int64_t idempotent_for_ms; /* deduplication window, or 0 */
     int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX];
     const jobq__pair *context;
     size_t context_count;

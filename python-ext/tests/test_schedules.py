@@ -58,6 +58,13 @@ def test_job_has_payload_options_and_context(store: str) -> None:
         assert queue.remove_schedule("sync-42") and not queue.remove_schedule("sync-42")
 
 
+def test_track_is_part_of_the_definition() -> None:
+    queue = Queue("memory:")
+    assert queue.schedule("s", "job", every=HOUR)
+    assert queue.schedule("s", "job", every=HOUR, track=True)
+    assert queue.find(queue.run_schedule("s")).options == {"track": True}
+
+
 def test_invalid_calls() -> None:
     queue = Queue("memory:")
     with pytest.raises(NotFound, match='no schedule "s"'):

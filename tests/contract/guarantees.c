@@ -192,46 +192,158 @@ void test_replace_rescued_job(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Encoded job headers (see doc/reference/payload.md). Each is a two-byte prefix and a MessagePack
- * map with these keys:
- *   i  how long the id stays in use after the job ends, in milliseconds
- *   k  whether the job is tracked, that is, whether its result is kept
- *   t  the number of tries
- * `tracked` is {i: 30000, k: true}, and `with_tries` is {i: 20000, k: false, t: 5}. */
-#define RETENTION_FLAGS(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
-static const char tracked[] = "\1m\x82" RETENTION_FLAGS("\x75\x30") "\xc3";
-static const char with_tries[] = "\1j\x83" RETENTION_FLAGS("\x4e\x20") "\xc2\xa1t\5";
+typedef enum { ALONE, IN_A_BATCH, BY_THE_COORDINATOR, BY_STATEMENT } push_method;
 
-static int push_with_header(const char *id, const char *header, size_t size)
+static void push_by(push_method method, jobq_push item)
 {
-    jobq_push item = job_item(id, "q");
+    char other_id[JOBQ_ID_SIZE];
+    jobq_push items[2];
+    jobq_batch out = {0};
+    jobq_kv_commit commit = {.queue = item.queue, .pushes = &item, .push_count = 1};
+    jobq_tx_params params = {.push = &item, .out = &out};
 
-    item.unique = TEXT("key");
-    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    item.header = (jobq_slice){header, size - 1};
-    return push_item(&item);
+    snprintf(other_id, sizeof(other_id), "other-%s", (const char *)item.id.p);
+    items[0] = job_item(other_id, item.queue.p);
+    items[0].delay_ms = 3600000;
+    items[1] = item;
+    if (method == ALONE) {
+        assert_true(push_item(&item) >= 0);
+    } else if (method == IN_A_BATCH) {
+        assert_ok(jobq__store_push(store, items, 2));
+        assert_false(find_job(other_id)->tracked);
+        assert_int_equal(find_job(other_id)->dedup_ms, 0);
+    } else if (method == BY_THE_COORDINATOR) {
+        assert_ok(jobq__store_kv_commit(store, &commit));
+    } else {
+        assert_ok(jobq__store_tx_statement(store, &params));
+        contract_run_in_transaction(&params.statement, NULL, /* commit */ true);
+    }
+    jobq__batch_free(&out);
 }
 
-/* When "second" replaces "first", the job keeps the id "first" and its header fields i and k (see
- * above), and takes the tries of "second". The id "second" is not stored. */
-void test_replace_keeps_retention_flags(void **state)
+/* In a transaction, a server leaves a push with a unique key to the coordinator. */
+static bool can_push_by(push_method method, bool has_key)
 {
-    static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";
-    const jobq_record *found;
-    int64_t enqueued_at_ms;
+    const jobq_driver *driver = jobq__store_driver(store);
 
+    if (method == BY_STATEMENT)
+        return contract_has(JOBQ_FEATURE_TX_STATEMENT) &&
+               (!has_key || driver->tx_dialect->has_single_writer);
+    return method != BY_THE_COORDINATOR || !has_key || driver->deferred_queues;
+}
+
+/* Returns a job with a new id. Its header begins like a valid one, and then has every byte value,
+ * in an order that depends on the job. The last four items stay valid. */
+static jobq_push retained_item(const char *key, bool tracked, int64_t dedup_ms)
+{
+    static const char start[] = "\1m\x82\xa1i\xd3";
+    static struct {
+        char id[32];
+        unsigned char header[sizeof(start) + 256];
+    } slots[4], *slot;
+    static unsigned count;
+    jobq_push item;
+
+    slot = &slots[++count % 4];
+    snprintf(slot->id, sizeof(slot->id), "job-%u", count);
+    memcpy(slot->header, start, sizeof(start));
+    for (unsigned i = 0; i < 256; i++)
+        slot->header[sizeof(start) + i] = (unsigned char)(count + i);
+    item = job_item(slot->id, "q");
+    item.header = jobq__slice(slot->header, sizeof(slot->header));
+    item.unique = jobq__slice_text(key);
+    item.on_duplicate = key ? JOBQ_DUPLICATE_REPLACE : JOBQ_DUPLICATE_KEEP;
+    item.tracked = tracked;
+    item.dedup_ms = dedup_ms;
+    return item;
+}
+
+static void expect_stored(const jobq_record *job, const jobq_push *expected)
+{
+    assert_non_null(job);
+    assert_true(jobq__slice_equal(job->header, expected->header));
+    assert_true(jobq__slice_equal(job->body, expected->body));
+    assert_int_equal(job->tracked, expected->tracked);
+    assert_int_equal(job->dedup_ms, expected->dedup_ms);
+}
+
+/* Checks the job while it is ready, reserved and dead. */
+static void expect_until_dead(const char *id, const jobq_push *expected)
+{
+    expect_stored(find_job(id), expected);
+    expect_stored(reserve_one("w", "q", id), expected);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
+    expect_stored(find_job(id), expected);
+}
+
+#define YEAR_MS INT64_C(31536000000) /* needs more than 32 bits */
+
+void test_header_and_retention_are_returned_unchanged(void **state)
+{
     (void)state;
-    assert_int_equal(push_with_header("first", tracked, sizeof(tracked)), 0);
-    pass_time(1000, 1000);
-    assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), ITEM_REPLACED);
-    found = find_job("first");
-    enqueued_at_ms = found->enqueued_at_ms;
-    assert_true(found->deadline_base_ms >= enqueued_at_ms + 1000);
-    assert_int_equal(found->header.n, sizeof(both) - 1);
-    assert_memory_equal(found->header.p, both, sizeof(both) - 1);
-    assert_null(find_job("second"));
-    assert_int_equal(count_jobs("q").ready, 1);
+    begin_worker("w", 600000);
+    for (push_method method = ALONE; method <= BY_STATEMENT; method++) {
+        for (int i = 0; i < 8 && can_push_by(method, /* has_key */ false); i++) {
+            jobq_push item = retained_item(NULL, i & 1, i & 2 ? YEAR_MS : 0);
+
+            item.fresh_id = (i & 4) || method == BY_THE_COORDINATOR;
+            push_by(method, item);
+            expect_until_dead(item.id.p, &item);
+        }
+    }
+}
+
+/* Rule B6: a replaced job gets the new header byte for byte. It keeps its id and its deduplication
+ * window, and is tracked if either push was. */
+void test_replace_keeps_retention(void **state)
+{
+    (void)state;
+    begin_worker("w", 600000);
+    for (push_method method = ALONE; method <= BY_STATEMENT; method++) {
+        for (int i = 0; i < 16 && can_push_by(method, /* has_key */ true); i++) {
+            const jobq_push first = retained_item("key", i & 1, i & 2 ? YEAR_MS : 0);
+            jobq_push second = retained_item("key", i & 4, i & 8 ? 20000 : 0);
+            const jobq_record *found;
+
+            push_by(method, first);
+            pass_time(1000, 1000);
+            push_by(method, second);
+            assert_null(find_job(second.id.p));
+            assert_int_equal(count_jobs("q").ready, 1);
+            found = find_job(first.id.p);
+            if (method != BY_STATEMENT) /* SQLite's own clock is not shifted */
+                assert_true(found->deadline_base_ms >= found->enqueued_at_ms + 1000);
+            second.tracked |= first.tracked;
+            second.dedup_ms = first.dedup_ms;
+            expect_until_dead(first.id.p, &second);
+        }
+    }
     assert_string_equal(audit_orphans("q"), "");
+}
+
+/* Rule B6: a successor inherits nothing from the running job, and is replaced like any other. */
+void test_successor_has_its_own_retention(void **state)
+{
+    (void)state;
+    begin_worker("w", 600000);
+    for (push_method method = ALONE; method <= BY_STATEMENT; method++) {
+        for (int i = 0; i < 4 && can_push_by(method, /* has_key */ true); i++) {
+            const jobq_push owner = retained_item("key", /* tracked */ true, YEAR_MS);
+            const jobq_push successor = retained_item("key", i & 1, 20000);
+            jobq_push last = retained_item("key", i & 2, /* dedup_ms */ 0);
+
+            push_by(method, owner);
+            reserve_one("w", "q", owner.id.p);
+            push_by(method, successor);
+            push_by(method, last);
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+            pass_time(1000, 1000);
+            maintain_without_rescue();
+            last.tracked |= successor.tracked;
+            last.dedup_ms = successor.dedup_ms;
+            expect_until_dead(successor.id.p, &last);
+        }
+    }
 }
 
 /* An id can be reused in any queue as soon as its retention ends, even before maintenance runs.

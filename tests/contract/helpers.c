@@ -268,7 +268,7 @@ void store_one_of_each(jobq_push *json)
     jobq_push later = job_item("later", "mail");
     jobq_settlement s;
 
-    json->header = TEXT("\1j"); /* marks the body as JSON */
+    later.body = TEXT("\xa2hi"); /* MessagePack */
     later.delay_ms = 100000;
     push_item(json);
     push_item(&later);

@@ -110,7 +110,7 @@ static inline const char *run_tx_statement(PGconn *client, const jobq_statement 
 {
     static char row[600];
     const char *values[20] = {0};
-    char strings[20][300], sql[1000];
+    char strings[20][600], sql[1000];
     PGresult *res;
 
     assert_true(s->param_count <= 20 && s->text.n < sizeof(sql));

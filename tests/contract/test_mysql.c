@@ -452,7 +452,7 @@ static void test_view_shows_jobs_in_every_state(void **state)
                                      "enqueued_at > UTC_TIMESTAMP() - INTERVAL 1 MINUTE AND "
                                      "enqueued_at < UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
                      1);
-    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='626F6479' AND "
+    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='A26869' AND "
                                      "available_at > UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
                      1);
     assert_int_equal(

@@ -4,6 +4,7 @@
  */
 #include "contract/guarantees.h"
 #include "contract/mysql_fixture.h"
+#include "driver/schema.h"
 
 #include <jobqueue/inspect.h>
 #include <jobqueue/queue.h>
@@ -187,6 +188,7 @@ static void test_diagnose_reports_a_newer_schema(void **state)
     jobq_diagnose_params e = {.out = &statements};
     MYSQL *client = connect_client(database);
     bool reported = false;
+    char restore[100];
 
     (void)state;
     push_job("a", "q");
@@ -201,7 +203,10 @@ static void test_diagnose_reports_a_newer_schema(void **state)
             reported = true;
         }
     assert_true(reported);
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=3'");
+    snprintf(restore, sizeof(restore),
+             "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=%d'",
+             JOBQ__SCHEMA_VERSION);
+    run_sql(client, restore);
     mysql_close(client);
 }
 

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "driver/pgsql/pgsql.h"
+#include "driver/schema.h"
 #include "harness/server.h"
 #include "payload/header.h"
 #include "util/alloc.h"
@@ -51,7 +52,7 @@ static void test_view_shows_jobs_in_every_state(void **state)
                                      "enqueued_at > now() - interval '1 day'"),
                      1);
     assert_int_equal(count_view_rows("id = 'later' AND state = 'delayed' AND "
-                                     "payload = '\"626f6479\"'"),
+                                     "payload = '\"a26869\"'"),
                      1);
     assert_int_equal(
         count_view_rows("state = 'reserved' AND reserved_by = 'worker-1' AND deliveries = 1"), 1);
@@ -317,6 +318,7 @@ static void test_migrate_false(void **state)
 
 static void test_newer_schema(void **state)
 {
+    char restore[100];
     jobq_push item = job_item("b", "q");
 
     (void)state;
@@ -327,7 +329,10 @@ static void test_newer_schema(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    execute("ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT 3");
+    snprintf(restore, sizeof(restore),
+             "ALTER TABLE jobqueue_schema_version ALTER version SET DEFAULT %d",
+             JOBQ__SCHEMA_VERSION);
+    execute(restore);
     assert_ok(jobq__store_push(store, &item, 1));
 }
 

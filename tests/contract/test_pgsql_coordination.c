@@ -275,7 +275,7 @@ static const char *const operations[] = {
     "jobqueue_kv_read('q', 5, 1, true, '{k}', '{r}', '{s}', '{10}', 10, 10, NULL, 1000)",
     ("jobqueue_kv_commit('q', 0, 0, 0, '{k}', '{v}', '{}', '{}', '{}', '{m}', '{g}', "
      "'{1}', '{0}', '{1}', "
-     "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}')"),
+     "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}', '{}')"),
     "jobqueue_push('q', 'n', '1', group_name => 'g')",
     "jobqueue_job_info(jobqueue_find_seq('b', 'q'), false, 0)",
     "jobqueue_cancel('b', 1, 11, NULL, NULL, NULL, 0, 0, 0)",

@@ -29,6 +29,7 @@
 #include <unistd.h>
 
 #include "driver/redis/redis.h"
+#include "driver/schema.h"
 #include "harness/proxy.h"
 #include "harness/server.h"
 #include "harness/stores.h"
@@ -1450,7 +1451,8 @@ static void test_diagnose_server_settings(void **state)
     assert_int_equal(
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
-    assert_int_equal(severity_of("schema", "3"), JOBQ_DIAGNOSE_OK);
+    snprintf(text, sizeof(text), "%d", JOBQ__SCHEMA_VERSION);
+    assert_int_equal(severity_of("schema", text), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);
     store_admin(dedicated, STORE_REDIS, "config set maxmemory-policy allkeys-lru");

@@ -257,7 +257,7 @@ static void test_view_shows_jobs_in_every_state(void **state)
                                      "AND json_extract(payload, '$.a')=1 "
                                      "AND enqueued_at LIKE '20__-__-__ __:__:__%'"),
                      1);
-    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='626F6479'"), 1);
+    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='A26869'"), 1);
     assert_int_equal(
         count_view_rows("state='reserved' AND reserved_by='worker-1' AND deliveries=1"), 1);
     assert_int_equal(count_view_rows("state='dead' AND reason='attempts_exhausted' AND died_at>''"),
@@ -1360,9 +1360,9 @@ static void run_every_operation(void)
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     assert_int_equal(push_item(&item), ITEM_REPLACED);
     execute("INSERT INTO jobqueue_push VALUES"
-            "('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, NULL, 0, 0);"
+            "('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, NULL, 0, 0, 0, 0);"
             "INSERT INTO jobqueue_push VALUES"
-            "('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, NULL, 0, 0)");
+            "('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, NULL, 0, 0, 0, 0)");
     begin_worker("w", 60000);
     reserve_one("w", "q", "a");
     assert_ok(jobq__store_list_reserved(store, TEXT("w"), &statements));
@@ -1447,7 +1447,7 @@ static void test_coordination_cost(void **state)
 {
     static const char replace[] =
         "INSERT INTO jobqueue_push VALUES"
-        "(hex(randomblob(8)), 'q', 'test', 1, 0, 0, 0, 'k', '', '', 1, 0, 'g', 0, 0)";
+        "(hex(randomblob(8)), 'q', 'test', 1, 0, 0, 0, 'k', '', '', 1, 0, 'g', 0, 0, 0, 0)";
     jobq_list_params page = {
         .queue = TEXT("q"), .state = JOB_BLOCKED, .limit = 3, .out = &statements};
 

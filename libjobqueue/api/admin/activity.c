@@ -90,6 +90,8 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq__bu
     record->state = JOBQ_DONE;
     record->version = (int32_t)(job->version & INT32_MAX);
     record->priority = (uint8_t)job->priority;
+    record->tracked = job->tracked;
+    record->dedup_ms = job->dedup_ms;
     record->counters = job->counters;
     record->enqueued_at_ms = job->enqueued_at_ms;
     record->available_at_ms = attempt.started_at_ms - job->wait_ms;

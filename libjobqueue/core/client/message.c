@@ -282,10 +282,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     h->expires_relative = o->s.expires.relative;
     h->expires_ms = o->s.expires.ms;
     h->drop_expired = o->s.on_expire == JOBQ__ON_EXPIRE_DROP;
-    h->track = o->s.track;
-    h->replaceable = o->s.unique != NULL;
     h->until_started = o->s.unique_scope == JOBQ__UNIQUE_UNTIL_STARTED;
-    h->idempotent_for_ms = o->s.idempotent ? o->s.idempotent_for_ms : 0;
 }
 
 /* The store's clock decides when `at` is due. The local clock only checks the ten-year limit. */
@@ -361,6 +358,8 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->guard = m->has_guard ? &m->guard : NULL;
     item->max_wait_ms = s->max_wait_ms;
     item->idempotent = s->idempotent;
+    item->tracked = s->track;
+    item->dedup_ms = s->idempotent ? s->idempotent_for_ms : 0;
     item->on_duplicate = (uint8_t)s->on_duplicate;
 }
 

@@ -25,15 +25,6 @@ static void write_history_entry(jobq__buf *out)
     jobq__history_entry_write(out, &entry);
 }
 
-static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena, int64_t keep_dead_ms)
-{
-    jobq__header header = {0};
-
-    if (jobq__header_read(record->header, arena, &header) < 0)
-        jobq__error_clear(); /* an unreadable header gets the default retention */
-    return jobq__retry_keep_cancelled_ms(&header, keep_dead_ms);
-}
-
 /* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
  * callback) in the batch's arena. This read is not atomic with the cancellation. If a push with
  * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
@@ -61,7 +52,7 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dea
     dead_job.header = record->header;
     dead_job.version = record->version;
     dead_job.died_at_ms = jobq__clock_wall_ms();
-    c->keep_ms = get_retention_ms(record, &batch->arena, keep_dead_ms);
+    c->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
     c->failure_hook = jobq__failure_hook_build(&batch->arena, &dead_job);
     return c->failure_hook ? 0 : jobq__error_nomem();
 }

@@ -83,6 +83,8 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
         jobq__batch_copy_slice(&p->batch, &r->group, push->group)) {
         r->version = push->version;
         r->priority = push->priority;
+        r->tracked = push->tracked;
+        r->dedup_ms = push->dedup_ms;
         r->state = (uint8_t)state;
         r->enqueued_at_ms = r->deadline_base_ms = jobq__clock_wall_ms();
         r->available_at_ms = push->at_ms ? push->at_ms : r->enqueued_at_ms + push->delay_ms;
@@ -287,11 +289,12 @@ static void build_options(jobq_info *info)
         snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
     if (h->until_started)
         snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
-    if (h->idempotent_for_ms) {
+    if (info->record->dedup_ms) {
         snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");
-        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE, h->idempotent_for_ms);
+        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE,
+                       info->record->dedup_ms);
     }
-    if (h->track)
+    if (info->record->tracked)
         snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
     if (h->has_record_starts_from)
         snprintf(add_option(info, "record_starts_from"), OPTION_VALUE_SIZE, "%lld",

@@ -79,6 +79,7 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
     job->delivered_at_ms = now_ms;
     job->delivered_mono_ms = jobq__clock_mono_ms();
     read_header(job, worker, handler);
+    jobq__policy_apply_retention(&job->policy, record);
     return job->header_error == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
 }
 

@@ -111,10 +111,14 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
         policy->expires_at_ms =
             resolve_deadline(header->expires_ms, header->expires_relative, deadline_base_ms);
     policy->drop_expired = header->drop_expired;
-    policy->tracked = header->track;
     policy->in_flow = header->flow.id.p != NULL;
     policy->until_started = header->until_started;
-    policy->dedup_ms = header->idempotent_for_ms;
+}
+
+void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record)
+{
+    policy->tracked = record->tracked;
+    policy->dedup_ms = record->dedup_ms;
     if (policy->tracked)
         policy->keep_done_ms = max_ms(policy->keep_done_ms, TRACKED_MIN_MS);
 }
@@ -223,12 +227,12 @@ static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *
                               max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
-int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t keep_dead_ms)
+int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms)
 {
     jobq__policy policy = {.keep_dead_ms = keep_dead_ms};
     jobq__disposition disposition;
 
-    apply_push_options(&policy, header, /* deadline_base_ms */ 0);
+    jobq__policy_apply_retention(&policy, record);
     set_dead(&policy, JOBQ__REASON_CANCELLED, &disposition);
     return disposition.keep_ms;
 }

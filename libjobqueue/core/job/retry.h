@@ -57,6 +57,8 @@ void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq
 /* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms);
+/* Applies the options track and idempotent_for, which are not in the header. */
+void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
 /* A disposition: the policy's decision on what happens to the job next. */
 typedef struct {
@@ -85,7 +87,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
 void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
 /* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
-int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t keep_dead_ms);
+int64_t jobq__retry_keep_cancelled_ms(const jobq_record *record, int64_t keep_dead_ms);
 /* Returns true if the unique key must be released before this start: the job has
  * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
  * shutdown leaves no count, so the key may be released twice, which is harmless. */

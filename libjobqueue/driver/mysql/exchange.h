@@ -24,6 +24,8 @@ enum {
     JOB_GROUP,
     JOB_ADMISSION,
     JOB_JOURNALED,
+    JOB_TRACKED,
+    JOB_DEDUP_MS,
     JOB_HEADER,
     JOB_BODY,
     JOB_BODY_SIZE,

@@ -159,7 +159,7 @@ int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's pri
 /* ---- push.c, unique.c, capacity.c ------------------------------------------------------------ */
 
 /* Fills in the parameters of the insert_* queries. */
-enum { MYSQL_JOB_ARG_COUNT = 13 };
+enum { MYSQL_JOB_ARG_COUNT = 15 };
 void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql_arg *args);
 /* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
  * marks the operation for a retry. Returns the error. */

@@ -84,7 +84,7 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
                 bytes_arg(item->unique), bytes_arg(item->header), bytes_arg(item->body),
                 int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
                 int_arg(store->capacity_cache.version), bytes_arg(item->group),
-                int_arg(item->journaled)),
+                int_arg(item->journaled), int_arg(item->tracked), int_arg(item->dedup_ms)),
            MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
 
@@ -114,8 +114,8 @@ static const char *choose_insert(const jobq_push *items, size_t count, bool vali
     const char *sql = validate ? SQL_INSERT_READY_VALIDATED : SQL_INSERT_READY;
 
     for (size_t i = 0; i < count; i++) {
-        if (items[i].group.p || items[i].journaled)
-            return SQL_INSERT_COORDINATED;
+        if (items[i].group.p || items[i].journaled || items[i].tracked || items[i].dedup_ms)
+            return SQL_INSERT_ALL_COLUMNS;
         if (items[i].at_ms > 0 || items[i].delay_ms > 0)
             sql = validate ? SQL_INSERT_SCHEDULED_VALIDATED : SQL_INSERT_SCHEDULED;
     }

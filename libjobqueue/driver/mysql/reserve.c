@@ -58,6 +58,8 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
     job->admission = (uint8_t)row->integer(row, JOB_ADMISSION);
     job->journaled = row->integer(row, JOB_JOURNALED);
+    job->tracked = row->integer(row, JOB_TRACKED);
+    job->dedup_ms = row->integer(row, JOB_DEDUP_MS);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
     /* The row was read before the UPDATE that increments the delivery count and the fence (a
      * delivery number that is never reset). */

@@ -76,6 +76,8 @@ static int build_push(const mysql_store *store, jobq_tx_params *params)
         jobq__sql_integer(item->at_ms),
         jobq__sql_blob(item->group),
         jobq__sql_integer(item->journaled),
+        jobq__sql_integer(item->tracked),
+        jobq__sql_integer(item->dedup_ms),
         jobq__sql_blob(item->header),
         jobq__sql_blob(item->deferred.p ? item->deferred : item->body),
         jobq__sql_integer(item->deferred.p != NULL),

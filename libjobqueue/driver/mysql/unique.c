@@ -102,12 +102,12 @@ static int update_without_journal(mysql_store *store, const char *sql, const mys
 static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
 {
     const bool uses_journal = job->has_group || item->group.p;
-    const mysql_arg *args =
-        ARGS(int_arg(job->seq), bytes_arg(item->name), int_arg(item->version),
-             int_arg(jobq__sql_rank(item->priority)), bytes_arg(item->header),
-             bytes_arg(item->body), int_arg(item->at_ms),
-             int_arg(item->delay_ms > 0 ? item->delay_ms : 0), int_arg(item->max_wait_ms),
-             bytes_arg(item->group), int_arg(uses_journal), int_arg(job->has_attachments));
+    const mysql_arg *args = ARGS(
+        int_arg(job->seq), bytes_arg(item->name), int_arg(item->version),
+        int_arg(jobq__sql_rank(item->priority)), bytes_arg(item->header), bytes_arg(item->body),
+        int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
+        int_arg(item->max_wait_ms), bytes_arg(item->group), int_arg(uses_journal),
+        int_arg(job->has_attachments), int_arg(item->tracked));
     int rc;
 
     yield_to_workers(store, job);

@@ -29,7 +29,7 @@ enum {
 };
 
 /* The bits of an item in the parameter `flags` of a batch push. */
-enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2 };
+enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2, PG_ITEM_TRACKED = 4 };
 
 /* The columns that the stored function kv_read() returns. NUMBERS is an array of integers. */
 enum { PG_KV_PART, PG_KV_NUMBERS, PG_KV_NAME, PG_KV_DATA, PG_KV_ID, PG_KV_HEADER };
@@ -164,7 +164,7 @@ extern const char *const jobq__pgsql_client_options[];
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
-enum { PG_MAX_PARAMS = 31 }; /* those of kv_commit() */
+enum { PG_MAX_PARAMS = 32 }; /* those of kv_commit() */
 typedef struct {
     jobq__buf bytes;
     int count;

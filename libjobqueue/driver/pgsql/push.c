@@ -61,6 +61,8 @@ static int push_checked(pgsql_store *store, jobq_push *item)
     jobq__pgsql_add_optional_int(&args, max_wait_ms >= 0, max_wait_ms);
     jobq__pgsql_add_bytes(&args, item->group);
     jobq__pgsql_add_bool(&args, item->journaled);
+    jobq__pgsql_add_bool(&args, item->tracked);
+    jobq__pgsql_add_optional_int(&args, item->dedup_ms != 0, item->dedup_ms);
     rc = jobq__pgsql_run(store, SQL_PUSH_SINGLE, &args, PG_REPORT_UNKNOWN, &res);
     if (rc < 0)
         return rc;
@@ -76,7 +78,8 @@ static int push_single(pgsql_store *store, jobq_push *item)
     int64_t result;
     int rc;
 
-    if (!item->fresh_id || item->unique.p || item->group.p || item->journaled || store->pooled)
+    if (!item->fresh_id || item->unique.p || item->group.p || item->journaled || item->tracked ||
+        item->dedup_ms || store->pooled)
         return push_checked(store, item);
     add_leading_params(&args, item);
     jobq__pgsql_add_bytes(&args, item->header);
@@ -174,7 +177,7 @@ static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t cou
 
 static int flags_of(const jobq_push *item)
 {
-    return (item->journaled ? PG_ITEM_JOURNALED : 0) |
+    return (item->journaled ? PG_ITEM_JOURNALED : 0) | (item->tracked ? PG_ITEM_TRACKED : 0) |
            (item->ignore_capacity ? PG_ITEM_IGNORES_CAPACITY : 0);
 }
 
@@ -190,6 +193,18 @@ static void add_flags(pgsql_params *args, const jobq_push *items, size_t count)
         jobq__pgsql_append_int(args, flags_of(&items[i]));
 }
 
+/* The array is empty if no item has a deduplication window. */
+static void add_dedup_windows(pgsql_params *args, const jobq_push *items, size_t count)
+{
+    size_t window_count = 0;
+
+    for (size_t i = 0; i < count; i++)
+        window_count = items[i].dedup_ms ? count : window_count;
+    jobq__pgsql_add_array(args, PG_INT8, window_count);
+    for (size_t i = 0; i < window_count; i++)
+        jobq__pgsql_append_int(args, items[i].dedup_ms);
+}
+
 void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count)
 {
     add_field(args, PG_TEXT, items, count, offsetof(jobq_push, id));
@@ -203,6 +218,7 @@ void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size
     add_max_waits(args, items, count);
     add_compact_field(args, PG_BYTEA, items, count, offsetof(jobq_push, group));
     add_flags(args, items, count);
+    add_dedup_windows(args, items, count);
 }
 
 void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count)

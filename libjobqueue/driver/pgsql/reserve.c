@@ -25,7 +25,9 @@ enum {
     COLUMN_BODY,
     COLUMN_GROUP,
     COLUMN_ADMISSION,
-    COLUMN_JOURNALED
+    COLUMN_JOURNALED,
+    COLUMN_TRACKED,
+    COLUMN_DEDUP_MS
 };
 
 /* Returns false if out of memory. */
@@ -45,6 +47,8 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->cancel = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_CANCEL);
     job->admission = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_ADMISSION);
     job->journaled = jobq__pgsql_integer(res, row, COLUMN_JOURNALED);
+    job->tracked = jobq__pgsql_integer(res, row, COLUMN_TRACKED);
+    job->dedup_ms = jobq__pgsql_integer(res, row, COLUMN_DEDUP_MS);
     job->token =
         jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), nonce, /* uses_journal */ false);
     return jobq__pgsql_copy(res, row, COLUMN_ID, out, &job->id) &&

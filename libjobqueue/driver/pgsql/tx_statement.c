@@ -37,6 +37,8 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
         jobq__tx_hex(params->out, item->body, &out_of_memory),
         jobq__tx_hex(params->out, item->group, &out_of_memory),
         jobq__sql_integer(item->journaled),
+        jobq__sql_integer(item->tracked),
+        jobq__sql_integer(item->dedup_ms),
         jobq__tx_database_id(params),
     };
 

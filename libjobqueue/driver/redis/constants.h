@@ -15,7 +15,7 @@ enum {
 };
 
 /* The formats that scripts/includes/job.lua and metadata.lua describe. */
-enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_META_SIZE = 113 };
+enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_DEDUP_SIZE = 8, RDS_META_SIZE = 113 };
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
 enum {
@@ -25,7 +25,9 @@ enum {
     RDS_BODY = 8,
     RDS_GROUP = 16,
     RDS_JOURNALED = 32,
-    RDS_JOB_FLAGS = 63
+    RDS_JOB_FLAGS = 63, /* the flags above, which a lease token also has */
+    RDS_TRACKED = 64,
+    RDS_DEDUP = 128
 };
 
 /* Larger jobs go through push_checked.lua, which marks their queue so that workers read it in

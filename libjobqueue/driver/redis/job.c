@@ -36,7 +36,8 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0) |
-                (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0);
+                (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0) |
+                (item->tracked ? RDS_TRACKED : 0) | (item->dedup_ms ? RDS_DEDUP : 0);
 
     jobq__buf_addc(out, RDS_JOB_FORMAT);
     jobq__buf_addc(out, (char)flags);
@@ -50,6 +51,8 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__buf_add(out, item->name.p, item->name.n);
     jobq__buf_add(out, item->unique.p, item->unique.n);
     jobq__buf_add(out, item->group.p, item->group.n);
+    if (item->dedup_ms)
+        jobq__redis_write_le(out, (uint64_t)item->dedup_ms, RDS_DEDUP_SIZE);
     jobq__buf_add(out, item->header.p, item->header.n);
     jobq__buf_add(out, item->body.p, item->body.n);
 }
@@ -107,7 +110,8 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
 {
     const unsigned char *prefix = stored->job.p;
     const char *p = stored->job.p;
-    size_t n = stored->job.n, id_size, name_size, key_size, group_size, header_size, keys_size;
+    size_t n = stored->job.n, id_size, name_size, key_size, group_size, header_size, fields_size;
+    size_t dedup_size;
 
     if (n < RDS_JOB_PREFIX_SIZE || prefix[0] != RDS_JOB_FORMAT)
         return read_malformed(stored, keys_only, out, record);
@@ -116,20 +120,25 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     key_size = jobq__redis_read_le(p + 4, 2);
     header_size = keys_only ? 0 : jobq__redis_read_le(p + 10, 4);
     group_size = prefix[14];
-    keys_size = id_size + name_size + key_size + group_size;
-    if (n - RDS_JOB_PREFIX_SIZE < keys_size || n - RDS_JOB_PREFIX_SIZE - keys_size < header_size)
+    dedup_size = prefix[1] & RDS_DEDUP ? RDS_DEDUP_SIZE : 0;
+    fields_size = id_size + name_size + key_size + group_size + dedup_size;
+    if (n - RDS_JOB_PREFIX_SIZE < fields_size ||
+        n - RDS_JOB_PREFIX_SIZE - fields_size < header_size)
         return read_malformed(stored, keys_only, out, record);
     *flags = prefix[1] & RDS_JOB_FLAGS;
     record->journaled = *flags & RDS_JOURNALED;
+    record->tracked = prefix[1] & RDS_TRACKED;
     record->version = (int32_t)jobq__redis_read_le(p + 6, 4);
     p += RDS_JOB_PREFIX_SIZE;
-    n -= RDS_JOB_PREFIX_SIZE + keys_size + header_size;
+    n -= RDS_JOB_PREFIX_SIZE + fields_size + header_size;
     if (!copy_field(out, &record->id, p, id_size, /* present */ true) ||
         !copy_field(out, &record->name, p + id_size, name_size, /* present */ true) ||
         !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE) ||
-        !copy_field(out, &record->group, p + keys_size - group_size, group_size, group_size > 0))
+        !copy_field(out, &record->group, p + id_size + name_size + key_size, group_size,
+                    group_size > 0))
         return false;
-    p += keys_size;
+    p += fields_size;
+    record->dedup_ms = (int64_t)jobq__redis_read_le(p - dedup_size, (int)dedup_size);
     return keys_only || (copy_field(out, &record->header, p, header_size, *flags & RDS_HEADER) &&
                          copy_field(out, &record->body, p + header_size, n, *flags & RDS_BODY));
 }

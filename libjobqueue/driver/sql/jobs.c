@@ -34,6 +34,8 @@ enum {
     JOB_GROUP,
     JOB_ADMISSION,
     JOB_JOURNALED,
+    JOB_TRACKED,
+    JOB_DEDUP_MS,
     JOB_SORT_KEY
 };
 
@@ -83,6 +85,8 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     job->keep_until_ms = rows->integer(rows, JOB_KEEP_UNTIL);
     job->admission = (uint8_t)rows->integer(rows, JOB_ADMISSION);
     job->journaled = rows->integer(rows, JOB_JOURNALED) != 0;
+    job->tracked = rows->integer(rows, JOB_TRACKED) != 0;
+    job->dedup_ms = rows->integer(rows, JOB_DEDUP_MS);
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 

@@ -138,7 +138,8 @@ int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t 
         ARGS(INTEGER(queue), INTEGER(jobq__sql_rank(item->priority)), INTEGER(item->version),
              INTEGER(due_ms), INTEGER(now_ms), STRING(item->id), STRING(item->name),
              STRING(item->unique), BLOB(item->header), BLOB(item->body), INTEGER(key_state),
-             STRING(item->group), INTEGER(item->journaled)));
+             STRING(item->group), INTEGER(item->journaled), INTEGER(item->tracked),
+             INTEGER(item->dedup_ms)));
     int code;
 
     if (!rows.stmt)

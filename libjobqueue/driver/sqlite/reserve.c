@@ -22,6 +22,8 @@ enum {
     COLUMN_COUNTERS,
     COLUMN_ADMISSION = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
     COLUMN_JOURNALED,
+    COLUMN_TRACKED,
+    COLUMN_DEDUP_MS,
     COLUMN_GROUP,
     COLUMN_HEADER,
     COLUMN_BODY
@@ -115,6 +117,8 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);
     job->admission = (uint8_t)sqlite3_column_int(stmt, COLUMN_ADMISSION);
     job->journaled = sqlite3_column_int(stmt, COLUMN_JOURNALED);
+    job->tracked = sqlite3_column_int(stmt, COLUMN_TRACKED);
+    job->dedup_ms = sqlite3_column_int64(stmt, COLUMN_DEDUP_MS);
     jobq__sql_read_counters(&counters.base, COLUMN_COUNTERS, job);
     /* The stored delivery count and fence (a delivery number that is never reset) are incremented
      * only when the reservation ends. */

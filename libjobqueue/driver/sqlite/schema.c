@@ -13,13 +13,13 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/alloc.h"
 
-static const char version_3[] =
+static const char first_version[] =
 #include "driver/sqlite/sql/schema.sql.inc"
 #include "driver/sqlite/sql/views.sql.inc"
     ;
 
 /* Each migration upgrades the schema by one version and redefines jobqueue_schema_version. */
-static const char *const migrations[] = {version_3};
+static const char *const migrations[] = {first_version};
 _Static_assert(JOBQ_ARRAY_LENGTH(migrations) == JOBQ__MIGRATION_COUNT, "one for each version");
 
 static int query_integer(sqlite_store *store, const char *sql)
@@ -129,7 +129,7 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .has_schema = SQL_HAS_TABLES,
     .version_get = SQL_GET_SCHEMA_VERSION,
     .version = JOBQ__SCHEMA_VERSION,
-    .schema = version_3,
+    .schema = first_version,
     .statement_length = statement_length,
 };
 

@@ -15,7 +15,8 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
              INTEGER(item->priority), INTEGER(item->delay_ms > 0 ? item->delay_ms : 0),
              INTEGER(item->at_ms), STRING(item->unique), BLOB(item->header), BLOB(item->body),
              INTEGER(item->on_duplicate == JOBQ_DUPLICATE_REPLACE), INTEGER(item->max_wait_ms),
-             STRING(item->group), INTEGER(item->journaled), INTEGER(item->deferred.p != NULL));
+             STRING(item->group), INTEGER(item->journaled), INTEGER(item->deferred.p != NULL),
+             INTEGER(item->tracked), INTEGER(item->dedup_ms));
 
     return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
 }

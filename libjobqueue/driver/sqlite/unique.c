@@ -56,7 +56,7 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
             store, SQL_REPLACE_JOB,
             ARGS(INTEGER(job->seq), STRING(item->name), INTEGER(item->version),
                  INTEGER(jobq__sql_rank(item->priority)), BLOB(item->header), BLOB(item->body),
-                 INTEGER(due_ms), INTEGER(now_ms), STRING(item->group)));
+                 INTEGER(due_ms), INTEGER(now_ms), STRING(item->group), INTEGER(item->tracked)));
     rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
     if (rc == 0 && job->has_attachments)

@@ -243,7 +243,8 @@ static bool has_same_definition(const jobq__schedule *a, const jobq__schedule *b
            jobq__slice_equal(a->job.body, b->job.body) &&
            jobq__slice_equal(a->job.unique, b->job.unique) &&
            jobq__slice_equal(a->job.group, b->job.group) && a->job.version == b->job.version &&
-           a->job.priority == b->job.priority && a->job.delay_ms == b->job.delay_ms;
+           a->job.priority == b->job.priority && a->job.delay_ms == b->job.delay_ms &&
+           a->job.tracked == b->job.tracked && a->job.dedup_ms == b->job.dedup_ms;
 }
 
 /* The state comes from the schedule in this queue, or else from the one in the old queue. */

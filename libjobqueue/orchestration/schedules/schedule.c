@@ -218,7 +218,6 @@ static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, i
     context[header.context_count++] =
         (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULED_AT), jobq__txn_encoded(txn)};
     header.context = context;
-    header.replaceable = schedule->job.unique.p != NULL;
     if (!txn->error)
         jobq__txn_fail(txn, jobq__header_write(jobq__txn_encoder(txn), &header));
     return jobq__txn_encoded(txn);

@@ -173,6 +173,7 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
     delivery->policy = *policy;
     jobq__policy_apply_header(&delivery->policy, header_error ? NULL : &header,
                               record->deadline_base_ms);
+    jobq__policy_apply_retention(&delivery->policy, record);
     if (delivery->is_hook_job)
         jobq__hooks_set_policy(&delivery->policy);
     delivery->write_ahead =

@@ -29,6 +29,8 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .counters = delivery->counters,
         .version = delivery->version,
         .priority = delivery->priority,
+        .tracked = delivery->policy.tracked,
+        .dedup_ms = delivery->policy.dedup_ms,
         .enqueued_at_ms = delivery->enqueued_at_ms,
         .ended_at_ms = jobq__scheduler_store_now(scheduler),
         .wait_ms = delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0),

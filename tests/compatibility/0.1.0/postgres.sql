@@ -174,12 +174,13 @@ BEGIN
             1, cardinality(d.history) + cardinality(excluded.history) - 10 + 1):];
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_as_json(header bytea, body bytea) RETURNS jsonb
+CREATE FUNCTION jobqueue.jobqueue_as_json(body bytea) RETURNS jsonb
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    IF length(header) > 1 AND get_byte(header, 1) = ascii('j') THEN
+
+    IF length(body) > 1 AND get_byte(body, 0) < 128 THEN
         RETURN convert_from(body, 'UTF8')::jsonb;
     END IF;
     RETURN to_jsonb(encode(body, 'hex'));
@@ -701,7 +702,7 @@ BEGIN
     END IF;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[], skip_locked boolean DEFAULT false) RETURNS TABLE(summary bigint[], queue_index integer, rank smallint, available_at bigint, seq bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, rescued boolean, cancel smallint, header bytea, body bytea, group_name bytea, admission smallint, journaled boolean)
+CREATE FUNCTION jobqueue.jobqueue_exchange(worker_id text, lease_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[], settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[], queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint, listener_key bigint, deregister boolean, wakeups text[], running_seqs bigint[], running_nonces bigint[], skip_locked boolean DEFAULT false) RETURNS TABLE(summary bigint[], queue_index integer, rank smallint, available_at bigint, seq bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, rescued boolean, cancel smallint, header bytea, body bytea, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -855,7 +856,7 @@ BEGIN
         j.unique_key, "jobqueue".jobqueue_increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
         j.snoozes, j.snoozed_since, j.snoozed_for, "jobqueue".jobqueue_increment(j.fence), j.enqueued_at,
         j.deadline_base, j.suspensions, j.rescued, j.cancel, j.header, j.body, j.group_name,
-        j.admission, j.journaled
+        j.admission, j.journaled, j.tracked, j.dedup_ms
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
 
         LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
@@ -1107,12 +1108,6 @@ BEGIN
             LIMIT 1) head);
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_has_retention_flags(header bytea) RETURNS boolean
-    LANGUAGE sql IMMUTABLE
-    AS $$
-    SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
-$$;
-
 CREATE FUNCTION jobqueue.jobqueue_increment(counter bigint) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$
@@ -1150,7 +1145,7 @@ CREATE FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], w
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean)
+CREATE FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint)
     LANGUAGE plpgsql STABLE ROWS 1
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1179,7 +1174,8 @@ BEGIN
         j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
-        d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled
+        d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled,
+        j.tracked, j.dedup_ms
     FROM "jobqueue".jobqueue_job j
     LEFT JOIN "jobqueue".jobqueue_job_detail d ON d.seq = job_seq AND NOT keys_only
     LEFT JOIN "jobqueue".jobqueue_reserved r ON r.seq = job_seq
@@ -1211,7 +1207,7 @@ BEGIN
     RETURN FOUND;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea, no_wait boolean DEFAULT false) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
+CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea, no_wait boolean DEFAULT false) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1269,7 +1265,7 @@ BEGIN
     IF ids <> '{}' THEN
         RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
         FROM "jobqueue".jobqueue_push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
-            bodies, max_waits, group_names, push_flags, check_keys_first => true) p;
+            bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
     IF admit_groups <> '{}' THEN
@@ -1723,7 +1719,7 @@ CREATE FUNCTION jobqueue.jobqueue_now_ms() RETURNS bigint
     )::bigint
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint) RETURNS text
+CREATE FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint, now_ms bigint) RETURNS text
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -1733,10 +1729,7 @@ BEGIN
     UPDATE "jobqueue".jobqueue_job j SET
         group_name = coalesce(j.group_name, job_group), admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
-        header = CASE WHEN "jobqueue".jobqueue_has_retention_flags(j.header) AND "jobqueue".jobqueue_has_retention_flags(job_header)
-            THEN overlay(job_header PLACING substr(j.header, 4, 13)
-                || greatest(substr(j.header, 17, 1), substr(job_header, 17, 1)) FROM 4)
-            ELSE job_header END,
+        header = job_header, tracked = j.tracked OR is_tracked,
         available_at = CASE WHEN max_wait > 0
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
         deadline_base = "jobqueue".jobqueue_now_ms(), rescued = false, cancel = NULL,
@@ -1925,7 +1918,7 @@ BEGIN
     END IF;
     result := ("jobqueue".jobqueue_push_message(id, queue, name, coalesce(version, 1), coalesce(priority, 0),
         coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
-        is_journaled => 0)).result;
+        is_journaled => 0, is_tracked => 0, dedup_ms => 0)).result;
 END $_$;
 
 CREATE FUNCTION jobqueue.jobqueue_push_failure_hooks(positions integer[], numbers bigint[], strings bytea[]) RETURNS void
@@ -1944,13 +1937,13 @@ BEGIN
         keys => array_agg(strings[i * 6 + 4]),
         headers => array_agg(strings[i * 6 + 5]),
         bodies => array_agg(strings[i * 6 + 6]),
-        max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint])
+        max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
     FROM generate_series(0, cardinality(numbers) / 4 - 1) i
     WHERE numbers[i * 4 + 1] = ANY (positions)
     HAVING count(*) > 0;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], check_keys_first boolean DEFAULT false) RETURNS TABLE(item integer, result integer, owner_id text)
+CREATE FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], dedups_ms bigint[], check_keys_first boolean DEFAULT false) RETURNS TABLE(item integer, result integer, owner_id text)
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1987,20 +1980,21 @@ BEGIN
         BEGIN
             WITH inserted AS (
                 INSERT INTO "jobqueue".jobqueue_job AS j (queue, rank, version, available_at, enqueued_at, id, name,
-                    unique_key, header, body, group_name, journaled)
+                    unique_key, header, body, group_name, journaled, tracked, dedup_ms)
                 SELECT coalesce(common_queue, u.queue), coalesce(common_rank, u.rank),
                     coalesce(common_version, u.version),
                     greatest(now_ms, coalesce(nullif(u.due, 0), now_ms + u.delay)), now_ms, u.id,
                     coalesce(common_name, u.name), coalesce(common_key, u.key),
                     coalesce(common_header, u.header), u.body,
                     coalesce(common_group, u.group_name),
-                    coalesce(common_flags, u.flags) & 1 <> 0
+                    coalesce(common_flags, u.flags) & 1 <> 0,
+                    coalesce(common_flags, u.flags) & 4 <> 0, u.dedup_ms
 
                 FROM (SELECT unnest(ids) AS id, unnest(queues) AS queue, unnest(names) AS name,
                     unnest(versions) AS version, unnest(ranks) AS rank, unnest(delays) AS delay,
                     unnest(times) AS due, unnest(keys) AS key, unnest(headers) AS header,
                     unnest(bodies) AS body, unnest(group_names) AS group_name,
-                    unnest(flags) AS flags) u
+                    unnest(flags) AS flags, unnest(dedups_ms) AS dedup_ms) u
                 RETURNING j.queue, j.rank, j.available_at, j.seq,
                     coalesce(length(j.body), 0) AS size, j.group_name IS NOT NULL AS has_group
             ), ready_entries AS (
@@ -2044,6 +2038,7 @@ BEGIN
                 greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
                 coalesce(common_key, keys[i]), coalesce(common_header, headers[i]), bodies[i],
                 coalesce(common_group, group_names[i]), item_flags & 1 <> 0,
+                item_flags & 4 <> 0, dedups_ms[i],
                 CASE WHEN item_flags & 2 = 0
                     THEN remaining[limited_index] END,
                 max_waits[i], now_ms) p;
@@ -2070,14 +2065,14 @@ BEGIN
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, header bytea, body bytea, job_group bytea, is_journaled bigint, OUT id text, OUT result text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint, dedup_ms bigint, OUT id text, OUT result text) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 DECLARE
     pushed record := "jobqueue".jobqueue_push_single(message_id, queue, name, version,
         2 * (9 - priority) + 1, due, NULL, header, body, NULL, job_group,
-        is_journaled <> 0, from_application => true);
+        is_journaled <> 0, is_tracked <> 0, nullif(dedup_ms, 0), from_application => true);
 BEGIN
     id := message_id;
     result := CASE pushed.result
@@ -2086,7 +2081,7 @@ BEGIN
         WHEN -15 THEN 'full' END;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2096,9 +2091,9 @@ BEGIN
     FOR attempt IN 1 .. 10 LOOP
         IF remaining IS NULL OR remaining > 0 THEN
             INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name,
-                unique_key, header, body, group_name, journaled)
+                unique_key, header, body, group_name, journaled, tracked, dedup_ms)
             VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name,
-                key, job_header, job_body, job_group, is_journaled)
+                key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms)
             ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
             IF FOUND THEN
                 PERFORM "jobqueue".jobqueue_add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
@@ -2118,7 +2113,8 @@ BEGIN
         ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
             SELECT r.result, r.owner_id INTO result, owner_id
             FROM "jobqueue".jobqueue_replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
-                job_header, job_body, job_group, remaining, max_wait, now_ms) r;
+                job_header, job_body, job_group, is_tracked, job_dedup_ms, remaining, max_wait,
+                now_ms) r;
         ELSE
             SELECT 1, j.id INTO result, owner_id FROM "jobqueue".jobqueue_job j
             WHERE j.queue = job_queue AND j.unique_key = key
@@ -2161,7 +2157,7 @@ BEGIN
     RETURN 0;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea DEFAULT NULL::bytea, is_journaled boolean DEFAULT false, from_application boolean DEFAULT false, OUT result integer, OUT owner_id text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea DEFAULT NULL::bytea, is_journaled boolean DEFAULT false, is_tracked boolean DEFAULT false, job_dedup_ms bigint DEFAULT NULL::bigint, from_application boolean DEFAULT false, OUT result integer, OUT owner_id text) RETURNS record
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -2175,7 +2171,7 @@ DECLARE
     due_at bigint := "jobqueue".jobqueue_resolve_due(due, now_ms);
     remaining bigint := "jobqueue".jobqueue_remaining_capacity(queue_name, 1);
     pushed record := "jobqueue".jobqueue_push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
-        due_at, key, job_header, job_body, job_group, is_journaled,
+        due_at, key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms,
 
         CASE WHEN NOT (from_application AND is_journaled) THEN remaining END, max_wait, now_ms);
 BEGIN
@@ -2467,7 +2463,7 @@ BEGIN
     SELECT c.version INTO control_version FROM "jobqueue".jobqueue_control c;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
+CREATE FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) RETURNS record
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -2508,16 +2504,16 @@ BEGIN
     IF (CASE WHEN keeps_owner THEN false ELSE "jobqueue".jobqueue_remove_entry(target) END) THEN
         result := 2;
         owner_id := "jobqueue".jobqueue_overwrite(target, job_name, job_version, job_rank, due_at,
-            job_header, job_body, job_group, max_wait, now_ms);
+            job_header, job_body, job_group, is_tracked, max_wait, now_ms);
     ELSIF NOT keeps_owner AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = key_owner.seq) THEN
         result := 3;
     ELSIF remaining <= 0 THEN
         result := -15;
     ELSE
         INSERT INTO "jobqueue".jobqueue_job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
-            header, body, group_name, predecessor)
+            header, body, group_name, tracked, dedup_ms, predecessor)
         VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
-            job_header, job_body, job_group, key_owner.seq)
+            job_header, job_body, job_group, is_tracked, job_dedup_ms, key_owner.seq)
         ON CONFLICT DO NOTHING RETURNING seq INTO target;
         IF NOT FOUND THEN
             result := -11;
@@ -3324,6 +3320,7 @@ CREATE TABLE jobqueue.jobqueue_job (
     rescued boolean DEFAULT false NOT NULL,
     has_detail boolean DEFAULT false NOT NULL,
     has_attachments boolean DEFAULT false NOT NULL,
+    tracked boolean DEFAULT false NOT NULL,
     admission smallint DEFAULT 0 NOT NULL,
     journaled boolean DEFAULT false NOT NULL,
     deadline_base bigint,
@@ -3338,6 +3335,7 @@ CREATE TABLE jobqueue.jobqueue_job (
     suspensions bigint,
     fence bigint,
     died_at bigint,
+    dedup_ms bigint,
     keep_until bigint,
     predecessor bigint,
     successor bigint,
@@ -3444,7 +3442,7 @@ CREATE VIEW jobqueue.jobqueue_jobs AS
         END AS reason,
     jobqueue.jobqueue_as_text(j.unique_key) AS unique_key,
     jobqueue.jobqueue_as_text(j.group_name) AS group_name,
-    jobqueue.jobqueue_as_json(j.header, j.body) AS payload
+    jobqueue.jobqueue_as_json(j.body) AS payload
    FROM ((((jobqueue.jobqueue_job j
      CROSS JOIN jobqueue.jobqueue_now_ms() t(now_ms))
      LEFT JOIN jobqueue.jobqueue_reserved r ON ((r.seq = j.seq)))
@@ -3507,8 +3505,8 @@ CREATE TABLE jobqueue.jobqueue_scan_epoch (
 WITH (fillfactor='50');
 
 CREATE TABLE jobqueue.jobqueue_schema_version (
-    version integer DEFAULT 3 NOT NULL,
-    compatible_version integer DEFAULT 3
+    version integer DEFAULT 4 NOT NULL,
+    compatible_version integer DEFAULT 4
 );
 
 CREATE UNLOGGED TABLE jobqueue.jobqueue_size_delta (
@@ -3531,62 +3529,61 @@ ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT A
 );
 
 COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-3	1433117400000	1	19960	1181000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	73516	5814000	13	8	0	default	\\x00	\\x
 3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
-3	1433117400000	1	0	10	2	0	0	default	\\x02	\\x
-3	1433117400000	1	1	1	0	0	0	default	\\x03	\\x
-3	1433117400000	1	0	0	0	1	0	default	\\x08	\\x
-3	1433117400000	1	1	1	0	1	0	default	\\x09	\\x
-3	1433117400000	1	9	1	0	0	0	default	\\x0a	\\x
-3	1433117400000	1	245	20000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	0	10	0	2	0	default	\\x02	\\x
+3	1433117400000	1	0	0	1	1	0	default	\\x03	\\x
+3	1433117400000	1	0	0	2	1	0	default	\\x09	\\x
+3	1433117400000	1	0	1	4	6	0	default	\\x0a	\\x
+3	1433117400000	1	424	72000	2	2	0	limited	\\x00	\\x
 3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
-3	1433117400000	1	1	1	0	0	0	limited	\\x09	\\x
-0	1433117400248	8	0	0	0	0	0	default	\\x437aa6100b	\\x01000100000089b8d0e3da29edb8d0e3da295bb10104646f6e65046e6f746506016d81a16bc3000100010000008cb8d0e3da29f2b8d0e3da2961490a6964656d706f74656e74046e6f74650a016d81a169ce05265c00000100010000009cb8d0e3da2992b9d0e3da2976462430313464616337342d316331342d373637342d626435362d643935373836343533373337046e6f746539016d81a16692d929666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337a764656661756c7400010001000000a1b8d0e3da2999b9d0e3da29763f2430313464616337342d316331662d373062622d393730662d643935376539663332313731046e6f746539016d81a16692d929666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731a764656661756c7400010001000000a9b8d0e3da299fb9d0e3da2976462430313464616337342d316332382d373164662d383065622d643935376434626238396637046e6f74653e016d81a16693d929666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637a764656661756c74a46c65667400010001000000feb8d0e3da29a4b9d0e3da29263f2430313464616337342d316337632d373063612d613263342d643935373361383363356233046e6f746539016d81a16692d929666c6f777e30313464616337342d316337632d373063612d613263342d643935373361383363356233a764656661756c74000100010000009fb9d0e3da29abb9d0e3da290c722430313464616337342d316331662d373062622d393730662d6439353765396633323136320863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731a764656661756c7400010001000000b2b9d0e3da29b8b9d0e3da290584012430313464616337342d316362302d373438642d393362322d643935373039343434653437046e6f746539016d81a16692d929666c6f777e30313464616337342d316362302d373438642d393362322d643935373039343434653437a764656661756c7400
-0	1433117400268	2	0	0	0	0	0	limited	\\xcfd10d700b	\\x010001000000b2b8d0e3da29c8b9d0e3da2907890109726571756573742d31046e6f746500056170693a31010001000000b4b8d0e3da29ccb9d0e3da290d6c09726571756573742d32046e6f746500056170693a31
-1	1433117400000	1	0	0	1	1390	1390	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	114	114	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	358	215	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	7	0	7	648	177	default	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	2	16405	9155	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	1045	1045	default	\\x72656d696e646572	\\x
-1	1433117400000	1	2	0	2	245	137	limited	\\x6e6f7465	\\x
-3	1433117400000	1	2964	19000	1	0	0	php	\\x00	\\x
-3	1433117400000	1	0	0	0	1	0	php	\\x02	\\x
-3	1433117400000	1	0	0	1	0	0	php	\\x09	\\x
-1	1433117400000	1	0	0	1	2964	2964	php	\\x696e766f696365	\\x
+3	1433117400000	1	0	0	1	1	0	limited	\\x09	\\x
+0	1433117401132	8	0	0	0	0	0	default	\\xc6fc800a0b	\\x010001000000d1b9d0e3da29acbdd0e3da29ac038002010004646f6e65046e6f74650000010001000000deb9d0e3da29bfbdd0e3da29d003c8010080b899290a6964656d706f74656e74046e6f7465000001000100000094bad0e3da29e1bed0e3da29c204e10100002430313464616337342d316366392d373465642d396234332d643935373933336230633636046e6f746539016d81a16692d929666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636a764656661756c7400010001000000a3bad0e3da298fbfd0e3da29e204de0100002430313464616337342d316431662d373339332d383336312d643935373162336639633236046e6f746539016d81a16692d929666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236a764656661756c7400010001000000d3bad0e3da29b7bfd0e3da29dc04d00100002430313464616337342d316434622d373131372d613535652d643935376365653938353665046e6f74653e016d81a16693d929666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665a764656661756c74a46c65667400010001000000ffbdd0e3da29d3bfd0e3da29d201dd0100002430313464616337342d316565662d373761372d383731322d643935376238616263343333046e6f746539016d81a16692d929666c6f777e30313464616337342d316565662d373761372d383731322d643935376238616263343333a764656661756c7400010001000000b2bfd0e3da29f3bfd0e3da293cb50100002430313464616337342d316431662d373339332d383336312d6439353731623366396331370863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236a764656661756c74000100010000008bc0d0e3da29acc0d0e3da291dab0100002430313464616337342d323030332d373165322d626137302d643935373864316662323235046e6f746539016d81a16692d929666c6f777e30313464616337342d323030332d373165322d626137302d643935373864316662323235a764656661756c7400
+0	1433117401204	2	0	0	0	0	0	limited	\\x8dceda590b	\\x01000100000086bbd0e3da29e2c0d0e3da291aee01000009726571756573742d31046e6f746500056170693a3101000100000090bbd0e3da29f4c0d0e3da292eba01000009726571756573742d32046e6f746500056170693a31
+1	1433117400000	1	0	0	1	2133	2133	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	181	181	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	848	465	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	1503	256	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	2	66573	37421	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	2278	2278	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	424	238	limited	\\x6e6f7465	\\x
+3	1433117400000	1	10290	103000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	0	1	0	0	0	php	\\x03	\\x
+3	1433117400000	1	1	0	0	0	0	php	\\x0a	\\x
+1	1433117400000	1	0	0	1	10290	10290	php	\\x696e766f696365	\\x
 \.
 
 COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c110000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001ed1414c62ddf9f6d
+4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741cf10000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000013215a992f5f005cd
 4	default	\\x612a000000000000000000	\\x31
 5	default	\\x612a000000000000000000	\\x31
-4	default	\\x7363617264000000000000000000	\\x000200000000000000000000014dac741c780000014dac741c78000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0010c7d0f187650f151
-4	default	\\x736974656d000000000000000000	\\x000100000000000000010000014dac741c790000014dac741c7b000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000139cdf0775b4f9768
-4	default	\\x736974656d000000000000000001	\\x000100000000000000020000014dac741c7b0000014dac741c7b000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000169af2557db22554e
-5	default	\\x736472616674000000000000000000	\\x000100000000000000000000014dac741c890000014dac741c890000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b5df9e4e2eb75b1f
-5	default	\\x73766f7465000000000000000000	\\x020100000000000000010000014dac741c890000014dac741c890000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000123b2507f18d81f25
+4	default	\\x7363617264000000000000000000	\\x000200000000000000000000014dac741ee80000014dac741ee8000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c001290e065d6c27ea6d
+4	default	\\x736974656d000000000000000000	\\x000100000000000000010000014dac741eea0000014dac741eec000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bd85df7382898638
+4	default	\\x736974656d000000000000000001	\\x000100000000000000020000014dac741eed0000014dac741eed000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000018b301878d706bb0a
+5	default	\\x736472616674000000000000000000	\\x000100000000000000000000014dac741f370000014dac741f370000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000106e3f3a266365aef
+5	default	\\x73766f7465000000000000000000	\\x020100000000000000010000014dac741f370000014dac741f370000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b8b652c79b477cc5
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x020400000000000000020000014dac741c8a00000000000000000000014db19a788a00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000015ed5f7c1d8d94809
-6	default	\\x7373656e64000000000000000000	\\x000100000000000000000000014dac741c900000014dac741c90000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000161191db7f18bd4d6
-6	default	\\x737061757365000000000000000000	\\x010400000000000000010000014dac741c9000000000000000000000014dad4fd69000ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010b11a779ec317e7e
-4	default	\\x736669727374000000000000000000	\\x030100000000000000030000014dac741c7c0000014dac741caf000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316337632d373063612d613263342d643935373361383363356233000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316337632d373063612d613263342d64393537336138336335623300ffffffffffffffffffffffffffffffff000000000000000c00000000000000000000000000000000011a7d790554a782ae
-4	default	\\x7372657374000000000000000000	\\x030400000000000000040000014dac741cb000000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316362302d373438642d393362322d6439353730393434346534370000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316362302d373438642d393362322d64393537303934343465343700ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316362302d373438642d393362322d62666532303934343465343800ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001a432e38956b1976f
-4	default	\\x6d666c6f777e30313464616337342d316362302d373438642d393362322d643935373039343434653437000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x000100000000000000000000014dac741d190000014dac741d19000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000012e39f93c199fc60a
-23	php	\\x736d61696c000000000000000000	\\x000200000000000000010000014dac741d1a0000014dac741d1a000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d000000000000000000010001d247b77583a47970
-23	php	\\x737061757365000000000000000000	\\x010400000000000000020000014dac741d1b00000000000000000000014dacab0b9b00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000019ddb64ee201de9f2
-44	crashed	\\x73726f7773000000000000000000	\\x000000000000000000000000014dac741d9100000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000011ede7c290b9fa454
+5	default	\\x73766f7465000000000000000001	\\x020400000000000000020000014dac741f3800000000000000000000014db19a7b3800ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001796926cdf61d1155
+6	default	\\x7373656e64000000000000000000	\\x000100000000000000000000014dac741f510000014dac741f51000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000017a78defae923efa2
+6	default	\\x737061757365000000000000000000	\\x010400000000000000010000014dac741f5200000000000000000000014dad4fd95200ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001803a5609611d3212
+4	default	\\x736669727374000000000000000000	\\x030100000000000000030000014dac741eef0000014dac742002000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316565662d373761372d383731322d643935376238616263343333000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316565662d373761372d383731322d64393537623861626334333300ffffffffffffffffffffffffffffffff000000000000000c000000000000000000000000000000000113d8fe541c55c286
+4	default	\\x7372657374000000000000000000	\\x030400000000000000040000014dac74200300000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d323030332d373165322d626137302d6439353738643166623232350000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d323030332d373165322d626137302d64393537386431666232323500ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d323030332d373165322d626137302d62666532386431666232323600ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001219855de9b6b170a
+4	default	\\x6d666c6f777e30313464616337342d323030332d373165322d626137302d643935373864316662323235000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x000100000000000000000000014dac74220c0000014dac74220c000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000127aa239238d51fc2
+23	php	\\x736d61696c000000000000000000	\\x000200000000000000010000014dac7422120000014dac742212000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d000000000000000000010001f85ed037515a80f4
+23	php	\\x737061757365000000000000000000	\\x010400000000000000020000014dac74221400000000000000000000014dacab109400ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001fc062cf5b9b6b0ae
+44	crashed	\\x73726f7773000000000000000000	\\x000000000000000000000000014dac74240a00000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001e87c404c67fb9fd8
 \.
 
 COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400116	15	19	limited	\\x6170693a31
-1433117400441	41	19	limited	\\x6163636f756e743a37
-1433117400441	42	19	limited	\\x6163636f756e743a37
+1433117400466	15	19	limited	\\x6170693a31
+1433117402010	41	19	limited	\\x6163636f756e743a37
+1433117402014	42	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400114	13	1433118000254	19	limited	\\x6170693a31
-1433117400439	40	1433118000450	19	limited	\\x6163636f756e743a37
+1433117400454	13	1433118001148	19	limited	\\x6170693a31
+1433117402002	40	1433118002057	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
@@ -3603,65 +3600,65 @@ t	1	0
 COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at, recount_at, floor_txid, flags, queue, pending_txids, recount_groups, gap_starts, gap_ends) FROM stdin;
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
 8	874	0	0	0	\N	874	0	later	{}	\N	\N	\N
-36	882	0	0	1433117460189	\N	882	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+36	882	0	0	1433117460825	\N	882	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
 12	886	0	0	1433120400000	\N	886	0	periodic	{}	\N	\N	\N
-18	948	0	0	1433131800267	\N	948	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+18	948	0	0	1433131801192	\N	948	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
 COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
-1433203800202	5	1	19	default	f	f
-1433131800209	6	1	19	default	f	f
-1748736600246	4	1	19	default	f	f
-1433121000348	23	1	19	php	f	f
-1433131800371	29	8	19	default	f	f
-1433131800436	39	12	19	crashed	f	f
-1433117400462	46	10	19	crashed	f	t
+1433203800889	5	1	19	default	f	f
+1433131800915	6	1	19	default	f	f
+1748736601122	4	1	19	default	f	f
+1433121001626	23	1	19	php	f	f
+1433131801706	29	8	19	default	f	f
+1433131801986	39	12	19	crashed	f	f
+1433117402109	46	10	19	crashed	f	t
 \.
 
-COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-4	1748736600246	1433117400077	1	19	0	0	f	f	t	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316362302d373438642d393362322d643935373039343434653437000000000000000000	\N	\\xc0
-39	1433131800436	1433117400423	1	19	0	0	f	t	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-10	1433117400103	1433117400103	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c1f-70bb-970f-bfe2e9f32173	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731a764656661756c74	\\xa762617463682032
-12	1433117400109	1433117400109	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c28-71df-80eb-bfe2d4bb89f8	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400116	1433117400116	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400073	1433117400073	1	19	3	0	f	t	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	1433121000173	\N	\N	\N	default	done	note	\N	\N	\N	\\x016d81a16bc3	\\xa7747261636b6564
-2	1433117400076	1433117400076	1	19	3	0	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	1433203800178	\N	\N	\N	default	idempotent	note	\N	\N	\N	\\x016d81a169ce05265c00	\\x
-3	1433117400076	1433117400076	1	19	4	9	f	t	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400179	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-41	1433117400441	1433117400441	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-42	1433117400441	1433117400441	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-40	1433117400452	1433117400439	1	18	0	0	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117400462	1433117400462	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xa9737563636573736f72
-23	1433121000348	1433117400320	1	19	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-5	1433203800202	1433117400077	1	19	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-24	1433117400360	1433117400360	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-25	1433117400362	1433117400362	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-6	1433131800209	1433117400077	1	19	0	0	f	f	t	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-18	1433117400215	1433117400215	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c14-7674-bd56-bfe286453738	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337a764656661756c74	\\x9100
-9	1433117400097	1433117400097	1	19	4	9	f	t	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400220	\N	\N	\N	\N	default	014dac74-1c1f-70bb-970f-d957e9f32172	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731a764656661756c74	\\xa762617463682031
-26	1433117400368	1433117400368	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-27	1433117400370	1433117400370	1	1	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117400371	1433117400371	2	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-43	1433117400441	1433117400441	1	19	0	0	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xab7072656465636573736f72
-22	1433117400245	1433117400245	1	19	0	0	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1cb0-748d-93b2-bfe209444e48	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316362302d373438642d393362322d643935373039343434653437a764656661756c74	\\xad77616974696e67206368696c64
-29	1433131800371	1433117400371	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-30	1433117400371	1433117400371	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117400372	1433117400372	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\\x016d82a169d30000000000000000a16bc2	\\xa6756e69717565
-32	1433117400372	1433117400372	1	19	4	11	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400374	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117400378	1433117400378	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1d35-726c-a8aa-0fac11ddbbdd	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741d35
-34	1433117400381	1433117400381	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117400385	1433117400385	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117400385	1433117400385	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117400386	1433117400386	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117400417	1433117400417	1	19	0	0	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
-44	1433117400442	1433117400442	1	19	0	0	f	f	t	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
+4	1748736601122	1433117400288	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d323030332d373165322d626137302d643935373864316662323235000000000000000000	\N	\\xc0
+39	1433131801986	1433117401926	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+10	1433117400391	1433117400391	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d1f-7393-8361-bfe21b3f9c28	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236a764656661756c74	\\xa762617463682032
+12	1433117400425	1433117400425	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d4b-7117-a55e-bfe2cee9856f	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400466	1433117400466	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400273	1433117400273	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000748	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
+2	1433117400286	1433117400286	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800767	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
+3	1433117400286	1433117400286	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400779	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+41	1433117402010	1433117402010	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117402014	1433117402014	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+40	1433117402071	1433117402002	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117402109	1433117402109	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
+23	1433121001626	1433117401478	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+5	1433203800889	1433117400290	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+24	1433117401667	1433117401667	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117401674	1433117401674	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+6	1433131800915	1433117400290	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+18	1433117400959	1433117400959	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1cf9-74ed-9b43-bfe2933b0c67	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636a764656661756c74	\\x9100
+9	1433117400355	1433117400355	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400988	\N	\N	\N	\N	\N	default	014dac74-1d1f-7393-8361-d9571b3f9c27	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236a764656661756c74	\\xa762617463682031
+26	1433117401687	1433117401687	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117401698	1433117401698	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117401699	1433117401699	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+43	1433117402015	1433117402015	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
+22	1433117401112	1433117401112	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-2003-71e2-ba70-bfe28d1fb226	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d323030332d373165322d626137302d643935373864316662323235a764656661756c74	\\xad77616974696e67206368696c64
+29	1433131801706	1433117401706	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117401707	1433117401707	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117401707	1433117401707	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
+32	1433117401708	1433117401708	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117401717	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117401729	1433117401729	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-2273-71fa-bd5f-0fac0a6c6019	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac742273
+34	1433117401746	1433117401746	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117401756	1433117401756	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117401756	1433117401756	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117401757	1433117401757	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117401906	1433117401906	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+44	1433117402015	1433117402015	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
 \.
 
 COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x96d30000014dac741c64d30000014dac741c64db0000001a6578616d706c653a32393439333a376564663537643264343036db00000004646f6e65c0c0"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x96d30000014dac741c72d30000014dac741c72db0000001a6578616d706c653a32393439333a376564663537643264343036db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x96d30000014dac741c9bd30000014dac741c9bdb0000001a6578616d706c653a32393439333a376564663537643264343036db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031"}	\N
-32	\N	{"\\\\x96d30000014dac741d35d30000014dac741d35c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x97d30000014dac741d6cd30000014dac741d6edb0000001a6578616d706c653a32393439333a643033346330376562636165db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a"}	\N
+1	\N	{"\\\\x96d30000014dac741e7dd30000014dac741e7ddb0000001a6578616d706c653a32383235353a623439396562353361323033db00000004646f6e65c0c0"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x96d30000014dac741ec0d30000014dac741ec0db0000001a6578616d706c653a32383235353a623439396562353361323033db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x96d30000014dac741f95d30000014dac741f95db0000001a6578616d706c653a32383235353a623439396562353361323033db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031"}	\N
+32	\N	{"\\\\x96d30000014dac742273d30000014dac742273c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x97d30000014dac742358d30000014dac742360db0000001a6578616d706c653a32383235353a646333336336396666373436db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
@@ -3670,64 +3667,64 @@ COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, 
 
 COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733376f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733376e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316331342d373637342d626435362d643935373836343533373339000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001f083637fe707746c
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733376e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316331342d373637342d626435362d643935373836343533373237000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001059cf85b223e4595
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733376e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316331342d373637342d626435362d643935373836343533373238000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100017ee9c467938c6110
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733376e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316331342d373637342d626435362d643935373836343533373239000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001a5c5d4a0d951660d
-default	\\x55666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316331342d373637342d626435362d643935373836343533373337011aa0324836beffb7
-default	\\x4630313464616337342d316331662d373062622d393730662d6439353765396633323137316e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316331662d373062622d393730662d643935376539663332313631000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001a684cff73452febc
-default	\\x4630313464616337342d316331662d373062622d393730662d6439353765396633323137316e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316331662d373062622d393730662d643935376539663332313633000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100016494d3bc9ad3fc20
-default	\\x55666c6f777e30313464616337342d316331662d373062622d393730662d643935376539663332313731	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316331662d373062622d393730662d64393537653966333231373101ff3f13143b14c526
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336366f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336366e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316366392d373465642d396234332d643935373933336230633638000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001072bcd6134a6c8c4
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336366e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316366392d373465642d396234332d643935373933336230633536000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001d8d60f4d3cbced21
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336366e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316366392d373465642d396234332d643935373933336230633537000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001de32b386ba2eec5c
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336366e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316366392d373465642d396234332d643935373933336230633538000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001bf202a87982eaa19
+default	\\x55666c6f777e30313464616337342d316366392d373465642d396234332d643935373933336230633636	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316366392d373465642d396234332d6439353739333362306336360143d845f1ec1b981b
+default	\\x4630313464616337342d316431662d373339332d383336312d6439353731623366396332366e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316431662d373339332d383336312d643935373162336639633136000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100017987bdbf27d065fe
+default	\\x4630313464616337342d316431662d373339332d383336312d6439353731623366396332366e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316431662d373339332d383336312d643935373162336639633138000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100010ea712ec5bb86c56
+default	\\x55666c6f777e30313464616337342d316431662d373339332d383336312d643935373162336639633236	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316431662d373339332d383336312d64393537316233663963323601a88f61cbaaac170c
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316434622d373131372d613535652d64393537636565393835366501d7ea5e6809580e09
+default	\\x66cfcecb9b9e9cc8cbd2ce9bce99d2c8ccc6ccd2c7ccc9ced29bc6cac8ce9dcc99c69ccdc9	\\x0000000000000029666c6f777e30313464616337342d316431662d373339332d383336312d64393537316233663963323600000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316431662d373339332d383336312d643935373162336639633237000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741d200000014dac741d2c000000000000000000000000000000000000014dac741ff9000000000000000000000000000000000000000000000000000000000000000000000000000000000124b6865a309bb46c
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316332382d373164662d383065622d6439353764346262383966376f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637014de41f9cb94c0229
+default	\\x66cfcecb9b9e9cc8cbd2ce9c99c6d2c8cb9a9bd2c69dcbccd29bc6cac8c6cccc9dcf9cc9c9	\\x0000000000000029666c6f777e30313464616337342d316366392d373465642d396234332d64393537393333623063363600000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741cfe0000000000000000000000000000000000000000000000000000014dac741f6b00000000000000000000000000000000000000000000000000000000000000000000000000000000012632b8c0bfb5cc6a
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336366e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9ccecbd2c8c9c8cbd29d9bcac9d29bc6cac8c7c9cbcaccc8ccc8	\\x0000000000000029666c6f777e30313464616337342d316331342d373637342d626435362d64393537383634353337333700000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000000000014dac741c150000000000000000000000000000000000000000000000000000014dac741c940000000000000000000000000000000000000000000000000000000000000000000000000000000001ebedc9d97a8bee50
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733376e0000000000000001	\\x0000000000000010000000000000000200000000000000c001a596de5d9801f08a
-default	\\x66cfcecb9b9e9cc8cbd2ce9cce99d2c8cf9d9dd2c6c8cf99d29bc6cac89ac699cccdcec8ce	\\x0000000000000029666c6f777e30313464616337342d316331662d373062622d393730662d64393537653966333231373100000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316331662d373062622d393730662d643935376539663332313732000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000020000014dac741c1f0000014dac741c23000000000000000000000000000000000000014dac741cad00000000000000000000000000000000000000000000000000000000000000000000000000000000014627543c93dc1b84
-default	\\x4630313464616337342d316332382d373164662d383065622d6439353764346262383966376e0000000000000001	\\x0000000000000010000000000000000200000000000000cf01a5a7de5d981063bd
-default	\\x4630313464616337342d316332382d373164662d383065622d6439353764346262383966376e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316332382d373164662d383065622d643935376434626238396639000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001edb929c5513e5180
-default	\\x4630313464616337342d316332382d373164662d383065622d6439353764346262383966376e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316332382d373164662d383065622d643935376434626238396537000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000010001d1afa4b8fad3d5be
-default	\\x4630313464616337342d316332382d373164662d383065622d6439353764346262383966376e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316332382d373164662d383065622d643935376434626238396538000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100016baf9cc9ff3675cb
-default	\\x4630313464616337342d316332382d373164662d383065622d6439353764346262383966376e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316332382d373164662d383065622d643935376434626238396539000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000100012d2a8bafe691f38a
-default	\\x55666c6f777e30313464616337342d316332382d373164662d383065622d643935376434626238396637	\\x
+default	\\x4630313464616337342d316434622d373131372d613535652d6439353763656539383536656f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x4630313464616337342d316434622d373131372d613535652d6439353763656539383536656e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
+default	\\x4630313464616337342d316434622d373131372d613535652d6439353763656539383536656e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316434622d373131372d613535652d643935376365653938353730000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000100444bb2af2caf80
+default	\\x4630313464616337342d316434622d373131372d613535652d6439353763656539383536656e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316434622d373131372d613535652d643935376365653938353565000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100014c694397f41a5792
+default	\\x4630313464616337342d316434622d373131372d613535652d6439353763656539383536656e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316434622d373131372d613535652d643935376365653938353566000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100010dcd997f33f39409
+default	\\x4630313464616337342d316434622d373131372d613535652d6439353763656539383536656e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316434622d373131372d613535652d643935376365653938353630000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001093cc378b1d33218
+default	\\x55666c6f777e30313464616337342d316434622d373131372d613535652d643935376365653938353665	\\x
 limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030001ee4df26b28757c4b
 limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000201b535741c8e626b0c
 ,index	\\x73706572696f646963	\\x
 ,index	\\x6e686f75726c79	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
-periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001aded4624c6b6ee2a
+periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001fe45592d7e9042da
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1f93973696e74657276616c	\\x018961504f1f15656f
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000030000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f9390000000000000000000000000000000001b56d1fc1c6a8ec55
-default	\\x4630313464616337342d316332382d373164662d383065622d643935376434626238396637750000000000000002	\\x000000000000000101e6011d3a248d4849
+periodic	\\x740000014dace1faa673696e74657276616c	\\x0146820dbafe373931
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1faa600000000000000000000000000000000016be046476ab01e85
+periodic	\\x53	\\x0000014dac741dc7ffffffffffffffff01bd7291da31d1625a
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
-periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c00000000000000000000000000000000001fd91c2d86600b371
+periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c0000000000000000000000000000000000191a4133f82e9bb6b
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac75069d00000000000000000000000000000000016aa6ffdd27d8eccf
-periodic	\\x53	\\x0000014dac741c3fffffffffffffffff01fd3047e06cad587d
-default	\\x66cfcecb9b9e9cc8cbd2ce9ccdc7d2c8ce9b99d2c7cf9a9dd29bc6cac89bcb9d9dc7c699c8	\\x0000000000000029666c6f777e30313464616337342d316332382d373164662d383065622d64393537643462623839663700000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000cd00000000000000ce00000000000000d000000000000000000000014dac741c280000014dac741c2a000000000000000000000000000000000000014dac741ca000000000000000000000000000000000000000000000000000000000000000000000000000000000010f3b8060f36a1256
-default	\\x740000014dac7506dd66500000000000000029666c6f777e30313464616337342d316337632d373063612d613263342d64393537336138336335623300000000000000000000000000000000	\\x0102e1e5f4360efb4f
-default	\\x4630313464616337342d316331342d373637342d626435362d6439353738363435333733377230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d300000000000000010170082f8c2ceebdf6
-default	\\x4630313464616337342d316331662d373062622d393730662d6439353765396633323137317230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
-default	\\x4630313464616337342d316331662d373062622d393730662d6439353765396633323137317231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316331662d373062622d393730662d6439353765396633323137316430313464616337342d316331662d373062622d393730662d643935376539663332313732	\\x
-default	\\x4630313464616337342d316332382d373164662d383065622d643935376434626238396637726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
-default	\\x4630313464616337342d316337632d373063612d613263342d6439353733613833633562337230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
-default	\\x66cfcecb9b9e9cc8cbd2ce9cc89cd2c8cf9c9ed29ecd9ccbd29bc6cac8cc9ec7cc9cca9dcc	\\x0000000000000029666c6f777e30313464616337342d316337632d373063612d613263342d64393537336138336335623300000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741c7d00000000000000000000014dac741ca60000014db19a78a80000014dac741ca800000000000000000000000000000001000000000000000c00000000000000000000000000000000017b4c03fe505b49d7
-default	\\x740000014db19a78a866650000000000000029666c6f777e30313464616337342d316337632d373063612d613263342d64393537336138336335623300000000000000000000000000000000	\\x0106ac1accd16df329
-default	\\x740000014dac75071166500000000000000029666c6f777e30313464616337342d316362302d373438642d393362322d64393537303934343465343700000000000000000000000000000000	\\x0112bbdd2f4b356b0f
-default	\\x55666c6f777e30313464616337342d316362302d373438642d393362322d643935373039343434653437	\\x
-default	\\x66cfcecb9b9e9cc8cbd2ce9c9dcfd2c8cbc79bd2c6cc9dcdd29bc6cac8cfc6cbcbcb9acbc8	\\x0000000000000029666c6f777e30313464616337342d316362302d373438642d393362322d64393537303934343465343700000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741cb10000000000000000000000000000000000000000000000000000014dac741cbb00000000000000000000000000000000000000000000000f0000000000000000000000000000000001c0996304068aabc9
-default	\\x4630313464616337342d316362302d373438642d393362322d6439353730393434346534377230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fd6cb000000014dac741cd000000000000000020113ed297cdeac4f51
+default	\\x4630313464616337342d316434622d373131372d613535652d643935376365653938353665750000000000000002	\\x000000000000000101e6011d3a248d4849
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7508210000000000000000000000000000000001d0448b850f85ae2b
+default	\\x740000014dac75095966500000000000000029666c6f777e30313464616337342d316565662d373761372d383731322d64393537623861626334333300000000000000000000000000000000	\\x011dd4b53498e85bf4
+default	\\x66cfcecb9b9e9cc8cbd2ce9bcb9dd2c8cecec8d29ecaca9ad29bc6cac89c9a9ac6c7cac99a	\\x0000000000000029666c6f777e30313464616337342d316434622d373131372d613535652d64393537636565393835366500000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741d4e0000014dac741d5d000000000000000000000000000000000000014dac741fbf0000000000000000000000000000000000000000000000000000000000000000000000000000000001a2e8749fb9e535be
+default	\\x66cfcecb9b9e9cc8cbd2ce9a9a99d2c8c89ec8d2c7c8cecdd29bc6cac89dc79e9d9ccbcccc	\\x0000000000000029666c6f777e30313464616337342d316565662d373761372d383731322d64393537623861626334333300000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741ef900000000000000000000014dac741fdb0000014db19a7be20000014dac741fe200000000000000000000000000000001000000000000000c0000000000000000000000000000000001a471e448fbc9c6f5
+default	\\x4630313464616337342d316366392d373465642d396234332d6439353739333362306336367230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000017004cb8c2cebde33
+default	\\x4630313464616337342d316431662d373339332d383336312d6439353731623366396332367230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
+default	\\x4630313464616337342d316431662d373339332d383336312d6439353731623366396332367231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316431662d373339332d383336312d6439353731623366396332366430313464616337342d316431662d373339332d383336312d643935373162336639633237	\\x
+default	\\x4630313464616337342d316434622d373131372d613535652d643935376365653938353665726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
+default	\\x4630313464616337342d316565662d373761372d383731322d6439353762386162633433337230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
+default	\\x740000014db19a7be266650000000000000029666c6f777e30313464616337342d316565662d373761372d383731322d64393537623861626334333300000000000000000000000000000000	\\x018ee21c3159564eac
+default	\\x740000014dac750a6a66500000000000000029666c6f777e30313464616337342d323030332d373165322d626137302d64393537386431666232323500000000000000000000000000000000	\\x018c153f169125eb25
+default	\\x55666c6f777e30313464616337342d323030332d373165322d626137302d643935373864316662323235	\\x
+default	\\x66cfcecb9b9e9cc8cbd2cdcfcfccd2c8ce9acdd29d9ec8cfd29bc6cac8c79bce999dcdcdca	\\x0000000000000029666c6f777e30313464616337342d323030332d373165322d626137302d64393537386431666232323500000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac74200a0000000000000000000000000000000000000000000000000000014dac74203300000000000000000000000000000000000000000000000f00000000000000000000000000000000011aca23fdd3bad6a0
+default	\\x4630313464616337342d323030332d373165322d626137302d6439353738643166623232357230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
+limited	\\x740000014dad4fda686c6170693a31	\\x010e941c7646c7b881
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fda68000000014dac74207f000000000000000201c6481990ba77ff93
 limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff0000000000000000010000000000000000000000000000000000000000000000000001a9245aa5305d9ddb
 limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d5380000000000000000000000000000000010000000000000000000000000000000000000000000000000001fefc6acd4eb3b12b
-limited	\\x740000014dad4fd6cb6c6170693a31	\\x017d0d0e38e147e9d2
 \.
 
 COPY jobqueue.jobqueue_listener (key, expires_at, busy, queue) FROM stdin;
@@ -3738,32 +3735,32 @@ paused	0
 \.
 
 COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400103	10	8	19	later
-1433117400109	12	12	19	later
-1433117400215	18	2	19	later
-1433117400245	22	14	19	later
-1433117400360	24	225	19	php
-1433117400362	25	225	19	python
-1433117400368	26	6	19	default
-1433117400370	27	7	1	default
-1433117400371	28	10	19	default
-1433117400371	30	8	19	default
-1433117400372	31	7	19	default
-1433117400378	33	45	19	default
-1433117400381	34	7	19	paused
-1433117400385	35	218	19	python
-1433117400385	36	218	19	php
-1433117400386	37	64	19	python
-1433117400417	38	33	19	python
+1433117400391	10	8	19	later
+1433117400425	12	12	19	later
+1433117400959	18	2	19	later
+1433117401112	22	14	19	later
+1433117401667	24	225	19	php
+1433117401674	25	225	19	python
+1433117401687	26	6	19	default
+1433117401698	27	7	1	default
+1433117401699	28	10	19	default
+1433117401707	30	8	19	default
+1433117401707	31	7	19	default
+1433117401729	33	45	19	default
+1433117401746	34	7	19	paused
+1433117401756	35	218	19	python
+1433117401756	36	218	19	php
+1433117401757	37	64	19	python
+1433117401906	38	33	19	python
 \.
 
 COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
-40	1929134853937513132	3	limited
-43	4284996952796769921	4	crashed
-44	3782556361276039835	5	crashed
+40	1268548468366677046	3	limited
+43	4508507501251918808	4	crashed
+44	673829455854211180	5	crashed
 \.
 
 COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
@@ -3778,9 +3775,9 @@ paused	1	f	\N
 \.
 
 COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
-3	example:29493:d034c07ebcae	1433117403457	3000	1433117400427	f	{40}	{1929134853937513132}	\N	\N	\N	\N	\N	\N	\N	\N
-4	example:29493:2138fbee381b	1433117403460	3000	1433117400457	f	{43}	{4284996952796769921}	\N	\N	\N	\N	\N	\N	\N	\N
-5	example:29493:95c5b789bdd1	1433117403461	3000	1433117400460	f	{44}	{3782556361276039835}	\N	\N	\N	\N	\N	\N	\N	\N
+3	example:28255:dc33c69ff746	1433117405096	3000	1433117401943	f	{40}	{1268548468366677046}	\N	\N	\N	\N	\N	\N	\N	\N
+4	example:28255:cf829cf75019	1433117405106	3000	1433117402099	f	{43}	{4508507501251918808}	\N	\N	\N	\N	\N	\N	\N	\N
+5	example:28255:5d4b501bf05a	1433117405108	3000	1433117402106	f	{44}	{673829455854211180}	\N	\N	\N	\N	\N	\N	\N	\N
 \.
 
 SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
@@ -3963,8 +3960,6 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_key_in_gap(queue_name text, keys by
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_ready(queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_has_retention_flags(header bytea) FROM PUBLIC;
-
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_is_time(string text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_is_valid_entry(queue_name text, job_rank smallint, due_at bigint, job_seq bigint) FROM PUBLIC;
@@ -3975,7 +3970,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only bool
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint, results bytea[], kept_flags integer, added_flags integer) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], expected_key bytea, expected_value bytea, no_wait boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea, expected_value bytea, no_wait boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) FROM PUBLIC;
 
@@ -4009,7 +4004,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_jobs_ended(ids text[], now_ms bi
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_queue(queue_name text, due_at bigint, now_ms bigint, job_count bigint, always boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint, now_ms bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) FROM PUBLIC;
 
@@ -4023,15 +4018,15 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_push(queue text, name text, payload jso
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_failure_hooks(positions integer[], numbers bigint[], strings bytea[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], check_keys_first boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_items(ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], flags smallint[], dedups_ms bigint[], check_keys_first boolean) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, header bytea, body bytea, job_group bytea, is_journaled bigint, OUT id text, OUT result text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_message(message_id text, queue text, name text, version bigint, priority bigint, due bigint, header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint, dedup_ms bigint, OUT id text, OUT result text) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_one(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean, is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_plain(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, job_header bytea, job_body bytea) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea, is_journaled boolean, from_application boolean, OUT result integer, OUT owner_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_push_single(job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, max_wait bigint, job_group bytea, is_journaled boolean, is_tracked boolean, job_dedup_ms bigint, from_application boolean, OUT result integer, OUT owner_id text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_queue_counts(queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint, OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint) FROM PUBLIC;
 
@@ -4057,7 +4052,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_remove_entry(job_seq bigint) FROM PUBLI
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_rescue(worker_key integer, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint) FROM PUBLIC;
 

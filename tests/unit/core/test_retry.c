@@ -727,8 +727,8 @@ static void computes_retention(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(retention_cases) / sizeof(retention_cases[0]); i++) {
         jobq_conf *worker = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
-        const jobq__header header = {.track = retention_cases[i].track,
-                                     .idempotent_for_ms = retention_cases[i].dedup_ms};
+        const jobq_record record = {.tracked = retention_cases[i].track,
+                                    .dedup_ms = retention_cases[i].dedup_ms};
         const jobq_counters counters = {0};
         jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};
         jobq__policy p;
@@ -737,7 +737,8 @@ static void computes_retention(void **state)
         print_message("# %s\n", retention_cases[i].name);
         worker->s.keep_done_ms = retention_cases[i].keep_done;
         worker->s.keep_dead_ms = retention_cases[i].retention;
-        jobq__policy_init(&p, worker, NULL, &header, /* deadline_base_ms */ 0);
+        jobq__policy_init(&p, worker, NULL, NULL, /* deadline_base_ms */ 0);
+        jobq__policy_apply_retention(&p, &record);
         jobq__retry_decide(&p, &counters, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.keep_ms, retention_cases[i].done_ms);
         assert_int_equal(disposition.keep_tombstone, retention_cases[i].tombstone);

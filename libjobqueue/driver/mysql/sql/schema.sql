@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Schema version 3. Times are milliseconds since the Unix epoch, by the server's clock.
+-- The first schema version. Times are milliseconds since the Unix epoch, by the server's clock.
 --
 -- DDL is not transactional, so every statement must be repeatable. No table needs an initial row or
 -- a particular AUTO_INCREMENT value, so the store works after TRUNCATE or a schema-only restore.
@@ -29,6 +29,9 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 15),
     -- 1 if the end of the job is reported in jobqueue_journal.
     journaled       TINYINT NOT NULL DEFAULT 0,
+    -- The push options `track` and `idempotent_for`. NULL means 0, and takes no space.
+    tracked         TINYINT,
+    dedup_ms        BIGINT,
     version         INT NOT NULL DEFAULT 1,
     -- A random number that identifies the current reservation; 0 unless the job is reserved.
     nonce           BIGINT NOT NULL DEFAULT 0,

@@ -31,9 +31,9 @@ SELECT
     END AS reason,
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
     CONVERT(j.group_name USING utf8mb4) COLLATE utf8mb4_bin AS group_name,
-    -- The second byte of the header is "j" for JSON. MessagePack is shown in hexadecimal.
+    -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
     CASE
-        WHEN SUBSTRING(j.header, 2, 1) = X'6A'
+        WHEN OCTET_LENGTH(j.body) > 1 AND j.body < X'80'
             THEN CONVERT(j.body USING utf8mb4) COLLATE utf8mb4_bin
         ELSE HEX(j.body)
     END AS payload

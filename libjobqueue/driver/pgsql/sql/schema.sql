@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of schema version 3.
+-- Tables and indexes of the first schema version.
 --
 -- Conventions for all SQL files of this driver:
 --   * Times are milliseconds since 1970 on the server's clock.
@@ -14,8 +14,8 @@
 
 -- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.
 CREATE TABLE @.schema_version (
-    version int PRIMARY KEY DEFAULT 3,
-    compatible_version int DEFAULT 3
+    version int PRIMARY KEY DEFAULT {FIRST_SCHEMA_VERSION},
+    compatible_version int DEFAULT {FIRST_SCHEMA_VERSION}
 );
 
 CREATE TABLE @.job (
@@ -35,6 +35,8 @@ CREATE TABLE @.job (
     has_detail boolean NOT NULL DEFAULT false,
     -- The job may have rows in `attachment`.
     has_attachments boolean NOT NULL DEFAULT false,
+    -- The push option `track`.
+    tracked boolean NOT NULL DEFAULT false,
     -- JOBQ_ADMISSION_* flags, and whether the end of the job is reported in the journal.
     admission smallint NOT NULL DEFAULT 0,
     journaled boolean NOT NULL DEFAULT false,
@@ -55,6 +57,8 @@ CREATE TABLE @.job (
     fence bigint,
     -- Set if and only if the job is dead.
     died_at bigint CHECK (died_at >= 0),
+    -- The push option `idempotent_for`. NULL means 0.
+    dedup_ms bigint,
     -- When a done or dead job is deleted. NULL: never.
     keep_until bigint,
     -- One of:

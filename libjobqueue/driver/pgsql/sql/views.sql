@@ -12,10 +12,11 @@ EXCEPTION WHEN OTHERS THEN
 END $$;
 
 -- Returns a JSON body as it is and any other body as a hexadecimal string.
-CREATE OR REPLACE FUNCTION @.as_json(header bytea, body bytea) RETURNS jsonb
+CREATE OR REPLACE FUNCTION @.as_json(body bytea) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-    IF length(header) > 1 AND get_byte(header, 1) = ascii('j') THEN
+    -- Unlike MessagePack, JSON can have more bytes after an ASCII first byte.
+    IF length(body) > 1 AND get_byte(body, 0) < 128 THEN
         RETURN convert_from(body, 'UTF8')::jsonb;
     END IF;
     RETURN to_jsonb(encode(body, 'hex'));
@@ -54,7 +55,7 @@ SELECT j.id, j.queue, j.name,
         ELSE j.reason::text END AS reason,
     @.as_text(j.unique_key) AS unique_key,
     @.as_text(j.group_name) AS group_name,
-    @.as_json(j.header, j.body) AS payload
+    @.as_json(j.body) AS payload
 FROM @.job j
 CROSS JOIN @.now_ms() t(now_ms)
 LEFT JOIN @.reserved r ON r.seq = j.seq

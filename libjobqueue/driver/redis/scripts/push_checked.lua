@@ -49,29 +49,23 @@ local function with_id(job, id)
         job:sub(RDS_JOB_PREFIX_SIZE + id_size + 1)
 end
 
--- The header of a job that may be replaced starts with two MessagePack fields of fixed size (see
--- doc/reference/payload.md): "i", the deduplication window (how long a repeated push of the id is
--- detected), and "k", whether the job is tracked (its result is kept). Returns the position of the
--- first field, or nil. The offsets below are relative to it.
-local WINDOW_OFFSET, TRACKED_OFFSET = 3, 13
-local function find_retention_flags(job)
-    local _, _, _, group_end, header_end = field_ends(job)
-    local start = group_end and group_end + 4 -- byte 3 of the header, counted from 0
-    -- The three bytes are the MessagePack key "i" and the type code of a 64-bit integer.
-    return start and start + TRACKED_OFFSET <= header_end and
-        job:sub(start, start + WINDOW_OFFSET - 1) == '\161i\211' and start
+local function with_flag(flags, flag, is_set)
+    return flags - (has_flag(flags, flag) and flag or 0) + (is_set and flag or 0)
 end
 
 -- A replaced job keeps its deduplication window, and is tracked if either push requested that.
-local function inherit_retention_flags(old_job, job)
-    local old_start, start = find_retention_flags(old_job), find_retention_flags(job)
-    if not old_start or not start then
+local function inherit_retention(old_job, job)
+    local _, _, _, old_group_end, old_dedup_end = field_ends(old_job)
+    if not old_dedup_end then
         return job
     end
-    local tracked =
-        math.max(old_job:byte(old_start + TRACKED_OFFSET), job:byte(start + TRACKED_OFFSET))
-    return job:sub(1, start - 1) .. old_job:sub(old_start, old_start + TRACKED_OFFSET - 1) ..
-        string.char(tracked) .. job:sub(start + TRACKED_OFFSET + 1)
+    local _, _, _, group_end, dedup_end = field_ends(job)
+    local flags = with_flag(flags_of(job), RDS_DEDUP, old_dedup_end > old_group_end)
+    if has_flag(flags_of(old_job), RDS_TRACKED) then
+        flags = with_flag(flags, RDS_TRACKED, true)
+    end
+    return job:sub(1, 1) .. string.char(flags) .. job:sub(3, group_end) ..
+        old_job:sub(old_group_end + 1, old_dedup_end) .. job:sub(dedup_end + 1)
 end
 
 -- Repeated replacement may postpone a job by at most max_wait after its first push.
@@ -123,7 +117,7 @@ local function replace(item, owner)
     end
 
     local due_at = capped_due_time(item, now, meta.enqueued_at)
-    local job = with_id(inherit_retention_flags(old_job, item.job), id)
+    local job = with_id(inherit_retention(old_job, item.job), id)
     if group_of(old_job) then -- a job's group never changes
         job = with_group(job, id, group_of(old_job))
     end

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tables and indexes of schema version 3. Times are milliseconds since 1970 unless stated
+-- Tables and indexes of the first schema version. Times are milliseconds since 1970 unless stated
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
 --
 -- SQLite accepts any value in any column. The CHECK constraints protect the values by which the
@@ -73,6 +73,9 @@ CREATE TABLE jobqueue_job(
     admission INTEGER NOT NULL DEFAULT 0,
     -- 1: the end of the job is reported in jobqueue_journal.
     journaled INTEGER NOT NULL DEFAULT 0,
+    -- The push options `track` and `idempotent_for`.
+    tracked INTEGER NOT NULL DEFAULT 0,
+    dedup_ms INTEGER NOT NULL DEFAULT 0,
     -- The key of the attachment whose write ends the job's delay.
     awaited BLOB,
     group_name TEXT,

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Views of schema version 3. Each is dropped first because tools that drop all tables, such as
--- Laravel's migrate:fresh, can leave views behind.
+-- Views of the first schema version. Each is dropped first because tools that drop all tables, such
+-- as Laravel's migrate:fresh, can leave views behind.
 -- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
 -- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
-CREATE VIEW jobqueue_schema_version AS SELECT 3 AS version, 3 AS compatible_version;
+CREATE VIEW jobqueue_schema_version AS
+SELECT {FIRST_SCHEMA_VERSION} AS version, {FIRST_SCHEMA_VERSION} AS compatible_version;
 
 -- The current time. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;
@@ -45,8 +46,8 @@ SELECT j.id, q.name AS queue, j.name,
         ELSE CAST(j.reason AS TEXT)
     END AS reason,
     j.unique_key, j.group_name,
-    -- The header's second byte is 'j' for JSON. MessagePack is shown in hexadecimal.
-    CASE WHEN substr(j.header, 2, 1) = x'6a' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
+    -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
+    CASE WHEN length(j.body) > 1 AND j.body < x'80' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
         AS payload
 FROM jobqueue_job j
 JOIN jobqueue_queue q ON q.id = j.queue
@@ -79,7 +80,8 @@ FROM jobqueue_queue q;
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
-    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, group_name, journaled, 0 AS is_deferred
+    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, group_name, journaled, 0 AS is_deferred,
+    tracked, dedup_ms
 FROM jobqueue_job WHERE 0;
 
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
@@ -178,15 +180,7 @@ BEGIN
     UPDATE jobqueue_job SET
         name = new.name, version = new.version, rank = 2 * ({TOP_PRIORITY} - new.priority) + 1,
         body = new.body, group_name = ifnull(group_name, new.group_name), admission = 0,
-        -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
-        -- header if it has the marker a169d3 (see doc/reference/payload.md).
-        header = CASE
-            WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
-            THEN CAST(substr(new.header, 1, 3) || substr(header, 4, 13)
-                || max(substr(header, 17, 1), substr(new.header, 17, 1))
-                || substr(new.header, 18) AS BLOB)
-            ELSE new.header
-        END,
+        header = new.header, tracked = tracked OR new.tracked,
         rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
         snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, cancel = 0,
         has_attachments = 0, awaited = NULL,
@@ -196,9 +190,10 @@ BEGIN
 
     -- Store a new job.
     INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base,
-        id, name, unique_key, header, body, group_name, journaled, key_state)
+        id, name, unique_key, header, body, group_name, journaled, tracked, dedup_ms, key_state)
     SELECT queue, 2 * ({TOP_PRIORITY} - new.priority) + 1, new.version, due, now, now, new.id,
         new.name, new.unique_key, new.header, new.body, new.group_name, ifnull(new.journaled, 0),
+        new.tracked, new.dedup_ms,
         CASE result WHEN 'successor' THEN {KEY_AWAITED} ELSE {KEY_OWNED} END
     FROM jobqueue_push_result, jobqueue_clock WHERE result IN ('stored', 'successor');
     UPDATE jobqueue_queue SET remaining = max(remaining - 1, 0)

@@ -24,7 +24,7 @@ j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
 {header}, {body}, {error}, {history}, {result},
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
                        WHEN {STATE_DEAD} THEN j.keep_until END,
-j.group_name, j.admission, j.journaled
+j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms
 
 -- fragment: join_live_worker
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}

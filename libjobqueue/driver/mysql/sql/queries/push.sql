@@ -51,21 +51,22 @@ VALUES [({job_values}, {new_key_state}, {due_time},
     IF({may_insert}, IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}), NULL),
     IF(available_at > enqueued_at, available_at, NULL)),];
 
--- name: insert_coordinated
--- For jobs that have a group or are journaled. Other jobs are spared these columns.
+-- name: insert_all_columns
+-- For jobs that need any of the last four parameters. Other jobs are spared these columns.
 -- params: id, queue, name, version, rank, key, header, body, at, delay, capacity_version
--- params: group, journaled
-INSERT INTO jobqueue_job ({job_columns}, group_name, journaled, state_or_worker, due, block_key)
-VALUES [({job_values}, {new_key_state}, {due_time}, :group, :journaled,
+-- params: group, journaled, tracked, dedup_ms
+INSERT INTO jobqueue_job ({job_columns}, group_name, journaled, tracked, dedup_ms,
+    state_or_worker, due, block_key)
+VALUES [({job_values}, {new_key_state}, {due_time}, :group, :journaled, :tracked, :dedup_ms,
     IF({may_insert}, IF(available_at > enqueued_at, {STATE_DELAYED}, {ready_or_blocked}), NULL),
     IF(available_at > enqueued_at, available_at, NULL), {new_block_key}),];
 
 -- name: insert_successor
 -- The INSERT fails, like those that use `may_insert`, if the cached capacities are stale.
 -- params: id, queue, name, version, rank, key, header, body, at, delay, capacity_version
--- params: group
-INSERT INTO jobqueue_job ({job_columns}, group_name, state_or_worker)
-VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time}, :group,
+-- params: group, journaled, tracked, dedup_ms
+INSERT INTO jobqueue_job ({job_columns}, group_name, tracked, dedup_ms, state_or_worker)
+VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time}, :group, :tracked, :dedup_ms,
     IF({capacity_version} = :capacity_version, {STATE_SUCCESSOR}, NULL));
 
 -- fragment: is_expired
@@ -112,17 +113,9 @@ GREATEST({now}, LEAST(
     IF(:at > 0, :at, {now} + :delay),
     IF(:max_wait > 0, enqueued_at + :max_wait, 9223372036854775807)))
 
--- fragment: merged_header(new)
--- The new header with the row's retention flags (its deduplication window and whether its result is
--- kept). doc/reference/payload.md describes the bytes.
-IF(SUBSTRING(header, 4, 3) = X'a169d3' AND SUBSTRING({new}, 4, 3) = X'a169d3',
-    INSERT({new}, 4, 14, CONCAT(
-        SUBSTRING(header, 4, 13), GREATEST(SUBSTRING(header, 17, 1), SUBSTRING({new}, 17, 1)))),
-    {new})
-
 -- fragment: replace_payload
 name = :name, version = :version, `rank` = :rank, body = :body, result = NULL,
-header = {merged_header(CAST(:header AS BINARY))}, available_at = {replaced_due_time},
+header = :header, tracked = (tracked OR :tracked), available_at = {replaced_due_time},
 group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 
 -- fragment: group_is_expected
@@ -137,7 +130,7 @@ group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 -- name: key_owner_replace
 -- Matches no row if the owner is no longer waiting.
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
--- params: deletes_attachments
+-- params: deletes_attachments, tracked
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {replace_payload},
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
@@ -147,7 +140,7 @@ WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER
 
 -- name: successor_replace
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
--- params: deletes_attachments
+-- params: deletes_attachments, tracked
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
 WHERE seq = :seq AND key_state = {KEY_SUCCESSOR}
     AND {group_is_expected} AND {attachments_are_expected};

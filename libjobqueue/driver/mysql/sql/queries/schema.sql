@@ -91,11 +91,11 @@ IFNULL(? = {database_id}, TRUE)
 -- LIMIT makes the server materialize the derived table, so the function runs only once.
 SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id,
     CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result
-FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply
+FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply
       FROM DUAL WHERE {is_expected_database} LIMIT 1) pushed;
 
 -- name: tx_push_with_procedure
-CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {is_expected_database});
+CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {is_expected_database});
 
 -- name: tx_done
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);

@@ -11,7 +11,7 @@
 CREATE FUNCTION jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
     p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,
-    p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN
+    p_tracked BOOLEAN, p_dedup_ms BIGINT, p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN
 )
 RETURNS VARBINARY(145)
 SQL SECURITY INVOKER NOT DETERMINISTIC READS SQL DATA
@@ -19,6 +19,6 @@ BEGIN
     DECLARE v_result VARBINARY(16);
 
     CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_group,
-        p_journaled, p_header, p_body, p_deferred, v_result);
+        p_journaled, p_tracked, p_dedup_ms, p_header, p_body, p_deferred, v_result);
     RETURN CONCAT(v_result, ' ', p_id);
 END

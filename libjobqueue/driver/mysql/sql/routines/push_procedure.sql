@@ -6,7 +6,8 @@
 CREATE PROCEDURE jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
     p_rank INT, p_delay_ms BIGINT, p_at BIGINT, p_group VARBINARY(128), p_journaled BOOLEAN,
-    p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN, p_is_expected_database BOOLEAN
+    p_tracked BOOLEAN, p_dedup_ms BIGINT, p_header LONGBLOB, p_body LONGBLOB, p_deferred BOOLEAN,
+    p_is_expected_database BOOLEAN
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
 push: BEGIN
@@ -22,7 +23,7 @@ push: BEGIN
     END IF;
     CALL jobqueue_begin(v_own_transaction);
     CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_rank, p_delay_ms, p_at, p_group,
-        p_journaled, p_header, p_body, p_deferred, v_result);
+        p_journaled, p_tracked, p_dedup_ms, p_header, p_body, p_deferred, v_result);
     CALL jobqueue_end(v_own_transaction, TRUE);
     SELECT CONVERT(p_id USING utf8mb4) AS id, CONVERT(v_result USING utf8mb4) AS result;
 END

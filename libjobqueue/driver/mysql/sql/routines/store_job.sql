@@ -19,6 +19,9 @@ CREATE PROCEDURE jobqueue_store_job(
     p_group VARBINARY(128),
     -- Whether the end of the job is reported in the coordinator's journal.
     p_journaled BOOLEAN,
+    -- The push options `track` and `idempotent_for`.
+    p_tracked BOOLEAN,
+    p_dedup_ms BIGINT,
     p_header LONGBLOB,
     p_body LONGBLOB,
     -- Whether p_body is the message of a deferred push, which only goes into the journal.
@@ -120,6 +123,7 @@ store: BEGIN
         SET id = p_id, queue = p_queue, name = p_name, version = p_version, `rank` = p_rank,
             state_or_worker = v_state, due = v_due, enqueued_at = v_now,
             available_at = v_available_at, deadline_base = v_now, journaled = p_journaled,
+            tracked = p_tracked, dedup_ms = p_dedup_ms,
             group_name = p_group, block_key = v_block_key, header = p_header, body = p_body;
     ELSE
         IF v_old_has_attachments THEN
@@ -129,6 +133,7 @@ store: BEGIN
         SET queue = p_queue, name = p_name, version = p_version, `rank` = p_rank,
             state_or_worker = v_state, due = v_due, enqueued_at = v_now,
             available_at = v_available_at, deadline_base = v_now, journaled = p_journaled,
+            tracked = p_tracked, dedup_ms = p_dedup_ms,
             group_name = p_group, block_key = v_block_key, header = p_header, body = p_body,
             unique_key = NULL, key_state = NULL, has_successor = 0, has_attachments = 0,
             deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, snoozes = 0,

@@ -250,7 +250,7 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     must_fit bigint,
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
-    group_names bytea[], push_flags smallint[],
+    group_names bytea[], push_flags smallint[], dedups_ms bigint[],
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
     no_wait boolean DEFAULT false
 ) RETURNS TABLE (result int, owner_id text, item int, summary bigint[])
@@ -304,7 +304,7 @@ BEGIN
     IF ids <> '{}' THEN
         RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
         FROM @.push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
-            bodies, max_waits, group_names, push_flags, check_keys_first => true) p;
+            bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
     IF admit_groups <> '{}' THEN

@@ -28,7 +28,7 @@ RETURNS TABLE (
     died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
-    admission smallint, journaled boolean
+    admission smallint, journaled boolean, tracked boolean, dedup_ms bigint
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
@@ -50,7 +50,8 @@ BEGIN
         j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
-        d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled
+        d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled,
+        j.tracked, j.dedup_ms
     FROM @.job j
     LEFT JOIN @.job_detail d ON d.seq = job_seq AND NOT keys_only
     LEFT JOIN @.reserved r ON r.seq = job_seq

@@ -19,7 +19,8 @@ $$;
 CREATE OR REPLACE FUNCTION @.push_one(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
     key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,
-    remaining bigint, max_wait bigint, now_ms bigint, OUT result int, OUT owner_id text
+    is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint,
+    OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql AS $$
 DECLARE
     new_seq bigint;
@@ -28,9 +29,9 @@ BEGIN
     FOR attempt IN 1 .. 10 LOOP
         IF remaining IS NULL OR remaining > 0 THEN
             INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name,
-                unique_key, header, body, group_name, journaled)
+                unique_key, header, body, group_name, journaled, tracked, dedup_ms)
             VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name,
-                key, job_header, job_body, job_group, is_journaled)
+                key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms)
             ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
             IF FOUND THEN
                 PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
@@ -50,7 +51,8 @@ BEGIN
         ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
             SELECT r.result, r.owner_id INTO result, owner_id
             FROM @.replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
-                job_header, job_body, job_group, remaining, max_wait, now_ms) r;
+                job_header, job_body, job_group, is_tracked, job_dedup_ms, remaining, max_wait,
+                now_ms) r;
         ELSE
             SELECT {PUSH_CONFLICT}, j.id INTO result, owner_id FROM @.job j
             WHERE j.queue = job_queue AND j.unique_key = key
@@ -72,6 +74,7 @@ CREATE OR REPLACE FUNCTION @.push_single(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     key bytea, job_header bytea, job_body bytea, max_wait bigint,
     job_group bytea DEFAULT NULL, is_journaled boolean DEFAULT false,
+    is_tracked boolean DEFAULT false, job_dedup_ms bigint DEFAULT NULL,
     from_application boolean DEFAULT false, OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -79,7 +82,7 @@ DECLARE
     due_at bigint := @.resolve_due(due, now_ms);
     remaining bigint := @.remaining_capacity(queue_name, 1);
     pushed record := @.push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
-        due_at, key, job_header, job_body, job_group, is_journaled,
+        due_at, key, job_header, job_body, job_group, is_journaled, is_tracked, job_dedup_ms,
         -- An application's journaled job belongs to a flow, whose creator has checked the capacity.
         CASE WHEN NOT (from_application AND is_journaled) THEN remaining END, max_wait, now_ms);
 BEGIN
@@ -102,9 +105,9 @@ BEGIN
 END $$;
 
 -- The fast path for an undelayed job with a generated id, which has no unique key or group and is
--- not journaled. To save time, this function does not set the search path and planner options
--- (ENTRY_POINT). The driver therefore calls it only in sessions whose search path it has set
--- itself, and never behind a pooler.
+-- not journaled, tracked or idempotent. To save time, this function does not set the search path
+-- and planner options (ENTRY_POINT). The driver therefore calls it only in sessions whose search
+-- path it has set itself, and never behind a pooler.
 CREATE OR REPLACE FUNCTION @.push_plain(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     job_header bytea, job_body bytea
@@ -132,8 +135,8 @@ BEGIN
 END $$;
 
 -- Stores a batch atomically. Returns a row for each item whose result is not PUSH_STORED.
--- An array with one element applies to all items. `delays` and `times` may be empty, and
--- `max_waits` is NULL unless an item replaces. `flags` holds the ITEM_* bits.
+-- An array with one element applies to all items. `delays`, `times` and `dedups_ms` may be empty,
+-- and `max_waits` is NULL unless an item replaces. `flags` holds the ITEM_* bits.
 --
 -- An INSERT waits for a transaction that is changing the owner of its unique key, such as one that
 -- has executed a doneStatement. With check_keys_first, the item conflicts with that owner at once.
@@ -141,7 +144,8 @@ END $$;
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
-    group_names bytea[], flags smallint[], check_keys_first boolean DEFAULT false
+    group_names bytea[], flags smallint[], dedups_ms bigint[],
+    check_keys_first boolean DEFAULT false
 ) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -171,20 +175,21 @@ BEGIN
         BEGIN
             WITH inserted AS (
                 INSERT INTO @.job AS j (queue, rank, version, available_at, enqueued_at, id, name,
-                    unique_key, header, body, group_name, journaled)
+                    unique_key, header, body, group_name, journaled, tracked, dedup_ms)
                 SELECT coalesce(common_queue, u.queue), coalesce(common_rank, u.rank),
                     coalesce(common_version, u.version),
                     greatest(now_ms, coalesce(nullif(u.due, 0), now_ms + u.delay)), now_ms, u.id,
                     coalesce(common_name, u.name), coalesce(common_key, u.key),
                     coalesce(common_header, u.header), u.body,
                     coalesce(common_group, u.group_name),
-                    coalesce(common_flags, u.flags) & {ITEM_JOURNALED} <> 0
+                    coalesce(common_flags, u.flags) & {ITEM_JOURNALED} <> 0,
+                    coalesce(common_flags, u.flags) & {ITEM_TRACKED} <> 0, u.dedup_ms
                 -- In a select list, unnest() does not materialize its rows.
                 FROM (SELECT unnest(ids) AS id, unnest(queues) AS queue, unnest(names) AS name,
                     unnest(versions) AS version, unnest(ranks) AS rank, unnest(delays) AS delay,
                     unnest(times) AS due, unnest(keys) AS key, unnest(headers) AS header,
                     unnest(bodies) AS body, unnest(group_names) AS group_name,
-                    unnest(flags) AS flags) u
+                    unnest(flags) AS flags, unnest(dedups_ms) AS dedup_ms) u
                 RETURNING j.queue, j.rank, j.available_at, j.seq,
                     coalesce(length(j.body), 0) AS size, j.group_name IS NOT NULL AS has_group
             ), ready_entries AS (
@@ -228,6 +233,7 @@ BEGIN
                 greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
                 coalesce(common_key, keys[i]), coalesce(common_header, headers[i]), bodies[i],
                 coalesce(common_group, group_names[i]), item_flags & {ITEM_JOURNALED} <> 0,
+                item_flags & {ITEM_TRACKED} <> 0, dedups_ms[i],
                 CASE WHEN item_flags & {ITEM_IGNORES_CAPACITY} = 0
                     THEN remaining[limited_index] END,
                 max_waits[i], now_ms) p;
@@ -272,7 +278,7 @@ BEGIN
         keys => array_agg(strings[i * 6 + 4]),
         headers => array_agg(strings[i * 6 + 5]),
         bodies => array_agg(strings[i * 6 + 6]),
-        max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint])
+        max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
     FROM generate_series(0, cardinality(numbers) / 4 - 1) i
     WHERE numbers[i * 4 + 1] = ANY (positions)
     HAVING count(*) > 0;
@@ -294,12 +300,13 @@ END $$;
 -- Pushes an encoded job in the application's transaction. Returns the same row as push().
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint,
-    header bytea, body bytea, job_group bytea, is_journaled bigint, OUT id text, OUT result text
+    header bytea, body bytea, job_group bytea, is_journaled bigint, is_tracked bigint,
+    dedup_ms bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     pushed record := @.push_single(message_id, queue, name, version,
         2 * ({TOP_PRIORITY} - priority) + 1, due, NULL, header, body, NULL, job_group,
-        is_journaled <> 0, from_application => true);
+        is_journaled <> 0, is_tracked <> 0, nullif(dedup_ms, 0), from_application => true);
 BEGIN
     id := message_id;
     result := CASE pushed.result

@@ -132,5 +132,5 @@ BEGIN
     END IF;
     result := (@.push_message(id, queue, name, coalesce(version, 1), coalesce(priority, 0),
         coalesce(at_ms, -delay_ms, 0)::bigint, json_header, body, convert_to(group_name, 'UTF8'),
-        is_journaled => 0)).result;
+        is_journaled => 0, is_tracked => 0, dedup_ms => 0)).result;
 END $$;

@@ -9,19 +9,12 @@
 --
 -- A {LIVE} job is neither done nor dead.
 
--- The retention flags are at fixed offsets in the header (doc/reference/payload.md). Bytes 4 to 6
--- are a marker. Bytes 7 to 14 hold the deduplication window (how long a repeated push of the id is
--- detected), and byte 17 holds `track` (whether the result is kept).
-CREATE OR REPLACE FUNCTION @.has_retention_flags(header bytea) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
-$$;
-
 -- Overwrites a waiting job whose row in ready, rescued, delayed or blocked was removed, and returns
--- its id. The job keeps its id, enqueue time, history, retention flags and group, if it has one.
+-- its id. The job keeps its id, enqueue time, history, dedup_ms and group, if it has one.
 CREATE OR REPLACE FUNCTION @.overwrite(
     job_seq bigint, job_name text, job_version int, job_rank smallint, due_at bigint,
-    job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint
+    job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint,
+    now_ms bigint
 ) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     job record;
@@ -30,10 +23,7 @@ BEGIN
     UPDATE @.job j SET
         group_name = coalesce(j.group_name, job_group), admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
-        header = CASE WHEN @.has_retention_flags(j.header) AND @.has_retention_flags(job_header)
-            THEN overlay(job_header PLACING substr(j.header, 4, 13)
-                || greatest(substr(j.header, 17, 1), substr(job_header, 17, 1)) FROM 4)
-            ELSE job_header END,
+        header = job_header, tracked = j.tracked OR is_tracked,
         available_at = CASE WHEN max_wait > 0
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
         deadline_base = @.now_ms(), rescued = false, cancel = NULL,
@@ -56,8 +46,9 @@ END $$;
 -- the owner changed its state concurrently.
 CREATE OR REPLACE FUNCTION @.replace(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
-    key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint,
-    now_ms bigint, OUT result int, OUT owner_id text
+    key bytea, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean,
+    job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint,
+    OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql AS $$
 DECLARE
     key_owner record;
@@ -100,16 +91,16 @@ BEGIN
     IF (CASE WHEN keeps_owner THEN false ELSE @.remove_entry(target) END) THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
-            job_header, job_body, job_group, max_wait, now_ms);
+            job_header, job_body, job_group, is_tracked, max_wait, now_ms);
     ELSIF NOT keeps_owner AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
         result := {PUSH_RETRY};
     ELSIF remaining <= 0 THEN
         result := {EFULL};
     ELSE
         INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
-            header, body, group_name, predecessor)
+            header, body, group_name, tracked, dedup_ms, predecessor)
         VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
-            job_header, job_body, job_group, key_owner.seq)
+            job_header, job_body, job_group, is_tracked, job_dedup_ms, key_owner.seq)
         ON CONFLICT DO NOTHING RETURNING seq INTO target;
         IF NOT FOUND THEN
             result := {EEXISTS};

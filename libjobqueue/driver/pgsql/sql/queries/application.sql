@@ -10,10 +10,12 @@
     # ((SELECT oid::bigint FROM pg_database WHERE datname = current_database()) << 31))
 
 -- name: tx_push
--- params: id, queue, name, version, priority, due, header, body, group, journaled, database_id
+-- params: id, queue, name, version, priority, due, header, body, group, journaled, tracked
+-- params: dedup_ms, database_id
 SELECT id, result FROM @.push_message(
     :id::text, :queue::text, :name::text, :version::bigint, :priority::bigint, :due::bigint,
-    :header::text::bytea, :body::text::bytea, :group::text::bytea, :journaled::bigint)
+    :header::text::bytea, :body::text::bytea, :group::text::bytea, :journaled::bigint,
+    :tracked::bigint, :dedup_ms::bigint)
 WHERE coalesce(:database_id::bigint = {database_id}, true);
 
 -- name: tx_push_deferred

@@ -13,9 +13,9 @@ SELECT * FROM @.kv_read(
 -- params: queue, claim, wake_at, flags, keys, values, entry_kinds, entry_txids, entry_seqs
 -- params: messages, admit_groups, admit_counts, admit_marks, admit_flags, must_fit
 -- params: ids, queues, names, versions, ranks, delays, times, unique_keys, headers, bodies
--- params: max_waits, groups, push_flags, expected_key, expected_value, no_wait
+-- params: max_waits, groups, push_flags, dedups_ms, expected_key, expected_value, no_wait
 SELECT * FROM @.kv_commit(
     :queue, :claim, :wake_at, :flags, :keys, :values, :entry_kinds, :entry_txids, :entry_seqs,
     :messages, :admit_groups, :admit_counts, :admit_marks, :admit_flags, :must_fit,
     :ids, :queues, :names, :versions, :ranks, :delays, :times, :unique_keys, :headers, :bodies,
-    :max_waits, :groups, :push_flags, :expected_key, :expected_value, :no_wait);
+    :max_waits, :groups, :push_flags, :dedups_ms, :expected_key, :expected_value, :no_wait);

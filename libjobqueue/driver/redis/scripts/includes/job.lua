@@ -5,24 +5,26 @@
 --   format (1 byte, always 1), flags (1), id length (1), name length (1), unique key length (2),
 --   version (4), header length (4), group length (1)
 --
--- The id, name, unique key, group, header and body follow.
+-- The id, name, unique key, group, deduplication window, header and body follow. The window (8
+-- bytes) is present only with the flag RDS_DEDUP.
 
 --- @include "includes/base"
 
 local JOB_PREFIX = '<BBBBI2I4I4B'
 
--- Returns the positions at which the id, name, unique key, group and header end, or nil if the job
--- is malformed.
+-- Returns the positions at which the id, name, unique key, group, deduplication window and header
+-- end, or nil if the job is malformed.
 local function field_ends(job)
     if #job >= RDS_JOB_PREFIX_SIZE then
-        local format, _, id_size, name_size, key_size, _, header_size, group_size =
+        local format, flags, id_size, name_size, key_size, _, header_size, group_size =
             struct.unpack(JOB_PREFIX, job)
         local name_end = RDS_JOB_PREFIX_SIZE + id_size + name_size
         local group_end = name_end + key_size + group_size
-        local header_end = group_end + header_size
+        local dedup_end = flags >= RDS_DEDUP and group_end + RDS_DEDUP_SIZE or group_end -- top bit
+        local header_end = dedup_end + header_size
         if format == RDS_JOB_FORMAT and header_end <= #job then
             return RDS_JOB_PREFIX_SIZE + id_size, name_end, name_end + key_size, group_end,
-                header_end
+                dedup_end, header_end
         end
     end
 end
@@ -64,8 +66,8 @@ end
 
 -- Returns nil if the job has no header. The job must be well-formed.
 local function header_of(job)
-    local _, _, _, group_end, header_end = field_ends(job)
-    return has_flag(flags_of(job), RDS_HEADER) and job:sub(group_end + 1, header_end) or nil
+    local _, _, _, _, dedup_end, header_end = field_ends(job)
+    return has_flag(flags_of(job), RDS_HEADER) and job:sub(dedup_end + 1, header_end) or nil
 end
 
 -- Returns the job with the given group. A malformed job has no place for one, so it is first
@@ -84,12 +86,12 @@ local function with_group(job, id, group)
 end
 
 local function body_size(job)
-    local _, _, _, _, header_end = field_ends(job)
+    local _, _, _, _, _, header_end = field_ends(job)
     return #job - (header_end or 0)
 end
 
 local function without_body(job)
-    local _, _, _, _, header_end = field_ends(job)
+    local _, _, _, _, _, header_end = field_ends(job)
     if not header_end or not has_flag(flags_of(job), RDS_BODY) then
         return job
     end

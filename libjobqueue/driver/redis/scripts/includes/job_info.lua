@@ -29,8 +29,8 @@
 --- @include "includes/streams"
 
 local function visible_part(source, job)
-    local _, _, _, group_end = field_ends(job)
-    return source.keys_only and group_end and job:sub(1, group_end) or job
+    local _, _, _, _, dedup_end = field_ends(job)
+    return source.keys_only and dedup_end and job:sub(1, dedup_end) or job
 end
 
 -- A one-byte prefix distinguishes an empty value from an absent one.

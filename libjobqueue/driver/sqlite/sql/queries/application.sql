@@ -9,16 +9,17 @@
 -- name: tx_push
 -- Returns the job's id and the result.
 -- params: id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, replaces
--- params: max_wait_ms, group_name, journaled, deferred
+-- params: max_wait_ms, group_name, journaled, deferred, tracked, dedup_ms
 INSERT INTO jobqueue_push (
     id, queue, name, version, priority, delay_ms, at_ms, unique_key, header, body, on_duplicate,
-    max_wait_ms, group_name, journaled, is_deferred
+    max_wait_ms, group_name, journaled, is_deferred, tracked, dedup_ms
 ) VALUES (
     CAST(:id AS TEXT), CAST(:queue AS TEXT), CAST(:name AS TEXT), CAST(:version AS INTEGER),
     CAST(:priority AS INTEGER), CAST(:delay_ms AS INTEGER), CAST(:at_ms AS INTEGER),
     CAST(:unique_key AS TEXT), CAST(:header AS BLOB), CAST(:body AS BLOB),
     CAST(:replaces AS INTEGER), CAST(:max_wait_ms AS INTEGER),
-    CAST(:group_name AS TEXT), CAST(:journaled AS INTEGER), CAST(:deferred AS INTEGER)
+    CAST(:group_name AS TEXT), CAST(:journaled AS INTEGER), CAST(:deferred AS INTEGER),
+    CAST(:tracked AS INTEGER), CAST(:dedup_ms AS INTEGER)
 )
 RETURNING (SELECT job_id FROM jobqueue_push_result) AS id,
     (SELECT result FROM jobqueue_push_result) AS result;

@@ -37,7 +37,7 @@ CASE WHEN NOT :keys_only THEN j.body END,
 {detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
 {detail(j.seq)},
 {detail((SELECT result FROM jobqueue_result WHERE seq = j.seq))},
-j.keep_until, j.group_name, j.admission, j.journaled
+j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms
 
 -- fragment: job_joins
 -- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is

@@ -7,12 +7,12 @@
 
 -- name: insert_job
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state
--- params: group_name, journaled
+-- params: group_name, journaled, tracked, dedup_ms
 INSERT INTO jobqueue_job (
     queue, rank, version, available_at, enqueued_at, deadline_base, id, name, unique_key, header,
-    body, key_state, group_name, journaled
+    body, key_state, group_name, journaled, tracked, dedup_ms
 ) VALUES (:queue, :rank, :version, :due, :now, :now, :id, :name, :unique_key, :header, :body,
-    :key_state, :group_name, :journaled);
+    :key_state, :group_name, :journaled, :tracked, :dedup_ms);
 
 -- name: insert_ready_entry
 -- params: queue, rank, due, seq

@@ -17,17 +17,9 @@ ORDER BY j.key_state DESC
 LIMIT 1;
 
 -- name: replace_job
--- params: seq, name, version, rank, header, body, due, now, group_name
+-- params: seq, name, version, rank, header, body, due, now, group_name, tracked
 UPDATE jobqueue_job SET
     name = :name, version = :version, rank = :rank, body = :body, available_at = :due,
     deadline_base = :now, cancel = 0, group_name = ifnull(group_name, :group_name),
-    {reset_counters},
-    -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
-    -- header if it has the marker a169d3 (see doc/reference/payload.md).
-    header = CASE
-        WHEN substr(header, 4, 3) = x'a169d3' AND substr(:header, 4, 3) = x'a169d3'
-        THEN CAST(substr(:header, 1, 3) || substr(header, 4, 13)
-            || max(substr(header, 17, 1), substr(:header, 17, 1)) || substr(:header, 18) AS BLOB)
-        ELSE :header
-    END
+    header = :header, tracked = tracked OR :tracked, {reset_counters}
 WHERE seq = :seq;
