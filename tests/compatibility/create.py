@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""`create.py VERSION [STORE...]` writes the stores of a release with this build; see README.md."""
+"""`create.py VERSION` writes the stores of a release. `./dev fixtures` runs it; see README.md."""
 from __future__ import annotations
 
 import sys
 
-from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store
+from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store, run
 
 # Workers store the host's name and the paths in stack traces, so a namespace gives them neutral ones.
 ENTER = (
@@ -20,17 +20,21 @@ MIGRATIONS = [
 ]
 
 
-def create(version: str, kinds: list[str]) -> None:
+def create(version: str) -> None:
+    if run("git", "-C", ROOT, "tag", "--list", f"v{version}"):
+        sys.exit(
+            f"version {version} is released, so its stores are frozen: raise the version first"
+        )
     release = HERE / version
     release.mkdir(exist_ok=True)
-    for kind in kinds:
+    for kind in FILES:
         with empty_store(kind) as store:
             store.run_script("fixture_app.py", *NEUTRAL_HOST)
             text = store.dump()
         for path in str(ROOT), str(store.directory):
             assert path not in text and path.encode().hex() not in text.lower(), f"{kind}: {path}"
         (release / FILES[kind]).write_text(text, encoding="utf-8")
-    with empty_store(kinds[0]) as store:
+    with empty_store("sqlite") as store:
         store.load(release)
         (release / "expected.txt").write_text(store.run_script("drain.py"), encoding="utf-8")
     lines = [f"{checksum_of_migration(name)} {name}\n" for name in MIGRATIONS]
@@ -38,6 +42,6 @@ def create(version: str, kinds: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2:
+    if len(sys.argv) != 2:
         sys.exit(__doc__)
-    create(sys.argv[1], sys.argv[2:] or list(FILES))
+    create(sys.argv[1])

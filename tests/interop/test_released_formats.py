@@ -35,7 +35,9 @@ def encodings(store: Store) -> set[tuple[str, str]]:
 @each_release
 def test_released_migrations_are_unchanged(release: Path) -> None:
     for checksum, name in map(str.split, (release / "migrations.txt").read_text().splitlines()):
-        assert checksum_of_migration(name) == checksum, f"{name} is released; add a migration"
+        assert (
+            checksum_of_migration(name) == checksum
+        ), f"{name} changed; see doc/internals/migrations.md"
 
 
 @each_release
