@@ -32,7 +32,7 @@ struct jobq__steps {
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t signal_count;              /* used or not, at the last read */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
-    int64_t last_call_ms;              /* how long that call took */
+    int64_t last_call_ms;              /* how long that call took; 0 in a memory store */
     jobq__step_key awaited;            /* by the last write; empty if none */
 };
 
@@ -165,8 +165,21 @@ int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *na
 
 /* ---- store calls ----------------------------------------------------------------------------- */
 
-static int call_once(jobq_job *job, jobq_attachments *call, int64_t *lease_ms_out)
+static void record_time(struct jobq__steps *steps, const jobq__store *store, int64_t now_ms,
+                        int64_t sent_us)
 {
+    /* A test that advances the clock by the duration of a sleep expects the sleep to end. */
+    const bool is_test_clock = jobq__store_driver(store)->advance_time != NULL;
+
+    steps->now_ms = now_ms;
+    steps->now_mono_us = jobq__clock_mono_us();
+    steps->last_call_ms = is_test_clock ? 0 : (steps->now_mono_us - sent_us) / 1000;
+}
+
+static int call_once(jobq_job *job, struct jobq__steps *steps, jobq_attachments *call,
+                     int64_t *lease_ms_out)
+{
+    const int64_t sent_us = jobq__clock_mono_us();
     jobq__job_store_access access = {0};
     int rc = jobq_job_is_lost(job) ? jobq__job_lease_lost_error(job)
                                    : jobq__job_acquire_store(job, &access);
@@ -182,6 +195,8 @@ static int call_once(jobq_job *job, jobq_attachments *call, int64_t *lease_ms_ou
     rc = jobq__store_attachments(access.store, call);
     if (rc == 0 && call->result < 0)
         rc = jobq__job_lease_lost_error(job);
+    if (rc == 0)
+        record_time(steps, access.store, call->now_ms, sent_us);
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
 }
 
@@ -190,21 +205,17 @@ static int call_once(jobq_job *job, jobq_attachments *call, int64_t *lease_ms_ou
 static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments *call)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
-    int64_t lease_ms = 0, sent_us = jobq__clock_mono_us();
+    int64_t lease_ms = 0;
     int pause_ms = FIRST_RETRY_MS, rc;
 
-    while ((rc = call_once(job, call, &lease_ms)) < 0) {
+    while ((rc = call_once(job, steps, call, &lease_ms)) < 0) {
         if ((rc != JOBQ_EUNKNOWN && !jobq_error_is_retryable(jobq_error_last())) ||
             jobq__clock_mono_ms() - started_ms >= lease_ms)
             return rc;
         poll(NULL, 0, pause_ms);
         pause_ms = pause_ms * 2 < MAX_RETRY_MS ? pause_ms * 2 : MAX_RETRY_MS;
-        sent_us = jobq__clock_mono_us();
     }
     jobq__error_clear();
-    steps->now_ms = call->now_ms;
-    steps->now_mono_us = jobq__clock_mono_us();
-    steps->last_call_ms = (steps->now_mono_us - sent_us) / 1000;
     return 0;
 }
 

@@ -471,11 +471,36 @@ static void test_late_reply_does_not_shorten_a_sleep(void **state)
     start("tries", "1");
     prompt_attachments = scripted->attachments;
     scripted->attachments = late_attachments;
+    scripted->advance_time = NULL; /* like every store that is not in memory */
     assert_runs("first", "1");
     assert_ok(jobq__store_now(queue->store, &now_ms));
     sleep_for(HOUR_MS);
     assert_ok(jobq_queue_steps(queue, id, read_due_time, &due_at_ms));
     assert_true(due_at_ms >= now_ms + HOUR_MS - 3); /* each reading is rounded down */
+}
+
+static int slow_attachments(void *store, jobq_attachments *call)
+{
+    poll(NULL, 0, 100);
+    return prompt_attachments(store, call);
+}
+
+/* Tests of applications rely on this, even on a machine that is busy. */
+static void test_advancing_by_its_duration_ends_a_sleep(void **state)
+{
+    jobq_driver *scripted = (jobq_driver *)(uintptr_t)jobq__store_driver(queue->store);
+
+    (void)state;
+    start("tries", "1");
+    prompt_attachments = scripted->attachments;
+    scripted->attachments = slow_attachments;
+    assert_runs("first", "1");
+    scripted->attachments = prompt_attachments;
+    sleep_for(HOUR_MS);
+    end_suspended();
+    advance(HOUR_MS);
+    assert_true(run());
+    assert_int_equal(sleep_for(HOUR_MS), JOBQ_STEP_DONE);
 }
 
 static void test_sleep_uses_no_try_and_keeps_its_due_time(void **state)
@@ -910,6 +935,7 @@ int main(void)
         STEP_TEST(test_write_is_repeated_after_a_store_error),
         STEP_TEST(test_full_store_keeps_earlier_steps),
         STEP_TEST(test_late_reply_does_not_shorten_a_sleep),
+        STEP_TEST(test_advancing_by_its_duration_ends_a_sleep),
         STEP_TEST(test_sleep_uses_no_try_and_keeps_its_due_time),
         STEP_TEST(test_no_outcome_overrides_a_suspension),
         STEP_TEST(test_concurrent_step_ends_after_the_suspension),
