@@ -162,8 +162,8 @@ run_suites() {
     [[ $needed != *' dashboard '* ]] || need_packages browser
     locked configure_tree
     build_for_suites "$@"
-    [[ ! " $* " =~ \ (frameworks|dashboard)\  ]] || install_frameworks
-    [[ " $* " != *' frameworks '* ]] || install_frameworks_php
+    [[ ! $needed =~ \ (frameworks|dashboard)\  ]] || install_frameworks
+    [[ ! " $* " =~ \ frameworks\ |test_laravel_13 ]] || install_frameworks_php
 
     compile_python "${TEST_PYTHON:-$PYTHON}"
     [[ $needed != *' frameworks '* ]] || compile_python "$ROOT/build/frameworks/bin/python"
