@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo, available_timezones
 
 import pytest
+from seeds import get_seed
 
 from jobqueue import Queue
 
@@ -33,7 +34,7 @@ def random_field(rng: random.Random, low: int, high: int, names: list[str] | Non
 
 def test_random_expressions_agree_with_croniter() -> None:
     croniter = pytest.importorskip("croniter").croniter
-    rng = random.Random(1)
+    rng = random.Random(get_seed())
     for _ in range(400):
         # croniter 1.3 skips days at the start of March if the field includes days after the 28th.
         day = rng.choice(["*", "*", "L", f"{rng.randint(1, 28)}", f"{rng.randint(1, 9)}-28/3"])

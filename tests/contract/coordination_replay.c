@@ -285,12 +285,12 @@ static void random_step(void)
 
 static void test_coordination_random_replay(void **state)
 {
-    const char *seed = getenv("JOBQUEUE_TEST_SEED"), *steps_text = getenv("JOBQUEUE_TEST_STEPS");
+    const char *steps_text = getenv("JOBQUEUE_TEST_STEPS");
     const long steps = steps_text ? strtol(steps_text, NULL, 10) : 800;
 
     (void)state;
     memset(&replay, 0, sizeof(replay));
-    replay.seed = seed ? (unsigned)strtoul(seed, NULL, 10) : 1;
+    replay.seed = jobq_test_seed();
     random_push();
     for (long step = 1; step <= steps; step++) {
         random_step();

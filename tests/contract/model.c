@@ -611,13 +611,12 @@ static void drain(model *m)
 
 static void begin(model *m)
 {
-    const char *setting = getenv("JOBQUEUE_TEST_SEED"), *dsn;
+    const char *dsn;
 
-    m->seed = setting ? (unsigned)strtoul(setting, NULL, 10) : (unsigned)time(NULL);
+    m->seed = jobq_test_seed();
     m->host_clock = contract_has(JOBQ_FEATURE_HOST_CLOCK);
     m->due_order = contract_has(JOBQ_FEATURE_DUE_ORDER);
     m->separate_handles = contract_has(JOBQ_FEATURE_SHARED);
-    print_message("model seed %u (JOBQUEUE_TEST_SEED)\n", m->seed);
     dsn = contract_fresh_dsn();
     for (int w = 0; w < WORKERS; w++)
         m->subject[w] = w == 0 || m->separate_handles ? contract_open(dsn) : m->subject[0];

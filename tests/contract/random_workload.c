@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "core/job/id.h"
 
@@ -394,10 +393,10 @@ static void check_capacity_free(const char *queue)
     assert_ok(jobq__store_capacity(store, &l));
 }
 
-void run_random_workload(unsigned seed, int steps)
+void run_random_workload(int steps)
 {
     memset(&workload, 0, sizeof(workload));
-    workload.seed = seed;
+    workload.seed = jobq_test_seed();
     for (int i = 0; i < steps; i++)
         step();
     print_message("%d stored, %d replaced, %d full, %d delivered, %d settled, %d stale, %d "
@@ -430,9 +429,6 @@ static int env_int(const char *variable, int default_value)
 /* Rules B4, B6, C3. */
 void test_random_workload_leaks_nothing(void **state)
 {
-    const unsigned seed = (unsigned)env_int("JOBQUEUE_TEST_SEED", (int)time(NULL));
-
     (void)state;
-    print_message("seed %u (JOBQUEUE_TEST_SEED)\n", seed);
-    run_random_workload(seed, env_int("JOBQUEUE_TEST_STEPS", 700));
+    run_random_workload(env_int("JOBQUEUE_TEST_STEPS", 700));
 }

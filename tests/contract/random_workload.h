@@ -10,6 +10,6 @@
 
 void test_random_workload_leaks_nothing(void **state);
 /* Runs `steps` random operations on the current store, then drains it. */
-void run_random_workload(unsigned seed, int steps);
+void run_random_workload(int steps);
 
 #endif

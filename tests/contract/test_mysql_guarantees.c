@@ -435,10 +435,9 @@ static void test_oversized_result_is_rejected(void **state)
 /* A random workload leaves no rows behind. */
 static void test_traffic_leaves_no_rows(void **state)
 {
-    const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
-    run_random_workload(seed ? (unsigned)atoi(seed) : 7, 600);
+    run_random_workload(600);
     pass_time(100000, 100000);
     maintain_all();
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job"), 0);

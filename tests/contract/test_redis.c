@@ -1310,10 +1310,9 @@ static void test_random_workload_leaves_no_keys(void **state)
 {
     static const char *const suffixes[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
                                            "detail", "delivery", "ids",     "successor", "expiry"};
-    const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
-    run_random_workload(seed ? (unsigned)atoi(seed) : 7, 600);
+    run_random_workload(600);
     for (size_t q = 0; q < 2; q++)
         for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++)
             if (atoi(redis_cli("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", suffixes[i])))

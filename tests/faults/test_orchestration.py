@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import subprocess
 import sys
 from collections import Counter, defaultdict
@@ -20,6 +19,7 @@ from typing import Any
 import application
 import pytest
 from cluster import redis_cluster
+from seeds import get_seed
 from stores import STORES, fresh_store
 
 FAULTS = int(os.environ.get("JOBQUEUE_TEST_FAULTS", 200))
@@ -143,8 +143,7 @@ def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
 
 @pytest.mark.slow
 def test_guarantees_hold_under_kills_and_freezes(dsn: str, tmp_path: Path) -> None:
-    seed = random.randrange(2**32)
-    print("seed", seed)
+    seed = get_seed()
     command = [sys.executable, application.__file__, dsn, str(tmp_path), str(FAULTS), str(seed)]
     subprocess.run(command, check=True)
     ledger = Ledger(tmp_path / "ledger")

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import sqlite3
 import sys
 import tempfile
@@ -25,6 +24,7 @@ from urllib.parse import urlsplit
 import pytest
 import steps_application as application
 from cluster import SERVER, join_cluster, run
+from seeds import get_seed
 from stores import STORES
 
 from jobqueue import Queue
@@ -200,12 +200,12 @@ def find_violations(ledger: Ledger) -> Iterator[str]:
 
 def run_application(store: Store, directory: Path, faults: int) -> list[str]:
     """Returns the violations."""
-    seed = random.randrange(2**32)
+    seed = get_seed()
     arguments = [store.dsn, directory, faults, seed, *store.directories]
     run(sys.executable, application.__file__, *arguments)
     ledger = Ledger(directory / "ledger")
     stale = sum(is_stale(ledger.jobs[entry["id"]], entry) for entry in ledger.events["ran"])
-    print(f"\n{store.kind}, seed {seed}:", dict(sorted(ledger.count_faults().items())))
+    print(f"\n{store.kind}:", dict(sorted(ledger.count_faults().items())))
     events = ("end", "start", "ran", "threw", "retry", "signalled")
     print({event: len(ledger.events[event]) for event in events})
     print("step functions that ended after their job had started elsewhere:", stale)

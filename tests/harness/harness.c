@@ -68,6 +68,18 @@ bool jobq_test_is_selected(bool slow)
     return !speed || strcmp(speed, slow ? "fast" : "slow") != 0;
 }
 
+unsigned jobq_test_seed(void)
+{
+    static bool printed;
+    const char *setting = getenv("JOBQUEUE_TEST_SEED");
+    const unsigned seed = setting && setting[0] ? (unsigned)strtoul(setting, NULL, 10) : 1;
+
+    if (!printed)
+        print_message("# JOBQUEUE_TEST_SEED=%u\n", seed);
+    printed = true;
+    return seed;
+}
+
 const char *jobq_test_tmpdir(void)
 {
     if (tmpdir_owner != getpid()) {

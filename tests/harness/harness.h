@@ -27,6 +27,8 @@ void jobq_test_error_contains(const char *text, const char *file, int line);
 
 /* Whether TEST_SPEED selects a test that is, or is not, slow. */
 bool jobq_test_is_selected(bool slow);
+/* Returns JOBQUEUE_TEST_SEED, or 1 if it is not set. The first call prints it. */
+unsigned jobq_test_seed(void);
 
 /* Returns the borrowed path of this process's temporary directory, which is removed on normal
  * exit. */

@@ -48,9 +48,18 @@ void clients_start(client_group *group, pool *p, int n, void (*run)(pool *p, int
         start_client(group, i);
 }
 
-void clients_kill_one(client_group *group, unsigned *seed)
+static int next_random(void)
 {
-    const int index = rand_r(seed) % group->count;
+    static unsigned state;
+
+    if (!state)
+        state = jobq_test_seed();
+    return rand_r(&state);
+}
+
+void clients_kill_one(client_group *group)
+{
+    const int index = next_random() % group->count;
     int status = 0;
 
     kill(group->pids[index], SIGKILL);
@@ -87,8 +96,7 @@ bool clients_should_stop(const pool *p)
     return pool_ledger_count(p, "stop clients") > 0;
 }
 
-int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
-                         bool also_dispatcher)
+int kill_random_children(pool *p, int64_t duration_ms, int interval_ms, bool also_dispatcher)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + duration_ms;
     int kills = 0;
@@ -97,7 +105,7 @@ int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interv
         pid_t children[16];
         const size_t n = pool_children(p, children, 16);
         const pid_t pid = also_dispatcher && i % 5 == 0 ? pool_dispatcher(p)
-                          : n                           ? children[(size_t)rand_r(&seed) % n]
+                          : n                           ? children[(size_t)next_random() % n]
                                                         : 0;
 
         if (pid > 0 && kill(pid, SIGKILL) == 0)

@@ -21,7 +21,7 @@ typedef struct {
 void clients_start(client_group *group, pool *p, int n, void (*run)(pool *p, int index));
 void clients_wait(client_group *group, int seconds);
 /* Kills a random client and starts a replacement with the same index. */
-void clients_kill_one(client_group *group, unsigned *seed);
+void clients_kill_one(client_group *group);
 
 /* Set and check the stop flag, which is the line "stop clients" in the ledger. */
 void clients_stop(pool *p);
@@ -29,8 +29,7 @@ bool clients_should_stop(const pool *p);
 
 /* Kills a random child of the worker every `interval_ms` for `duration_ms`. With also_dispatcher,
  * every fifth kill hits the dispatcher instead. Returns the number of children killed. */
-int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
-                         bool also_dispatcher);
+int kill_random_children(pool *p, int64_t duration_ms, int interval_ms, bool also_dispatcher);
 
 /* Like pool_push(), but returns the result code. id_out has JOBQ_ID_SIZE bytes or is NULL. */
 int client_push(pool *p, const char *name, int arg, const char *options, char *id_out);

@@ -73,12 +73,12 @@ static void open_fixture(fixture *f, const char *dsn)
     memset(f, 0, sizeof(*f));
     f->server = saved_server;
     f->is_redis = strncmp(dsn, "redis", 5) == 0;
-    f->seed = (unsigned)env_int("JOBQUEUE_TEST_SEED", (int)time(NULL));
+    f->seed = jobq_test_seed();
     f->worker_count = env_int("JOBQUEUE_CHAOS_WORKERS", 4);
     f->worker_count = f->worker_count > MAX_WORKERS ? MAX_WORKERS
                       : f->worker_count < 2         ? 2
                                                     : f->worker_count;
-    print_message("seed %u (JOBQUEUE_TEST_SEED), %d workers\n", f->seed, f->worker_count);
+    print_message("%d workers\n", f->worker_count);
     for (int i = 0; i < f->worker_count; i++) {
         chaos_worker *worker = &f->workers[i];
 

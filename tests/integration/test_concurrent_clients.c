@@ -167,7 +167,7 @@ static void test_capacity_limits_concurrent_pushes(void **state)
         peak = current > peak ? current : peak;
         assert_true(i < 20000);
     }
-    kill_random_children(p, 11, 600, 100, /* dispatcher */ true);
+    kill_random_children(p, 600, 100, /* dispatcher */ true);
     clients_stop(p);
     clients_wait(&clients, 30);
     wait_until(count_all(p) == 0, 30);
@@ -184,7 +184,7 @@ enum { KEYS = 5, CHAOS_MS = 2500 }; /* the unique keys are k0 to k4 */
 
 static void push_unique(pool *p, int client_index)
 {
-    unsigned seed = 100u + (unsigned)client_index;
+    unsigned seed = jobq_test_seed() + 100u + (unsigned)client_index;
     char options[96];
 
     while (!clients_should_stop(p)) {
@@ -213,7 +213,7 @@ static void cancel_one(pool *p, jobq_state state)
 /* Cancels, clears, forgets and retries jobs at random. */
 static void run_admin_operations(pool *p, int client_index)
 {
-    unsigned seed = 200u + (unsigned)client_index;
+    unsigned seed = jobq_test_seed() + 200u + (unsigned)client_index;
     int64_t skipped;
 
     while (!clients_should_stop(p)) {
@@ -279,7 +279,7 @@ static void test_unique_under_kills(void **state)
 
     start_worker(p, "processes=3 max_crashes=4");
     clients_start(&clients, p, 4, run_chaos_process);
-    kill_random_children(p, 4711, CHAOS_MS, 150, /* dispatcher */ true);
+    kill_random_children(p, CHAOS_MS, 150, /* dispatcher */ true);
     clients_stop(p);
     clients_wait(&clients, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
@@ -325,7 +325,7 @@ static void test_debounce_runs_last_payload(void **state)
         const int64_t current = pool_stat(p, JOBQ_STAT_BACKLOG);
 
         max_jobs = current > max_jobs ? current : max_jobs;
-        kill_random_children(p, (unsigned)end_ms, 1, 60, /* dispatcher */ false);
+        kill_random_children(p, 1, 60, /* dispatcher */ false);
     }
     clients_stop(p);
     clients_wait(&clients, 30);
@@ -372,7 +372,7 @@ static void test_repeated_push_applies_once_under_kills(void **state)
 
     start_worker(p, "processes=2 max_crashes=0");
     clients_start(&clients, p, PUSHERS, push_idempotent);
-    kill_random_children(p, 5, 1000, 100, /* dispatcher */ true);
+    kill_random_children(p, 1000, 100, /* dispatcher */ true);
     clients_wait(&clients, 60);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
     pool_stop(p, 30);
@@ -422,7 +422,7 @@ static void test_key_is_released_before_start(void **state)
         const int stored = pool_ledger_count(p, "stored");
 
         assert_true(i < 600);
-        kill_random_children(p, 7 + (unsigned)i, 100, 50, /* dispatcher */ false);
+        kill_random_children(p, 100, 50, /* dispatcher */ false);
         if (i % 4 == 3)
             pool_kill(pool_dispatcher(p));
         /* Wait for progress. Under load, no job might otherwise start between two kills. */
@@ -749,7 +749,7 @@ static void test_retry_races_with_deletion(void **state)
 
     pool_start(p, "processes=2 keep_dead=0.3 max_crashes=0 sleep=0.05");
     clients_start(&clients, p, 6, retry_until_stopped);
-    kill_random_children(p, 4, 1500, 150, /* dispatcher */ true);
+    kill_random_children(p, 1500, 150, /* dispatcher */ true);
     wait_until(pool_ledger_count(p, "retried") >= 5 && pool_ledger_count(p, "too late") >= 5, 60);
     clients_stop(p);
     clients_wait(&clients, 60);

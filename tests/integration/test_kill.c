@@ -139,7 +139,7 @@ static void test_jobs_are_rescued_after_master_is_killed(void **state)
 static void test_random_kills_lose_no_job(void **state)
 {
     pool *p = *state;
-    unsigned seed = 4711;
+    unsigned seed = jobq_test_seed();
     int kills = 0;
 
     pool_push_many(p, "sleep", 8, "backoff=0 tries=0", 300);

@@ -645,7 +645,7 @@ static void test_repeated_push_runs_once(void **state)
     pool *p = *state, proxied;
     const int port = is_sqlite ? 0 : atoi(strrchr(p->dsn, ':') + 1);
     proxy *relay = is_sqlite ? NULL : proxy_start(port, NULL);
-    unsigned seed = 77;
+    unsigned seed = jobq_test_seed();
     client_group clients;
 
     pool_open_at(&proxied, relay ? proxy_dsn(relay, p->dsn, port) : p->dsn, NULL);

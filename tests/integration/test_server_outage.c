@@ -378,9 +378,8 @@ static void test_jobs_survive_frozen_server(void **state)
 static void test_jobs_survive_cut_connections(void **state)
 {
     fixture *f = *state;
-    unsigned seed = (unsigned)time(NULL);
+    unsigned seed = jobq_test_seed();
 
-    print_message("seed %u\n", seed);
     start_load(&f->pool);
     for (int i = 1; i <= 5; i++) {
         const proxy_direction direction = rand_r(&seed) % 2 ? TO_SERVER : TO_CLIENT;

@@ -67,7 +67,6 @@ static void set_guard_flag(jobq_job *fencing_job, bool open)
 static void test_guard_and_push_are_atomic(void **state)
 {
     pool *p = *state;
-    unsigned seed = 7;
     int64_t stored = 0;
     jobq_job *fencing_job;
     client_group clients;
@@ -78,7 +77,7 @@ static void test_guard_and_push_are_atomic(void **state)
     for (int i = 0; i < ROUNDS; i++) {
         set_guard_flag(fencing_job, /* open */ true);
         wait_for_more(p, "accepted", 2 * PRODUCERS);
-        clients_kill_one(&clients, &seed);
+        clients_kill_one(&clients);
         set_guard_flag(fencing_job, /* open */ false);
         stored = pool_stat(p, JOBQ_STAT_READY);
         wait_for_more(p, "rejected", 2 * PRODUCERS);
@@ -152,7 +151,6 @@ static void compare_with_orders(const pool *p)
 static void test_push_commits_with_transaction(void **state)
 {
     pool *p = *state;
-    unsigned seed = 8;
     client_group clients;
 
     assert_ok(jobq_queue_migrate(p->queue));
@@ -161,8 +159,8 @@ static void test_push_commits_with_transaction(void **state)
     clients_start(&clients, p, PRODUCERS, place_orders_until_stopped);
     for (int i = 0; i < ROUNDS; i++) {
         wait_for_more(p, "end noop", PRODUCERS);
-        clients_kill_one(&clients, &seed);
-        kill_random_children(p, seed, 1, 50, /* dispatcher */ false);
+        clients_kill_one(&clients);
+        kill_random_children(p, 1, 50, /* dispatcher */ false);
     }
     clients_stop(p);
     clients_wait(&clients, 30);

@@ -4,6 +4,7 @@
 import argparse
 import json
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -11,6 +12,7 @@ import time
 from pathlib import Path
 
 from paths import HERE, ROOT
+from seeds import get_seed
 from servers import start_process
 from sizes import STORES
 
@@ -20,7 +22,8 @@ def soak(minutes):
     directory = ROOT / "build/soak" / time.strftime("%Y%m%d-%H%M%S")
     directory.mkdir(parents=True)
     commit = subprocess.getoutput(f"git -C '{ROOT}' describe --always --dirty --exclude='*'")
-    run = {"minutes": minutes, "date": time.strftime("%F"), "commit": commit}
+    os.environ.setdefault("JOBQUEUE_TEST_SEED", str(random.randrange(1, 2**31)))
+    run = {"minutes": minutes, "date": time.strftime("%F"), "commit": commit, "seed": get_seed()}
     (directory / "run.json").write_text(json.dumps(run | {"cores": os.cpu_count()}))
     (directory / "samples.csv").write_text("seconds,store,role,metric,value\n")
     print(f"running for {minutes:g} minutes, and then draining: {directory}", flush=True)

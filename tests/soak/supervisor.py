@@ -22,6 +22,7 @@ from pathlib import Path
 
 from paths import HERE, ROOT
 from application import processes_of, send
+from seeds import get_seed
 from servers import HOST, start_process, unused_port, wait_for
 from sizes import HISTORY, STORES
 from workload import STEADY_CHILDREN, Workload
@@ -240,4 +241,5 @@ class Supervisor:
 
 
 if __name__ == "__main__":
+    random.seed(get_seed())
     Supervisor(sys.argv[1], Path(sys.argv[2])).run(float(sys.argv[3]))

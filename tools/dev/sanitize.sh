@@ -93,10 +93,10 @@ check_seconds() {
     [[ $2 =~ ^[1-9][0-9]*$ ]] || die "$1: SECONDS must be a positive integer, got \"$2\""
 }
 
-# The program prints its seed; JOBQUEUE_TEST_SEED reproduces the run.
 run_chaos() {
     local seconds=${1:-60}
     check_seconds chaos "$seconds"
+    export JOBQUEUE_TEST_SEED=${JOBQUEUE_TEST_SEED:-$((RANDOM * 32768 + RANDOM + 1))}
     build_all
     build_target tests/integration/test_chaos
     cd "$ROOT" || return

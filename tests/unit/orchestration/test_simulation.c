@@ -10,7 +10,7 @@
  * A ledger that shares no code with the coordinator checks every start against the limits (rules U2
  * to U6 in doc/reference/behaviour.md). It also counts the jobs that a schedule and flows push
  * (rules T1, T9, V1, V4). At the end every job must have finished, and the store must have no state
- * left. JOBQUEUE_TEST_SEEDS=N runs N seeds instead of the default number.
+ * left. JOBQUEUE_TEST_SEEDS=N runs N consecutive seeds instead of the default number.
  */
 #include <stdlib.h>
 
@@ -861,8 +861,8 @@ static void coordinator_keeps_its_guarantees(void **state)
 
     (void)state;
     jobq__clock_freeze(true);
-    for (int seed = 1; seed <= (setting ? atoi(setting) : default_seeds); seed++)
-        simulate((uint64_t)seed);
+    for (int i = 0; i < (setting ? atoi(setting) : default_seeds); i++)
+        simulate(jobq_test_seed() + (uint64_t)i);
     print_message(
         "%d lost claims, %d lost leases, %d starts at a concurrency limit, %d at a rate\n",
         reached.lost_claims, reached.lost_leases, reached.at_concurrency, reached.at_rate);

@@ -145,12 +145,3 @@ void body_load(jobq__buf *out, const char *path)
         jobq__buf_add(out, block, n);
     fclose(f);
 }
-
-uint64_t body_seed(void)
-{
-    const char *value = getenv("JOBQ_TEST_SEED");
-    uint64_t seed = value ? strtoull(value, NULL, 0) : 20261130;
-
-    print_message("# seed: JOBQ_TEST_SEED=%" PRIu64 "\n", seed);
-    return seed;
-}

@@ -29,7 +29,5 @@ int body_rewrite(jobq_writer *w, int format, const void *p, size_t n);
 
 /* Loads a file relative to the source root. Fails the test if the file is missing. */
 void body_load(jobq__buf *out, const char *path);
-/* Prints and returns the random seed: JOBQ_TEST_SEED if set, otherwise a constant. */
-uint64_t body_seed(void);
 
 #endif

@@ -332,7 +332,7 @@ static void test_differential(void **state)
     size_t n, budget;
 
     (void)state;
-    random_state = body_seed() | 1; /* xorshift needs a non-zero seed */
+    random_state = jobq_test_seed() | 1; /* xorshift needs a non-zero seed */
     for (int round = 0; round < ROUNDS; round++) {
         jobq_writer_reset(w);
         budget = 1 + random_below(MAX_VALUES);

@@ -307,7 +307,7 @@ static void test_converts_to_and_from_json(void **state)
 /* Doubles survive a round trip through JSON in any locale. */
 static void test_doubles_round_trip(void **state)
 {
-    uint64_t x = body_seed() | 1, bits; /* xorshift needs a non-zero seed */
+    uint64_t x = jobq_test_seed() | 1, bits; /* xorshift needs a non-zero seed */
     jobq_writer *w = jobq_writer_new(64);
     unsigned char body[9] = {0xcb};
     const void *p;

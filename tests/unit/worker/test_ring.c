@@ -89,7 +89,7 @@ static void produce(shared_ring *shared)
  * of the first bad message plus 1. */
 static uint64_t consume(shared_ring *shared)
 {
-    uint64_t state = 88172645463325252u, cursor = 0, i = 0, release_seed = 1;
+    uint64_t state = 88172645463325252u, cursor = 0, i = 0, release_seed = jobq_test_seed() | 1;
 
     while (i < MESSAGES) {
         size_t n = 0;

@@ -225,7 +225,7 @@ static void *map_shared(size_t n)
 
 static void test_race_and_kills(void **state)
 {
-    race_state race = {.next = 1, .oldest = 1, .seed = 12345, .kill_at = 1000};
+    race_state race = {.next = 1, .oldest = 1, .seed = jobq_test_seed(), .kill_at = 1000};
     const int64_t end_ms = jobq__clock_mono_ms() + (getenv("JOBQUEUE_TEST_SLOW") ? 550000 : 120000);
     int idle_passes = 0;
 
