@@ -52,9 +52,7 @@ final class Queue
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param mixed $options group, tags, retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
-     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, recordStartsFrom, guard ([script, [parameter, ...]],
-     *     a condition that Redis checks atomically with the push); see doc/reference/configuration.md
+     * @param mixed $options the other push options by name (doc/reference/configuration.md), and guard
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
      * @throws QueueFull the queue's capacity is reached

@@ -9,21 +9,8 @@ from inspect import Parameter, Signature
 from typing import Any
 
 from . import _core
+from .options import FIXED_OPTIONS
 
-SCHEDULE_OPTIONS = ("cron", "every", "timezone", "missed", "overlap")
-# The declared options that every push receives unchanged.
-_FIXED = (
-    "queue",
-    "delay",
-    "priority",
-    "expires",
-    "on_expire",
-    "retry_until",
-    "track",
-    "unique_scope",
-    "on_duplicate",
-    "max_wait",
-)
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 
 
@@ -35,7 +22,9 @@ class DeclaredPush:
 
     def __init__(self, task: str, signature: Signature, options: dict[str, Any]) -> None:
         self._task, self._parameters = task, signature.parameters
-        self.fixed = {k: value for k in _FIXED if (value := options.pop(k, None)) is not None}
+        self.fixed = {
+            k: value for k in FIXED_OPTIONS if (value := options.pop(k, None)) is not None
+        }
         self._unique: str | bool | None = options.pop("unique", None)
         self._group: str | None = options.pop("group", None)
         tags = options.pop("tags", None)

@@ -21,10 +21,10 @@ from ._annotations import function_scope, signature
 from ._arguments import Arguments
 from ._core import Job
 from ._callbacks import is_async, reject_generator
-from ._task_options import SCHEDULE_OPTIONS, DeclaredPush
+from ._task_options import DeclaredPush
 from .errors import PayloadError, _payload_error
 from .handles import JobHandle
-from .options import TaskOptions, UsingOptions
+from .options import SCHEDULE_OPTIONS, TaskOptions, UsingOptions
 from .queue import Message, Queue
 
 P = ParamSpec("P")

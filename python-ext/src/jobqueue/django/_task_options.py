@@ -11,8 +11,8 @@ from typing import Any, Unpack
 from django import tasks
 
 from .. import _core
-from .._task_options import SCHEDULE_OPTIONS, DeclaredPush
-from ..options import CommonTaskOptions
+from .._task_options import DeclaredPush
+from ..options import SCHEDULE_OPTIONS, CommonTaskOptions
 
 # Options of native tasks for which Django has its own way.
 _DJANGO_WAY = {
