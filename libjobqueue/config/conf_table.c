@@ -357,5 +357,7 @@ bool jobq_conf_describe(size_t i, jobq_option_info *info_out)
                                    .default_value = o->default_value,
                                    .scopes = o->scopes,
                                    .advanced = o->advanced};
+    if (o->type == JOBQ__TYPE_KEYWORD || o->type == JOBQ__TYPE_ENUM)
+        info_out->keywords = o->keywords;
     return true;
 }

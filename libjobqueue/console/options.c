@@ -297,6 +297,7 @@ bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
         *out = (jobq__option_view){.description = info.description,
                                    .default_value = info.default_value,
                                    .range = info.range,
+                                   .keywords = info.keywords,
                                    .conf_name = info.name,
                                    .section = info.advanced ? JOBQ__SECTION_ADVANCED
                                                             : JOBQ__SECTION_COMMON};

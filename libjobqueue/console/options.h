@@ -21,6 +21,7 @@ typedef struct {
     char placeholder[24]; /* "SECONDS"; "" for a flag */
     const char *description;
     const char *default_value, *range;         /* NULL for console options */
+    const char *const *keywords;               /* as in jobq_option_info */
     const char *conf_name;                     /* library option name; NULL for console options */
     const struct jobq__cli_option *definition; /* NULL for library options */
     jobq__option_section section;

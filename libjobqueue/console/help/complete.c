@@ -12,7 +12,7 @@
 
 /* ---- candidates ------------------------------------------------------------------------------ */
 
-/* Options with a fixed set of values. */
+/* Options with a fixed set of values, other than the keyword options of the option table. */
 static const struct {
     const char *option, *choices;
 } option_choices[] = {{"state", "ready delayed reserved done dead"},
@@ -20,16 +20,19 @@ static const struct {
                        "attempts_exhausted timed_out crashed deadline_passed expired undecodable "
                        "unknown_name unsupported_version failed_by_handler not_retryable cancelled "
                        "released_too_often"},
-                      {"output", "auto jobs summary json quiet"},
-                      {"errors", "full class"},
-                      {"on-expire", "dead drop"}};
+                      {"output", "auto jobs summary json quiet"}};
 
-static const char *find_choices(const jobq__option_view *o)
+/* Returns the values, separated by spaces, or NULL. */
+static const char *find_choices(jobq__cli *cli, const jobq__option_view *o)
 {
+    const char *choices = NULL;
+
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(option_choices); i++)
         if (strcmp(o->name, option_choices[i].option) == 0)
             return option_choices[i].choices;
-    return NULL;
+    for (const char *const *keyword = o->keywords; keyword && *keyword; keyword++)
+        choices = choices ? jobq__cli_format(cli, "%s %s", choices, *keyword) : *keyword;
+    return choices;
 }
 
 /* Prints a `case` pattern for the name and aliases without the "queue:" prefix: "stats|status". */
@@ -85,7 +88,7 @@ static void print_bash_values(jobq__cli *cli, const jobq__command *c)
     jobq__option_view o;
 
     for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
-        for (const char *p = find_choices(&o); p && *p; p += strspn(p, " ")) {
+        for (const char *p = find_choices(cli, &o); p && *p; p += strspn(p, " ")) {
             size_t n = strcspn(p, " ");
 
             printf(" --%s=%.*s", o.name, (int)n, p);
@@ -166,9 +169,9 @@ static void print_zsh_escaped(const char *text)
     }
 }
 
-static void print_zsh_option(const jobq__option_view *o)
+static void print_zsh_option(jobq__cli *cli, const jobq__option_view *o)
 {
-    const char *choices = find_choices(o);
+    const char *choices = find_choices(cli, o);
 
     printf("'--%s%s[", o->name, jobq__option_needs_value(o) ? "=" : *o->placeholder ? "=-" : "");
     print_zsh_escaped(o->description);
@@ -187,7 +190,7 @@ static void print_zsh_options(jobq__cli *cli, const jobq__command *c, const char
 
     for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++) {
         fputs(separator, stdout);
-        print_zsh_option(&o);
+        print_zsh_option(cli, &o);
     }
 }
 

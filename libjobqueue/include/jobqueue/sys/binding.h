@@ -40,9 +40,10 @@ JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
 /* Describes an option, for help and documentation. The strings are static. */
 typedef struct {
     const char *name, *type, *range, *description;
-    const char *default_value; /* NULL if there is none */
-    int scopes;                /* bit mask of JOBQ_SCOPE_* */
-    bool advanced;             /* rarely needed, and listed after the common options */
+    const char *default_value;   /* NULL if there is none */
+    const char *const *keywords; /* the values of the type "keyword", ending in NULL; else NULL */
+    int scopes;                  /* bit mask of JOBQ_SCOPE_* */
+    bool advanced;               /* rarely needed, and listed after the common options */
 } jobq_option_info;
 /* Gets the i-th option. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_conf_describe(size_t i, jobq_option_info *info_out);
