@@ -286,16 +286,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         return [$message['job'], $message['payload']] +
             Arr::whereNotNull(
-                Arr::only($message, [
-                    'queue',
-                    'delay',
-                    'tries',
-                    'recordStartsFrom',
-                    'timeout',
-                    'group',
-                    'priority',
-                    'tags',
-                ]),
+                Arr::except($message, ['job', 'payload', 'id', 'unique', 'uniqueScope', 'onDuplicate', 'maxWait']),
             );
     }
 
