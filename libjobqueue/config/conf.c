@@ -76,7 +76,7 @@ static void to_snake(const char *name, char out[NAME_SIZE])
     out[used] = '\0';
 }
 
-static const jobq__option *find_by_snake_name(const char *snake)
+const jobq__option *jobq__conf_find_option(const char *snake)
 {
     for (size_t i = 0; i < jobq__option_count; i++)
         if (strcmp(jobq__options[i].name, snake) == 0)
@@ -223,7 +223,7 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
     if (conf->style == JOBQ_STYLE_KEBAB && strncmp(bare_name, "--", 2) == 0)
         bare_name += 2;
     to_snake(name, snake);
-    o = find_by_snake_name(snake);
+    o = jobq__conf_find_option(snake);
     if (o) {
         const char *expected =
             jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));

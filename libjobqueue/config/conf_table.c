@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option table. To add an option, add a row here and a field in settings.h.
+ * The option table. To add an option, add a row here and a field in settings.h. CONTRIBUTING.md
+ * has the steps for a push option.
  */
 #include "config/conf_table.h"
 

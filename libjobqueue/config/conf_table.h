@@ -50,6 +50,8 @@ extern const struct jobq__type_info {
     int kinds;                /* bit mask of each jobq_kind that a binding may pass */
     const char *expected;     /* describes those kinds */
 } jobq__type_info[JOBQ__TYPES];
+/* Returns the option with this snake_case name, or NULL. */
+const jobq__option *jobq__conf_find_option(const char *snake);
 /* Returns NULL if the option accepts the value's type, or else describes the expected type. */
 const char *jobq__option_expects(const jobq__option *o, const jobq_token *value);
 

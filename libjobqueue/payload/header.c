@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes and decodes the job header, which holds the push options and the context.
- * Its map has single-letter keys, and times are in ms:
+ * Its map has single-letter keys, and times are in ms. Besides JOBQ__HEADER_INTEGERS, they are:
  *
- *   t  tries
- *   o  timeout
  *   b  backoff, as a list of delays
  *   e  exponential backoff, as [base, cap]
  *   r  retry deadline, as Unix time (R: relative to the push or manual retry)
@@ -14,7 +12,6 @@
  *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
  *   g  tags, as one string in which commas separate them
  *   s  true to release the unique key when the job first starts
- *   w  the first run whose start is stored in advance
  */
 #include "payload/header.h"
 
@@ -27,9 +24,8 @@
 enum { PREFIX_SIZE = 2 /* the version, and the body's format: 'm' (MessagePack) or 'j' (JSON) */ };
 
 typedef enum {
-    F_TRIES,
-    F_TIMEOUT,
-    F_BACKOFF,
+#define ENUMERATOR(key, option, member) F_##option,
+    JOBQ__HEADER_INTEGERS(ENUMERATOR) F_BACKOFF,
     F_EXPONENTIAL,
     F_RETRY_AT,
     F_RETRY_IN,
@@ -40,9 +36,9 @@ typedef enum {
     F_CONTEXT,
     F_FLOW,
     F_TAGS,
-    F_RECORD_STARTS_FROM,
     F_COUNT
 } field;
+_Static_assert(F_COUNT <= 32, "a set of fields is a bit mask in an unsigned int");
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -55,8 +51,10 @@ static int append(void *data, const char *p, size_t n)
 static unsigned present_fields(const jobq__header *h)
 {
     const bool backoff = h->has_backoff && (h->backoff_exponential || h->backoff_count > 0);
-    unsigned present = (unsigned)h->has_tries << F_TRIES | (unsigned)h->has_timeout << F_TIMEOUT;
+    unsigned present = 0;
 
+#define MARK(key, option, member) present |= (unsigned)h->has_##option << F_##option;
+    JOBQ__HEADER_INTEGERS(MARK)
     present |= (unsigned)backoff << (h->backoff_exponential ? F_EXPONENTIAL : F_BACKOFF);
     present |= (unsigned)h->has_retry_until << (h->retry_until_relative ? F_RETRY_IN : F_RETRY_AT);
     present |= (unsigned)h->has_expires << (h->expires_relative ? F_EXPIRES_IN : F_EXPIRES_AT);
@@ -64,7 +62,6 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
     present |= (unsigned)(h->tags.n > 0) << F_TAGS;
-    present |= (unsigned)h->has_record_starts_from << F_RECORD_STARTS_FROM;
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
 
@@ -106,18 +103,19 @@ static size_t backoff_entries(const jobq__header *h)
                                                        : JOBQ__HEADER_BACKOFF_MAX;
 }
 
-static const char letters[F_COUNT + 1] = "toberRxXdscfgw"; /* indexed by `field` */
+/* The keys, indexed by `field`. */
+#define KEY(key, option, member) key
+static const char letters[F_COUNT + 1] = JOBQ__HEADER_INTEGERS(KEY) "berRxXdscfg";
 
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
 {
     put_string(packer, (jobq_slice){&letters[f], 1});
     switch (f) {
-    case F_TRIES:
-        msgpack_pack_int64(packer, h->tries);
+#define PUT(key, option, member)               \
+    case F_##option:                           \
+        msgpack_pack_int64(packer, h->member); \
         break;
-    case F_TIMEOUT:
-        msgpack_pack_int64(packer, h->timeout_ms);
-        break;
+        JOBQ__HEADER_INTEGERS(PUT)
     case F_BACKOFF:
         put_numbers(packer, h->backoff_ms, backoff_entries(h));
         break;
@@ -141,9 +139,6 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_TAGS:
         put_string(packer, h->tags);
-        break;
-    case F_RECORD_STARTS_FROM:
-        msgpack_pack_int64(packer, h->record_starts_from);
         break;
     default:
         put_context(packer, h);
@@ -378,12 +373,11 @@ static field find_field(const jobq_token *key)
 static int read_field(header_reader *in, field f, const jobq_token *t)
 {
     switch (f) {
-    case F_TRIES:
-        in->h.has_tries = true;
-        return read_number(t, &in->h.tries, "\"t\" (tries) must be an integer >= 0");
-    case F_TIMEOUT:
-        in->h.has_timeout = true;
-        return read_number(t, &in->h.timeout_ms, "\"o\" (timeout) must be a number of ms >= 0");
+#define READ(key, option, member)  \
+    case F_##option:               \
+        in->h.has_##option = true; \
+        return read_number(t, &in->h.member, "\"" key "\" (" #option ") must be an integer >= 0");
+        JOBQ__HEADER_INTEGERS(READ)
     case F_BACKOFF:
         return read_backoff(in, t);
     case F_EXPONENTIAL:
@@ -404,10 +398,6 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
         return read_flow(in, t);
     case F_TAGS:
         return read_tags(in, t);
-    case F_RECORD_STARTS_FROM:
-        in->h.has_record_starts_from = true;
-        return read_number(t, &in->h.record_starts_from,
-                           "\"w\" (record starts from) must be an integer >= 0");
     default:
         return skip_value(in, t);
     }

@@ -31,14 +31,27 @@ typedef struct {
     jobq_slice key;  /* absent unless the job is a member of a graph */
 } jobq__flow_link;
 
+/* The push options that are stored as one integer >= 0: X(key, option, member). The option has the
+ * type integer, seconds, boolean or enumeration in the option table, and `member` is its field in
+ * jobq__settings. A row adds has_OPTION and MEMBER to jobq__header, and the code that fills,
+ * encodes, decodes and displays them. */
+#define JOBQ__HEADER_INTEGERS(X) \
+    X("t", tries, tries)         \
+    X("o", timeout, timeout_ms)  \
+    X("w", record_starts_from, record_starts_from)
+#define JOBQ__HEADER_FLAG(key, option, member) bool has_##option;
+#define JOBQ__HEADER_VALUE(key, option, member) int64_t member;
+
 /* A has_ flag is set if the option was given when the job was pushed. */
 typedef struct {
     int format; /* JOBQ_FORMAT_* */
-    bool has_tries, has_timeout, has_backoff, has_retry_until, has_expires, has_record_starts_from;
+    JOBQ__HEADER_INTEGERS(JOBQ__HEADER_FLAG)
+    bool has_backoff, has_retry_until, has_expires;
     bool backoff_exponential, retry_until_relative, expires_relative, drop_expired;
     bool until_started; /* release the unique key at start */
     uint8_t backoff_count;
-    int64_t tries, timeout_ms, retry_until_ms, expires_ms, record_starts_from;
+    JOBQ__HEADER_INTEGERS(JOBQ__HEADER_VALUE)
+    int64_t retry_until_ms, expires_ms;
     int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX];
     const jobq__pair *context;
     size_t context_count;

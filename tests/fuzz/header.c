@@ -16,16 +16,15 @@ static int same_slice(jobq_slice a, jobq_slice b)
 
 static void compare(const jobq__header *a, const jobq__header *b)
 {
-    require(a->format == b->format && a->has_tries == b->has_tries &&
-            a->has_timeout == b->has_timeout);
+#define SAME(key, option, member) \
+    require(a->has_##option == b->has_##option && a->member == b->member);
+    JOBQ__HEADER_INTEGERS(SAME)
+    require(a->format == b->format);
     require(a->has_backoff == b->has_backoff && a->backoff_exponential == b->backoff_exponential);
     require(a->has_retry_until == b->has_retry_until &&
             a->retry_until_relative == b->retry_until_relative);
     require(a->has_expires == b->has_expires && a->expires_relative == b->expires_relative);
     require(a->drop_expired == b->drop_expired && a->backoff_count == b->backoff_count);
-    require(a->has_record_starts_from == b->has_record_starts_from &&
-            a->record_starts_from == b->record_starts_from);
-    require(a->tries == b->tries && a->timeout_ms == b->timeout_ms);
     require(a->retry_until_ms == b->retry_until_ms && a->expires_ms == b->expires_ms);
     for (int i = 0; i < (a->backoff_exponential ? 2 : a->backoff_count); i++)
         require(a->backoff_ms[i] == b->backoff_ms[i] && a->backoff_ms[i] >= 0);

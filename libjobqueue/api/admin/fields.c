@@ -78,7 +78,7 @@ static void emit_tags(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
 }
 
-/* Options are stored as strings, so numbers and "true" are converted back to their types. */
+/* Options are stored as strings, so numbers and booleans are converted back to their types. */
 static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *name, *value;
@@ -91,8 +91,8 @@ static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
             jobq__emit_int(v, name, integer);
         else if (jobq__str_double(value, strlen(value), &real))
             JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_REAL, .real = real);
-        else if (strcmp(value, "true") == 0)
-            jobq__emit_bool(v, name, true);
+        else if (strcmp(value, "true") == 0 || strcmp(value, "false") == 0)
+            jobq__emit_bool(v, name, strcmp(value, "true") == 0);
         else
             jobq__emit_string(v, name, value);
     }

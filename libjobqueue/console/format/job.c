@@ -86,7 +86,7 @@ static void put_context(jobq__json *j, const jobq_info *info)
 
 /* Writes the push options for an export. The `idempotent` options are left out: they detect a
  * repeated push of the same id, and the export does not include the id. Option values are strings;
- * numbers and "true" are converted to their JSON types. */
+ * numbers and booleans are converted to their JSON types. */
 static void put_options(jobq__json *j, const jobq_info *info)
 {
     const char *name, *value;
@@ -104,8 +104,8 @@ static void put_options(jobq__json *j, const jobq_info *info)
             continue;
         if (jobq__str_double(value, strlen(value), &number))
             jobq__json_real(j, name, number);
-        else if (strcmp(value, "true") == 0)
-            jobq__json_bool(j, name, true);
+        else if (strcmp(value, "true") == 0 || strcmp(value, "false") == 0)
+            jobq__json_bool(j, name, strcmp(value, "true") == 0);
         else
             jobq__json_string(j, name, value);
     }

@@ -265,12 +265,10 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
 
     *h = (jobq__header){.format = format, .context = m->context, .context_count = m->context_count};
     h->flow = m->flow;
-    h->has_tries = jobq__conf_is_set(o, tries);
-    h->tries = o->s.tries;
-    h->has_record_starts_from = jobq__conf_is_set(o, record_starts_from);
-    h->record_starts_from = o->s.record_starts_from;
-    h->has_timeout = jobq__conf_is_set(o, timeout_ms);
-    h->timeout_ms = o->s.timeout_ms;
+#define COPY(key, option, member)                   \
+    h->has_##option = jobq__conf_is_set(o, member); \
+    h->member = o->s.member;
+    JOBQ__HEADER_INTEGERS(COPY)
     h->has_backoff = jobq__conf_is_set(o, backoff);
     h->backoff_exponential = o->s.backoff.exponential;
     h->backoff_count = o->s.backoff.exponential ? 2 /* base and cap */ : o->s.backoff.count;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "config/conf_table.h"
 #include "config/validate.h"
 #include "core/job/job_error.h"
 #include "core/job/result.h"
@@ -18,7 +19,10 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { OPTIONS_MAX = 12, OPTION_VALUE_SIZE = 512 };
+#define INDEX(key, option, member) INDEX_OF_##option,
+enum { JOBQ__HEADER_INTEGERS(INDEX) INTEGER_OPTIONS };
+enum { OPTIONS_MAX = INTEGER_OPTIONS + 9 /* the others in build_options */ };
+enum { OPTION_VALUE_SIZE = 512 };
 
 struct jobq__info_option {
     const char *name;
@@ -240,6 +244,23 @@ static char *add_option(jobq_info *info, const char *name)
     return o->value;
 }
 
+/* Formats the value as the option's type. A keyword of a later version is shown as its number. */
+static void add_integer_option(jobq_info *info, const char *name, int64_t value)
+{
+    const jobq__option *o = jobq__conf_find_option(name);
+    char *out = add_option(info, name);
+
+    if (o->type == JOBQ__TYPE_SECONDS)
+        format_seconds(out, OPTION_VALUE_SIZE, value);
+    else if (o->type == JOBQ__TYPE_BOOL)
+        snprintf(out, OPTION_VALUE_SIZE, "%s", value ? "true" : "false");
+    else
+        snprintf(out, OPTION_VALUE_SIZE, "%lld", (long long)value);
+    for (int i = 0; o->type == JOBQ__TYPE_ENUM && o->keywords[i]; i++)
+        if (i == value)
+            snprintf(out, OPTION_VALUE_SIZE, "%s", o->keywords[i]);
+}
+
 static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
 {
     char *out = add_option(info, name);
@@ -275,10 +296,10 @@ static void build_options(jobq_info *info)
     if (!info->options)
         return;
     info->options_built = true;
-    if (h->has_tries)
-        snprintf(add_option(info, "tries"), OPTION_VALUE_SIZE, "%lld", (long long)h->tries);
-    if (h->has_timeout)
-        format_seconds(add_option(info, "timeout"), OPTION_VALUE_SIZE, h->timeout_ms);
+#define ADD(key, option, member) \
+    if (h->has_##option)         \
+        add_integer_option(info, #option, h->member);
+    JOBQ__HEADER_INTEGERS(ADD)
     if (h->has_backoff)
         add_backoff_option(info, h);
     if (h->has_retry_until)
@@ -296,9 +317,6 @@ static void build_options(jobq_info *info)
     }
     if (info->record->tracked)
         snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
-    if (h->has_record_starts_from)
-        snprintf(add_option(info, "record_starts_from"), OPTION_VALUE_SIZE, "%lld",
-                 (long long)h->record_starts_from);
 }
 
 bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)

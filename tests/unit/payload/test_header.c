@@ -65,10 +65,10 @@ static const struct {
 static void assert_same(const jobq__header *a, const jobq__header *b)
 {
     assert_int_equal(a->format, b->format);
-    assert_int_equal(a->has_tries, b->has_tries);
-    assert_int_equal(a->has_record_starts_from, b->has_record_starts_from);
-    assert_int_equal(a->record_starts_from, b->record_starts_from);
-    assert_int_equal(a->has_timeout, b->has_timeout);
+#define SAME(key, option, member)                       \
+    assert_int_equal(a->has_##option, b->has_##option); \
+    assert_int_equal(a->member, b->member);
+    JOBQ__HEADER_INTEGERS(SAME)
     assert_int_equal(a->has_backoff, b->has_backoff);
     assert_int_equal(a->backoff_exponential, b->backoff_exponential);
     assert_int_equal(a->has_retry_until, b->has_retry_until);
@@ -78,8 +78,6 @@ static void assert_same(const jobq__header *a, const jobq__header *b)
     assert_int_equal(a->drop_expired, b->drop_expired);
     assert_int_equal(a->until_started, b->until_started);
     assert_int_equal(a->backoff_count, b->backoff_count);
-    assert_int_equal(a->tries, b->tries);
-    assert_int_equal(a->timeout_ms, b->timeout_ms);
     assert_int_equal(a->retry_until_ms, b->retry_until_ms);
     assert_int_equal(a->expires_ms, b->expires_ms);
     assert_memory_equal(a->backoff_ms, b->backoff_ms, sizeof(a->backoff_ms));
