@@ -43,6 +43,8 @@ def test_random_expressions_agree_with_croniter() -> None:
         cron = " ".join(fields)
         after = datetime.fromtimestamp(rng.randrange(4_000_000_000), UTC)
         reference = croniter(cron, after)
+        if day != "*" and fields[4] != "*" and reference.expanded[4] == ["*"]:
+            continue  # croniter treats a list of all weekdays as "*", unlike cron
         expected = [reference.get_next(datetime) for _ in range(5)]
         assert Queue.preview_schedule(cron, after=after) == expected, (cron, after)
 
