@@ -263,6 +263,25 @@ function push_slow_job(string $dsn, string $microseconds): array
     return ['pushed' => 1];
 }
 
+function push_and_wait(string $dsn): array
+{
+    $queue = new Queue($dsn);
+    $durations = [];
+    for ($i = 0; $i < 21; $i++) {
+        $at = hrtime(true);
+        $queue->wait($queue->push('noop', payload($i), queue: QUEUE, track: true), 60);
+        $durations[] = (hrtime(true) - $at) / 1e6;
+    }
+    sort($durations);
+    return ['p50' => $durations[10]];
+}
+
+function request_restart(string $dsn): array
+{
+    (new Queue($dsn))->restartWorkers();
+    return ['at' => hrtime(true)];
+}
+
 /* Keeps the store open until standard input is closed. Otherwise SQLite would delete its -shm file,
  * from which SqliteStore::transactions() reads the number of commits. */
 function keep_open(string $dsn): array

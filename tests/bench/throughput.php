@@ -20,6 +20,7 @@ final class Throughput extends Benchmark
         'dueAtOnce',
         'latencyWithBusyChild',
         'killedChild',
+        'reactions',
         'idle',
     ];
     private const STORE_MEASUREMENTS = ['redis' => ['withAof', 'memoryPerJob'], 'postgres' => ['openTransaction']];
@@ -200,6 +201,23 @@ final class Throughput extends Benchmark
         $this->call('push_paced', $dsn, 150, 20);
         $worker->stop();
         $this->recordLatency('beside_long', 150);
+    }
+
+    /* How soon an idle worker or a waiting client reacts. The tests check only that it does. */
+    private function reactions(): void
+    {
+        $dsn = $this->fresh();
+        $worker = $this->serve($dsn);
+        $this->record('wait_latency', $this->call('push_and_wait', $dsn)['p50']);
+        usleep(300_000);
+        $at = hrtime(true);
+        $worker->stop();
+        $this->record('idle_stop', (hrtime(true) - $at) / 1e6);
+
+        $worker = $this->serve($dsn);
+        $at = $this->call('request_restart', $dsn)['at'];
+        $worker->await();
+        $this->record('idle_restart', (hrtime(true) - $at) / 1e6);
     }
 
     private function startup(): void
