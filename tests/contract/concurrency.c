@@ -12,11 +12,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/time.h>
+#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "util/clock.h"
 
 /* Skips the test unless several processes can use the same store. */
 static void need_multi_process(void)
@@ -63,70 +65,71 @@ static void sleep_ms(int ms)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
+void expect_wake_up(jobq_wait wait, void (*cause)(int arg), int arg)
+{
+    const struct itimerspec deadline = {.it_value.tv_sec = HANG_SECONDS};
+    pid_t pid;
+    int result;
+
+    /* Subscribes to the notifications and discards old ones. */
+    wait.timeout_ms = 20;
+    wait_until(jobq__store_wait(store, &wait) == JOBQ_WAIT_TIMEOUT);
+    pid = fork();
+    if (pid == 0) {
+        sleep_ms(100); /* lets the parent begin its wait */
+        cause(arg);
+        _exit(0);
+    }
+    wait.timeout_ms = NEVER_MS;
+    wait.wake_fd = timerfd_create(CLOCK_MONOTONIC, 0);
+    assert_int_equal(timerfd_settime(wait.wake_fd, 0, &deadline, NULL), 0);
+    jobq__clock_freeze(!contract_polls());
+    result = jobq__store_wait(store, &wait);
+    jobq__clock_freeze(false);
+    close(wait.wake_fd);
+    expect_clean_exit(&pid, 1);
+    assert_int_equal(result, JOBQ_WAIT_JOBS);
+}
+
 enum { WAKE_COUNT = 30 };
 
-/* Pushes jobs 50 ms apart and writes the time at which each push returned to `fd`. */
-static void push_slowly(int fd)
+static void push_numbered(int number)
 {
-    for (int i = 0; i < WAKE_COUNT; i++) {
-        char id[32];
-        jobq_push item;
-        int64_t now_us;
+    char id[32];
+    jobq_push item;
 
-        snprintf(id, sizeof(id), "slow-%d", i);
-        item = job_item(id, "q");
-        sleep_ms(50);
-        child_assert(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
-        now_us = clock_us(CLOCK_MONOTONIC);
-        child_assert(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
-    }
-    _exit(0);
+    snprintf(id, sizeof(id), "job-%d", number);
+    item = job_item(id, "q");
+    child_assert(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
 }
 
-static int compare_int64(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
-/* Rule C7: no wake-up is missed. The latency limits are generous, and the measurements are
- * printed. */
+/* Rule C7: no wake-up is missed, even if a push races with the start of the wait. */
 void test_push_wakes_a_waiting_worker(void **state)
 {
-    int64_t latency_us[WAKE_COUNT];
     jobq_slice q = TEXT("q");
     jobq_wait w = {
-        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 200, .wake_fd = -1};
-    int fds[2];
+        .queues = &q, .queue_count = 1, .timeout_ms = HANG_MS, .poll_ms = 200, .wake_fd = -1};
     pid_t pid;
 
     (void)state;
     need_multi_process();
     push_job("warm", "q");
     settle_op("w", reserve_one("w", "q", "warm"), JOBQ_OP_DONE);
-    assert_int_equal(pipe(fds), 0);
     pid = fork();
-    if (pid == 0)
-        push_slowly(fds[1]);
+    if (pid == 0) {
+        for (int i = 0; i < WAKE_COUNT; i++) {
+            sleep_ms(i);
+            push_numbered(i);
+        }
+        _exit(0);
+    }
     for (int i = 0; i < WAKE_COUNT; i++) {
-        int64_t pushed_us, woken_us;
-
-        assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-        woken_us = clock_us(CLOCK_MONOTONIC);
         while (reserve_jobs("w", "q", 1) == 0) /* wake-ups may be spurious */
             assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-        assert_int_equal(read(fds[0], &pushed_us, sizeof(pushed_us)), sizeof(pushed_us));
-        latency_us[i] = woken_us - pushed_us;
     }
     expect_clean_exit(&pid, 1);
-    close(fds[0]);
-    close(fds[1]);
-    qsort(latency_us, WAKE_COUNT, sizeof(latency_us[0]), compare_int64);
-    print_message("wake-up after a push: p50 %lld us, longest %lld us\n",
-                  (long long)latency_us[WAKE_COUNT / 2], (long long)latency_us[WAKE_COUNT - 1]);
-    assert_true(latency_us[WAKE_COUNT / 2] < (contract_polls() ? 250000 : 25000));
+    expect_wake_up(w, push_numbered, WAKE_COUNT);
 }
 
 /* ---- waiting for one job --------------------------------------------------------------------- */
@@ -175,70 +178,28 @@ void test_wait_for_a_job(void **state)
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
 }
 
-enum { FINISHED_JOBS = 15 };
-
-static void finish_slowly(int fd)
+static void finish_next_job(int op)
 {
-    for (int i = 0; i < FINISHED_JOBS; i++) {
-        jobq_settlement s;
-        int64_t now_us;
+    jobq_settlement s;
 
-        child_assert(reserve_jobs("w", "q", 1) == 1);
-        s = settlement(got.first, i % 3 == 1 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
-        s.keep_ms = 1000000; /* only a job that is kept after it ends can be awaited */
-        sleep_ms(30);
-        child_assert(settle_with("w", &s) == 0);
-        now_us = clock_us(CLOCK_MONOTONIC);
-        child_assert(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
-        /* Otherwise one pause of the waiter would be counted in the latency of several jobs. */
-        child_assert(read(fd, &now_us, 1) == 1);
-    }
-    _exit(0);
+    child_assert(reserve_jobs("w", "q", 1) == 1);
+    s = settlement(got.first, op);
+    s.keep_ms = 1000000; /* only a job that is kept after it ends can be awaited */
+    child_assert(settle_with("w", &s) == 0);
 }
 
 /* Rule N7: finishing a job wakes the waiting client if the store supports wake-ups (as in C7). */
 void test_finished_job_wakes_its_waiter(void **state)
 {
     const jobq_slice q = TEXT("q");
-    int64_t latency_us[FINISHED_JOBS];
-    char id[32];
-    int fds[2];
-    pid_t pid;
 
     (void)state;
     need_multi_process();
-    for (int i = 0; i < FINISHED_JOBS; i++) {
-        snprintf(id, sizeof(id), "job-%02d", i);
-        push_job(id, "q");
-    }
+    push_job("done", "q");
+    push_job("dead", "q");
     begin_worker("w", 3600000);
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
-    pid = fork();
-    if (pid == 0)
-        finish_slowly(fds[1]);
-    for (int i = 0; i < FINISHED_JOBS; i++) {
-        int64_t finished_us;
-        jobq_wait w;
-
-        snprintf(id, sizeof(id), "job-%02d", i);
-        w = wait_for(id, &q, 20000);
-        do /* wake-ups may be spurious */
-            assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-        while (find_job(id) && find_job(id)->state < JOB_DONE);
-        latency_us[i] = clock_us(CLOCK_MONOTONIC);
-        assert_int_equal(read(fds[0], &finished_us, sizeof(finished_us)), sizeof(finished_us));
-        latency_us[i] -= finished_us;
-        assert_int_equal(write(fds[0], "", 1), 1);
-    }
-    qsort(latency_us, FINISHED_JOBS, sizeof(latency_us[0]), compare_int64);
-    print_message("wake-up after a job finished: p50 %.2f ms, longest %.2f ms\n",
-                  (double)latency_us[FINISHED_JOBS / 2] / 1000,
-                  (double)latency_us[FINISHED_JOBS - 1] / 1000);
-    if (!contract_polls())
-        assert_true(latency_us[FINISHED_JOBS / 2] < 25000);
-    expect_clean_exit(&pid, 1);
-    close(fds[0]);
-    close(fds[1]);
+    expect_wake_up(wait_for("done", &q, NEVER_MS), finish_next_job, JOBQ_OP_DONE);
+    expect_wake_up(wait_for("dead", &q, NEVER_MS), finish_next_job, JOBQ_OP_DEAD);
 }
 
 /* ---- an idle wait ---------------------------------------------------------------------------- */

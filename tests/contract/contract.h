@@ -46,7 +46,10 @@ jobq__store *contract_open(const char *dsn);
 const char *contract_fresh_dsn(void);
 bool contract_has(uint64_t feature); /* whether the current store has the feature */
 bool contract_polls(void);           /* see contract_driver.polls */
-void contract_check(void);           /* runs the driver's consistency check */
+/* Waits while another process calls cause(arg), and asserts that this ends the wait. The waiter's
+ * clock stands still, so that no periodic check can make up for a missing notification. */
+void expect_wake_up(jobq_wait wait, void (*cause)(int arg), int arg);
+void contract_check(void); /* runs the driver's consistency check */
 /* See contract_driver.run_in_transaction. */
 void contract_run_in_transaction(const jobq_statement *statement, void (*meanwhile)(void),
                                  bool commit);

@@ -446,16 +446,14 @@ static void test_coordination_status_follows_the_journal(void **state)
     }
 }
 
+/* A jump of the server's clock sends no notification, so a driver sees it at its next poll. */
 static void test_coordination_wait_sees_a_needed_round(void **state)
 {
-    /* A jump of the server's clock sends no notification, so a driver sees it at its next poll. */
-    enum { NEXT_POLL_MS = 5000 };
-
     (void)state;
     store_status(JOBQ_QUEUE_LIMITED, store_now() + 60000);
     expect_idle();
     pass_time(61000, 61000);
-    assert_int_equal(wait_for_queue(NEXT_POLL_MS), JOBQ_WAIT_JOBS);
+    assert_int_equal(wait_for_queue(HANG_MS), JOBQ_WAIT_JOBS);
     assert_int_equal(wait_for_queue(20), JOBQ_WAIT_JOBS); /* also without a pending notification */
     store_status(JOBQ_QUEUE_HAS_RUNNABLE, 0);
     assert_int_equal(wait_for_queue(20), JOBQ_WAIT_JOBS);
@@ -466,7 +464,7 @@ static void test_coordination_wait_sees_a_needed_round(void **state)
     take_claim();
     expect_idle();
     pass_time(61000, 61000);
-    assert_int_equal(wait_for_queue(NEXT_POLL_MS), JOBQ_WAIT_JOBS);
+    assert_int_equal(wait_for_queue(HANG_MS), JOBQ_WAIT_JOBS);
     discard_journal();
     expect_idle(); /* a blocked job alone is no reason to wake up */
 }

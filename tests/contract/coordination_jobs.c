@@ -748,7 +748,7 @@ static void test_coordination_push_statement(void **state)
     assert_int_equal(cancel_job("a", /* keep_ms */ 1), 0);
     expired_at_ms = store_now() + 5;
     discard_journal();
-    wait_until(store_now() > expired_at_ms, 10);
+    wait_until(store_now() > expired_at_ms);
     push_by_statement(job_item("a", "q"), /* commit */ true);
     expect_journal("", "", "a:deleted");
     contract_check();

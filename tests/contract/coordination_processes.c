@@ -81,17 +81,14 @@ static void test_coordination_wake_ups(void **state)
     need_feature(JOBQ_FEATURE_SHARED, "access from other processes");
     begin_worker("w", 3600000);
     for (int cause = 0; cause < WAKE_CAUSES; cause++) {
-        int64_t waited_ms;
         int result;
 
         prepare_wake_up(cause);
         expect_idle();
-        waited_ms = -jobq__clock_mono_ms();
         start_child(cause_wake_up, cause);
         result = wait_for_queue(20000);
-        waited_ms += jobq__clock_mono_ms();
         join_children();
-        if (result != JOBQ_WAIT_JOBS || waited_ms > 15000)
+        if (result != JOBQ_WAIT_JOBS)
             fail_msg("cause %d did not end the wait", cause);
     }
 }

@@ -69,7 +69,7 @@ static pid_t freeze_in_commit(jobq_kv_commit commit)
 static void test_coordination_frozen_commit_is_rolled_back(void **state)
 {
     jobq__store *impatient = open_other("jobqueue", database, "read_timeout=3");
-    const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
+    const int64_t deadline_ms = jobq__clock_mono_ms() + HANG_MS;
     jobq_kv_read read;
     pid_t child;
     int status, rc;
@@ -98,7 +98,7 @@ static void test_coordination_frozen_key_deletion_is_rolled_back(void **state)
 {
     const jobq_kv write = {TEXT("outbox"), TEXT("m")}, deletion = {.key = TEXT("outbox")};
     jobq_kv_commit commit = {.queue = TEXT("q"), .writes = &write, .write_count = 1};
-    const int64_t deadline_ms = jobq__clock_mono_ms() + 20000;
+    const int64_t deadline_ms = jobq__clock_mono_ms() + HANG_MS;
     pid_t child;
     int rc;
 

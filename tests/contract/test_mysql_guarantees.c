@@ -130,8 +130,8 @@ static int64_t fill_queue_concurrently(bool in_batches)
         assert_true(status == 0 || i == 0);
     }
     wait_until(query_int("SELECT COUNT(*) FROM information_schema.processlist "
-                         "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 1,
-               20); /* let in-flight pushes finish */
+                         "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <=
+               1); /* let in-flight pushes finish */
     return query_int("SELECT COUNT(*) FROM jobqueue_job WHERE queue='q'");
 }
 
@@ -369,7 +369,7 @@ static void test_replacement_does_not_starve_job(void **state)
         int64_t late_ms;
 
         /* The first condition is always true. It runs maintenance before each poll. */
-        wait_until(maintain_all().handled + 1 > 0 && reserve_jobs("w", "q", 1) == 1, 30);
+        wait_until(maintain_all().handled + 1 > 0 && reserve_jobs("w", "q", 1) == 1);
         late_ms = store_now() - got.first->deadline_base_ms - 200;
         if (late_ms > SOON_MS)
             fail_msg("started %lld ms after it was due", (long long)late_ms);

@@ -96,7 +96,7 @@ static void test_audit_under_load(void **state)
         if (pids[i] == 0)
             make_traffic(i);
     }
-    wait_until(query_int("SELECT COUNT(*) FROM jobqueue_worker") == 3, 20);
+    wait_until(query_int("SELECT COUNT(*) FROM jobqueue_worker") == 3);
     for (int i = 0; i < 40; i++)
         assert_string_equal(audit_orphans("q"), "");
     assert_string_equal(audit_orphans("p"), "");
@@ -112,8 +112,7 @@ static void test_audit_under_load(void **state)
         waitpid(pids[i], NULL, 0);
     }
     wait_until(query_int("SELECT COUNT(*) FROM information_schema.processlist "
-                         "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 2,
-               20);
+                         "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 2);
     assert_string_equal(audit_orphans("q"), "");
     run_sql(client, "DELETE FROM jobqueue_job WHERE queue='p'");
     mysql_close(client);

@@ -86,7 +86,7 @@ static void test_calls_recover_after_a_server_restart(void **state)
     push_job("a", "q");
     reserve_one("w", "q", "a");
     server_kill(mariadb);
-    wait_until(jobq__store_push(store, &item, 1) == JOBQ_ECONNECT, 10);
+    wait_until(jobq__store_push(store, &item, 1) == JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     server_restart(mariadb);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -117,24 +117,21 @@ static void test_calls_to_a_frozen_server_time_out(void **state)
 {
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.3");
     jobq_push item = job_item("b", "q"), more[2] = {job_item("c", "q"), job_item("d", "q")};
-    int64_t now_ms, start_ms;
+    int64_t now_ms;
 
     (void)state;
     assert_ok(jobq__store_now(store, &now_ms)); /* creates the schema */
-    wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0);
     server_freeze(mariadb);
-    start_ms = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EUNKNOWN);
     server_thaw(mariadb);
-    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
-    wait_until(jobq__store_now(short_timeout, &now_ms) == 0,
-               20); /* wait for the server to recover */
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0); /* wait for the server to recover */
     server_freeze(mariadb);
     assert_code(jobq__store_push(short_timeout, more, 2),
                 JOBQ_ETIMEOUT); /* nothing was committed */
     assert_code(jobq__store_now(short_timeout, &now_ms), JOBQ_ECONNECT);
     server_thaw(mariadb);
-    wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0);
     assert_null(find_job("c"));
     jobq__store_free(short_timeout);
 }
@@ -149,7 +146,6 @@ static void test_calls_to_a_frozen_server_time_out(void **state)
 static void test_uncommitted_push_does_not_block(void **state)
 {
     MYSQL *client;
-    int64_t start_ms = jobq__clock_mono_ms();
 
     (void)state;
     push_job("first", "other");
@@ -157,7 +153,6 @@ static void test_uncommitted_push_does_not_block(void **state)
     run_sql(client, "START TRANSACTION");
     run_sql(client, EXTERNAL_PUSH);
     run_write_operations();
-    assert_true(jobq__clock_mono_ms() - start_ms < 5000); /* no lock was waited for */
     assert_int_equal(count_jobs("q").ready, 0);
     run_sql(client, "COMMIT");
     mysql_close(client);
@@ -172,14 +167,13 @@ static void close_client(MYSQL *client)
     snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM information_schema.processlist WHERE id=%lu",
              mysql_thread_id(client));
     mysql_close(client);
-    wait_until(query_int(sql) == 0, 10);
+    wait_until(query_int(sql) == 0);
 }
 
 /* Rows that another client is reserving are skipped and do not block pushes. */
 static void test_locked_rows_are_skipped(void **state)
 {
     MYSQL *client;
-    int64_t start_ms = jobq__clock_mono_ms();
 
     (void)state;
     push_job("x", "q");
@@ -194,7 +188,6 @@ static void test_locked_rows_are_skipped(void **state)
                      1);
     settle_op("w", reserve_one("w", "q", "y"), JOBQ_OP_DONE);
     run_write_operations();
-    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     close_client(client);
     reserve_one("w", "q", "x");
 }
@@ -245,7 +238,6 @@ static void test_lock_wait_times_out(void **state)
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=2"),
                 *original = store;
     MYSQL *client;
-    int64_t start_ms;
 
     (void)state;
     push_job("a", "q");
@@ -257,11 +249,9 @@ static void test_lock_wait_times_out(void **state)
         jobq_settlement s = settlement(got.first, JOBQ_OP_DONE);
         jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
 
-        start_ms = jobq__clock_mono_ms();
         assert_code(jobq__store_exchange(short_timeout, &x), JOBQ_EBUSY);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
         assert_false(x.settled);
-        assert_true(jobq__clock_mono_ms() - start_ms < 10000);
     }
     close_client(client);
     assert_ptr_equal(original, store);

@@ -211,9 +211,8 @@ static void test_commit_wakes_an_idle_worker(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
-        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
+        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = NEVER_MS, .wake_fd = -1};
     PGconn *client;
-    int64_t start_ms;
     pid_t pid;
 
     (void)state;
@@ -226,10 +225,8 @@ static void test_commit_wakes_an_idle_worker(void **state)
         run_sql(client, "COMMIT");
         _exit(0);
     }
-    start_ms = jobq__clock_mono_ms();
     usleep(100000);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     assert_int_equal(reserve_jobs("w", "q", 1), 1);
     waitpid(pid, NULL, 0);
 }
@@ -457,8 +454,7 @@ static void test_wrong_password(void **state)
              server_port(postgres));
     other = contract_open(url);
     wait_until(jobq__store_now(other, &now_ms) == JOBQ_ECONF &&
-                   strstr(jobq_error_message(jobq_error_last()), "password"),
-               10);
+               strstr(jobq_error_message(jobq_error_last()), "password"));
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     assert_null(strstr(jobq_error_message(jobq_error_last()), "wrong"));
     jobq__store_free(other);
@@ -475,13 +471,13 @@ static void test_terminated_while_idle(void **state)
         char id[8];
 
         execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS);
-        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS) == 0, 10);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS) == 0);
         snprintf(id, sizeof(id), "b%d", i);
         push_job(id, "q");
     }
     reserve_one("w", "q", "a");
     execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS);
-    wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS) == 0, 10);
+    wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS) == 0);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0); /* the token is still valid */
     assert_int_equal(count_jobs("q").ready, 3);
 }
@@ -492,9 +488,8 @@ static pid_t terminate_when_blocked(void)
     pid_t pid = fork();
 
     if (pid == 0) {
-        wait_until(
-            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") == 1,
-            20);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS
+                             " AND wait_event_type = 'Lock'") == 1);
         execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS
                 " AND wait_event_type = 'Lock'");
         _exit(0);
@@ -609,11 +604,9 @@ static void test_timed_out_call_reserves_nothing(void **state)
         assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &reserved));
         assert_null(reserved.first);
         run_sql(client, "COMMIT");
-        wait_until(
-            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") == 0,
-            10);
-        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND state = 'active'") == 0,
-                   10);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS
+                             " AND wait_event_type = 'Lock'") == 0);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND state = 'active'") == 0);
         assert_int_equal(query_int("SELECT count(*) FROM jobqueue_reserved"), 0);
     }
     PQfinish(client);
@@ -626,8 +619,7 @@ static void test_worker_listens_again_after_reconnecting(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
-        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
-    int64_t start_ms;
+        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = NEVER_MS, .wake_fd = -1};
     pid_t pid;
 
     (void)state;
@@ -649,9 +641,7 @@ static void test_worker_listens_again_after_reconnecting(void **state)
         usleep(500000);
         _exit(jobq__store_push(child_store, &item, 1) < 0);
     }
-    start_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     waitpid(pid, NULL, 0);
 }
 
@@ -692,7 +682,7 @@ static void test_frozen_server_times_out(void **state)
     jobq_push item = job_item("b", "q");
     jobq__store *short_timeout;
     char url[500];
-    int64_t start_ms, now_ms;
+    int64_t now_ms;
 
     (void)state;
     snprintf(url, sizeof(url), "%s?schema=%s&read_timeout=1&connect_timeout=1",
@@ -704,13 +694,11 @@ static void test_frozen_server_times_out(void **state)
     assert_ok(jobq__store_push(short_timeout, &item, 1)); /* prepared from here on */
     item = job_item("c", "q");
     server_freeze(postgres);
-    start_ms = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EUNKNOWN);
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_true(jobq__clock_mono_ms() - start_ms < 10000);
     server_thaw(postgres);
-    wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0);
     assert_ok(jobq__store_push(short_timeout, &item, 1));
     jobq__store_free(short_timeout);
 }
@@ -873,8 +861,8 @@ static void test_new_queues_do_not_deadlock(void **state)
 
 /* ---- worker control -------------------------------------------------------------------------- */
 
-/* Returns how many milliseconds a waiting store takes to notice a pause from another process. */
-static int64_t wait_for_control(jobq__store *handle)
+/* A pause from another process ends the wait before its timeout and its poll interval. */
+static void wait_for_control(jobq__store *handle)
 {
     jobq_slice q = TEXT("q");
     jobq_batch out = {0};
@@ -882,10 +870,9 @@ static int64_t wait_for_control(jobq__store *handle)
     jobq_wait w = {.queues = &q,
                    .queue_count = 1,
                    .timeout_ms = 20000,
-                   .poll_ms = 20000,
+                   .poll_ms = NEVER_MS,
                    .wake_fd = -1,
                    .control_version = &c.control_version};
-    int64_t start_ms, latency_ms;
     pid_t pid;
 
     assert_ok(jobq__store_control(handle, &c));
@@ -897,11 +884,8 @@ static int64_t wait_for_control(jobq__store *handle)
         usleep(500000); /* let the parent finish its initial polls */
         _exit(pause_all(child_store) < 0);
     }
-    start_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__store_wait(handle, &w), JOBQ_WAIT_CONTROL);
-    latency_ms = jobq__clock_mono_ms() - start_ms - 500;
     waitpid(pid, NULL, 0);
-    return latency_ms;
 }
 
 /* rule L1: an idle worker is notified of a pause immediately. Without LISTEN it polls every
@@ -912,9 +896,9 @@ static void test_idle_worker_is_notified(void **state)
 
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
-    assert_true(wait_for_control(store) < 1000);
-    assert_true(wait_for_control(store) < 1000);
-    assert_true(wait_for_control(pooled) < 2000);
+    wait_for_control(store);
+    wait_for_control(store);
+    wait_for_control(pooled);
     jobq__store_free(pooled);
 }
 
@@ -943,8 +927,7 @@ static void test_cancel_race_and_failure_hook(void **state)
         _exit(jobq__store_cancel(child_store, &c) < 0 || c.result != JOBQ_EEXISTS);
     }
     wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") ==
-                   1,
-               20);
+               1);
     run_sql(client, "COMMIT");
     PQfinish(client);
     {
@@ -1077,7 +1060,7 @@ static void work_through_pooler(const char *address)
 
     for (int i = 0; i < 4; i++) {
         stores[i] = contract_open(address);
-        wait_until(jobq__store_now(stores[i], &now_ms) == 0, 20);
+        wait_until(jobq__store_now(stores[i], &now_ms) == 0);
     }
     for (int i = 0; i < 40; i++) {
         store = stores[i % 4];

@@ -212,8 +212,8 @@ static void test_capacity_with_producers_and_workers(void **state)
     print_message("largest size: %d, with a capacity of 50\n", (int)max_size);
     assert_true(max_size >= 40 && max_size < 50 + 4);
     wait_until(
-        query_int("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'jobqueue'") == 1,
-        10);
+        query_int("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'jobqueue'") ==
+        1);
     assert_true(
         query_int("SELECT sum(delta) - jobqueue_count_jobs('q') FROM jobqueue_size_delta") >= 0);
 }
@@ -270,7 +270,7 @@ static void test_capacity_survives_a_crash(void **state)
     execute("CHECKPOINT"); /* test servers do not commit durably */
     server_kill(postgres);
     server_restart(postgres);
-    wait_until(jobq__store_now(store, &now_ms) == 0, 20);
+    wait_until(jobq__store_now(store, &now_ms) == 0);
     assert_int_equal(query_int("SELECT count(*) FROM jobqueue_listener"), 0);
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
@@ -389,10 +389,9 @@ static void test_commit_wakes_a_worker_that_went_idle(void **state)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {
-        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
+        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = NEVER_MS, .wake_fd = -1};
     const jobq_push item = job_item("a", "q");
     PGconn *client;
-    int64_t start_ms;
     pid_t pid;
 
     (void)state;
@@ -407,9 +406,7 @@ static void test_commit_wakes_a_worker_that_went_idle(void **state)
         _exit(0);
     }
     usleep(100000);
-    start_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     reserve_one("w", "q", "a");
     reap(&pid, 1);
 }
@@ -993,9 +990,8 @@ static void test_interrupted_read_is_retryable(void **state)
     run_sql(client, "BEGIN; LOCK TABLE jobqueue_job IN ACCESS EXCLUSIVE MODE");
     pid = fork();
     if (pid == 0) {
-        wait_until(
-            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") == 1,
-            20);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS
+                             " AND wait_event_type = 'Lock'") == 1);
         server_kill(postgres);
         _exit(0);
     }
@@ -1004,7 +1000,7 @@ static void test_interrupted_read_is_retryable(void **state)
     reap(&pid, 1);
     PQfinish(client);
     server_restart(postgres);
-    wait_until(jobq__store_now(store, &now_ms) == 0, 20);
+    wait_until(jobq__store_now(store, &now_ms) == 0);
     assert_non_null(find_job("a"));
 }
 

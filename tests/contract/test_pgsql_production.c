@@ -199,8 +199,7 @@ static void test_unreplicated_push_is_never_confirmed(void **state)
 
         if (canceller == 0) {
             wait_until(query_int("SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity "
-                                 "WHERE wait_event = 'SyncRep'") > 0,
-                       20);
+                                 "WHERE wait_event = 'SyncRep'") > 0);
             _exit(0);
         }
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
@@ -243,7 +242,7 @@ static void expect_notification(PGconn *client, const char *start)
 {
     PGnotify *notification = NULL;
 
-    wait_until(notification || (PQconsumeInput(client) && (notification = PQnotifies(client))), 20);
+    wait_until(notification || (PQconsumeInput(client) && (notification = PQnotifies(client))));
     assert_memory_equal(notification->extra, start, strlen(start));
     PQfreemem(notification);
 }
@@ -273,8 +272,7 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
     if (producer == 0) {
         wait_until(
             query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "
-                      "AND query LIKE '%.jobqueue_poll($%' AND application_name = 'jobqueue'") > 0,
-            20);
+                      "AND query LIKE '%.jobqueue_poll($%' AND application_name = 'jobqueue'") > 0);
         execute("SELECT jobqueue_push('q', 'n', '1')");
         _exit(0);
     }

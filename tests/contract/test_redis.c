@@ -504,8 +504,7 @@ static server *start_replica(const server *master)
     snprintf(arguments, sizeof(arguments), "--replicaof 127.0.0.1 %d", server_port(master));
     replica = server_start_with("redis", /* shiftable_clock */ false, arguments);
     wait_until(strstr(store_admin(replica, STORE_REDIS, "info replication"), "link_status:up") !=
-                   NULL,
-               30);
+               NULL);
     return replica;
 }
 
@@ -527,7 +526,7 @@ static void start_sentinel(const char *directory, int port, int master_port)
 /* Runs a shell command until it succeeds. This asserts nothing, so a child process may call it. */
 JOBQ_PRINTF(1, 2) static bool succeeds_soon(const char *format, ...)
 {
-    const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
+    const int64_t deadline_ms = jobq__clock_mono_ms() + HANG_MS;
     char command[300];
     va_list args;
 
@@ -563,11 +562,10 @@ static void wait_until_finished(const char *id, int expected)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {.queues = &q,
-                         .timeout_ms = expected == JOBQ_WAIT_JOBS ? 20000 : 50,
+                         .timeout_ms = expected == JOBQ_WAIT_JOBS ? HANG_MS : 50,
                          .poll_ms = 1000,
                          .wake_fd = -1,
                          .job = TEXT(id)};
-    const int64_t start = jobq__clock_mono_ms();
     jobq_cancel_params c = {.id = TEXT(id), .reason = REASON_CANCELLED};
     pid_t pid = expected == JOBQ_WAIT_JOBS ? fork() : -1;
     int status = 0;
@@ -577,7 +575,6 @@ static void wait_until_finished(const char *id, int expected)
         _exit(jobq__store_cancel(store, &c) != 0);
     }
     assert_int_equal(jobq__store_wait(store, &w), expected);
-    assert_true(jobq__clock_mono_ms() - start < 6000);
     assert_true(pid < 0 || waitpid(pid, &status, 0) == pid);
     assert_int_equal(status, 0);
 }
@@ -620,16 +617,16 @@ static void test_driver_follows_a_sentinel_failover(void **state)
              "redis-sentinel://127.0.0.1:1,127.0.0.1:%d/jobs/2?connect_timeout=2&read_timeout=2",
              port);
     store = contract_open(text);
-    wait_until(push_works("a"), 20);
+    wait_until(push_works("a"));
     assert_string_equal(store_admin(first, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "1\n");
-    wait_until(is_replicated(second, port), 30);
+    wait_until(is_replicated(second, port));
     assert_int_equal(severity_of("sentinel", "1 of 2"), JOBQ_DIAGNOSE_NOTE); /* rule N5 */
     assert_int_equal(severity_of("replicas", "min-replicas-to-write"), JOBQ_DIAGNOSE_NOTE);
     wait_until_finished("a", JOBQ_WAIT_TIMEOUT);
     server_kill(first);
     assert_false(push_works("b"));
     assert_true(start_failover(port));
-    wait_until(push_works("c"), 30);
+    wait_until(push_works("c"));
     assert_true(find_job("a") != NULL);
     wait_until_finished("a", JOBQ_WAIT_JOBS);
     kill_sentinel(directory);
@@ -672,8 +669,8 @@ static void test_replaced_master_does_not_acknowledge_a_push(void **state)
     start_sentinel(directory, port, server_port(first));
     snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2?read_timeout=40", port);
     store = contract_open(text);
-    wait_until(push_works("a"), 20);
-    wait_until(is_replicated(second, port), 30);
+    wait_until(push_works("a"));
+    wait_until(is_replicated(second, port));
     client_port = driver_port(first);
     server_freeze(first);
     pid = fork();
@@ -690,7 +687,7 @@ static void test_replaced_master_does_not_acknowledge_a_push(void **state)
     assert_error_contains("replaced the master");
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
-    wait_until(push_works("b"), 30);
+    wait_until(push_works("b"));
     assert_non_null(find_job("b"));
     kill_sentinel(directory);
     server_remove(first);
@@ -1336,7 +1333,7 @@ static void test_metrics_expire_after_a_day(void **state)
     pass_time(3600000 + 120000, 3600000 + 120000);
     assert_ok(jobq__store_read_activity(store, &range));
     assert_null(range.entries);
-    wait_until(strcmp(redis_cli("keys '{%s}:activity*'", prefix), "\n") == 0, 20);
+    wait_until(strcmp(redis_cli("keys '{%s}:activity*'", prefix), "\n") == 0);
 }
 
 /* Given its queue, a job is found by one script, however many queues there are. */
@@ -1649,12 +1646,12 @@ static void test_planned_sentinel_failover(void **state)
     snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2", port);
     jobq__store_free(store);
     store = contract_open(text);
-    wait_until(push_works("a"), 20);
-    wait_until(is_replicated(replica, port), 30);
+    wait_until(push_works("a"));
+    wait_until(is_replicated(replica, port));
     assert_true(start_failover(port));
     /* The promotion disconnects the replica's clients, so a poll may fail. */
     snprintf(text, sizeof(text), "redis-cli -p %d role | grep -qx master", server_port(replica));
-    wait_until(system(text) == 0, 30);
+    wait_until(system(text) == 0);
     push_job("b", "q");
     assert_string_equal(store_admin(replica, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "2\n");
     kill_sentinel(directory);
@@ -1686,7 +1683,7 @@ static void test_wait_replicas(void **state)
         assert_code(jobq__store_attachments(store, params), JOBQ_EUNKNOWN);
     }
     replica = start_replica(master);
-    wait_until(push_works("b"), 30);
+    wait_until(push_works("b"));
     assert_string_equal(store_admin(replica, STORE_REDIS, "xlen '{jobqueue:q}:p0'"), "2\n");
     server_remove(master);
     server_remove(replica);

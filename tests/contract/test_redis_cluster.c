@@ -19,7 +19,7 @@
 #include "harness/cluster.h"
 #include "harness/stores.h"
 
-enum { NEVER_MS = 1000000000 }; /* a node timeout that no clock shift reaches */
+enum { NO_NODE_TIMEOUT_MS = 1000000000 }; /* a node timeout that no clock shift reaches */
 
 static cluster redis;
 static bool started;
@@ -30,7 +30,7 @@ static int64_t shifted_ms;
 static const char *fresh_dsn(void)
 {
     if (!started)
-        cluster_start(&redis, /* shiftable_clock */ true, NEVER_MS, "");
+        cluster_start(&redis, /* shiftable_clock */ true, NO_NODE_TIMEOUT_MS, "");
     started = true;
     if (shifted_ms) /* undo the previous test's clock shift */
         cluster_shift(&redis, -shifted_ms);
@@ -582,7 +582,7 @@ static void test_unrelated_master_is_not_needed(void **state)
     size_t owner, i = 0;
 
     (void)state;
-    cluster_start(&dedicated, /* shiftable_clock */ false, NEVER_MS, "");
+    cluster_start(&dedicated, /* shiftable_clock */ false, NO_NODE_TIMEOUT_MS, "");
     do {
         snprintf(other, sizeof(other), "s%zu", i++);
         snprintf(text, sizeof(text), "{jobqueue:%s}", other);

@@ -712,16 +712,6 @@ static void test_read_only_store_rejects_a_push(void **state)
 
 /* ---- several processes ----------------------------------------------------------------------- */
 
-static void reap(const pid_t *pids, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        int status = -1;
-
-        waitpid(pids[i], &status, 0);
-        assert_int_equal(status, 0);
-    }
-}
-
 /* Child process for the next test. It pushes, reserves and completes jobs with the inherited
  * handle. */
 static void churn(int round, int64_t until_ms)
@@ -802,14 +792,6 @@ static void test_fork_with_open_handle(void **state)
 
 /* ---- wakeups --------------------------------------------------------------------------------- */
 
-static int64_t monotonic_us(void)
-{
-    struct timespec ts;
-
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
-}
-
 /* A push by another program, which does not notify workers. */
 static const char external_push[] =
     "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, "
@@ -818,80 +800,23 @@ static const char external_push[] =
     "INSERT INTO jobqueue_ready "
     "SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=last_insert_rowid()";
 
-/* A child pushes `n` jobs 10 ms apart and writes each commit's time into the pipe. */
-static pid_t start_pusher(int fd, int n, bool external)
+static void push_externally(int unused)
 {
-    pid_t pid = fork();
-
-    if (pid != 0)
-        return pid;
-    for (int i = 0; i < n; i++) {
-        char id[32];
-        jobq_push item;
-        int64_t now_us;
-
-        snprintf(id, sizeof(id), "%s-%d", external ? "external" : "library", i);
-        item = job_item(id, "q");
-        usleep(10000);
-        if (external)
-            execute(external_push);
-        else if (jobq__store_push(store, &item, 1) < 0)
-            _exit(1);
-        now_us = monotonic_us();
-        if (write(fd, &now_us, sizeof(now_us)) != sizeof(now_us))
-            _exit(1);
-    }
-    _exit(0);
+    (void)unused;
+    execute(external_push);
 }
 
-static int compare_latencies(const void *a, const void *b)
+/* Rule C7. */
+static void test_external_push_wakes_a_worker(void **state)
 {
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    const jobq_slice q = TEXT("q");
+    const jobq_wait w = {.queues = &q, .queue_count = 1, .poll_ms = NEVER_MS, .wake_fd = -1};
 
-    return x < y ? -1 : x > y;
-}
-
-static int64_t median_latency_us(bool external)
-{
-    enum { N = 50 };
-    int64_t latencies[N];
-    jobq_slice q = TEXT("q");
-    jobq_wait w = {
-        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 1000, .wake_fd = -1};
-    int fds[2];
-    pid_t pid;
-
-    assert_int_equal(pipe(fds), 0);
-    pid = start_pusher(fds[1], N, external);
-    for (int i = 0; i < N; i++) {
-        int64_t pushed_us, woken_us;
-
-        assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-        woken_us = monotonic_us();
-        reserve_one("w", "q", NULL);
-        assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-        assert_int_equal(read(fds[0], &pushed_us, sizeof(pushed_us)), sizeof(pushed_us));
-        latencies[i] = woken_us - pushed_us;
-    }
-    reap(&pid, 1);
-    close(fds[0]);
-    close(fds[1]);
-    qsort(latencies, N, sizeof(latencies[0]), compare_latencies);
-    print_message("wake-up after %s push: p50 %lld us, p98 %lld us\n",
-                  external ? "an external" : "a library", (long long)latencies[N / 2],
-                  (long long)latencies[N - 1]);
-    return latencies[N / 2];
-}
-
-/* rule C7: workers wake promptly, even after another program's push. The limits are generous, so
- * the measured latencies are printed. */
-static void test_push_wakes_workers_promptly(void **state)
-{
     (void)state;
     push_job("warm", "q");
     settle_op("w", reserve_one("w", "q", "warm"), JOBQ_OP_DONE);
-    assert_true(median_latency_us(/* external */ false) < 20000);
-    assert_true(median_latency_us(/* external */ true) < 20000);
+    expect_wake_up(w, push_externally, 0);
+    reserve_one("w", "q", NULL);
 }
 
 /* ---- statements for the caller's own transaction (rules B8, O1) ------------------------------ */
@@ -1760,7 +1685,7 @@ int main(void)
         cmocka_unit_test(test_jobs_can_be_deleted_on_a_full_disk),
         cmocka_unit_test(test_read_only_store_rejects_a_push),
         cmocka_unit_test(test_fork_with_open_handle),
-        cmocka_unit_test(test_push_wakes_workers_promptly),
+        cmocka_unit_test(test_external_push_wakes_a_worker),
         cmocka_unit_test(test_push_in_a_transaction),
         cmocka_unit_test(test_replace_in_a_transaction),
         cmocka_unit_test(test_done_in_a_transaction),

@@ -116,9 +116,9 @@ static int64_t now_ms(void)
     return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
-int64_t jobq_test_deadline(int seconds)
+int64_t jobq_test_deadline(void)
 {
-    return now_ms() + (int64_t)seconds * 1000;
+    return now_ms() + HANG_MS;
 }
 
 void (*jobq_test_on_timeout)(void);

@@ -36,15 +36,21 @@ const char *jobq_test_tmpdir(void);
 /* Sets a locale with a decimal comma, generating it if necessary. Fails the test if it cannot.
  * Call setlocale(LC_ALL, "C") afterwards. */
 void jobq_test_comma_locale(void);
-/* Polls until the condition is true. Fails the test after `seconds`. */
-#define wait_until(condition, seconds)                                 \
+
+/* The only limit on how long something may take. It ends a test that hangs. */
+enum { HANG_SECONDS = 90, HANG_MS = HANG_SECONDS * 1000 };
+/* An interval or timeout that must not elapse during a test. */
+enum { NEVER_MS = 3600000 };
+
+/* Polls until the condition is true. Fails the test after HANG_SECONDS. */
+#define wait_until(condition)                                          \
     do {                                                               \
-        int64_t wait_end = jobq_test_deadline(seconds);                \
+        int64_t wait_end = jobq_test_deadline();                       \
         while (!(condition))                                           \
             jobq_test_pause(wait_end, #condition, __FILE__, __LINE__); \
     } while (0)
 /* Used by wait_until(). jobq_test_pause() sleeps for 2 ms, or fails the test after the deadline. */
-int64_t jobq_test_deadline(int seconds);
+int64_t jobq_test_deadline(void);
 void jobq_test_pause(int64_t deadline, const char *condition, const char *file, int line);
 /* If set, wait_until() calls this function to print diagnostics before it fails the test. */
 extern void (*jobq_test_on_timeout)(void);

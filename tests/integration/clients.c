@@ -73,12 +73,12 @@ static bool has_exited(pid_t pid, int *status)
     return waitpid(pid, status, WNOHANG) == pid;
 }
 
-void clients_wait(client_group *group, int seconds)
+void clients_wait(client_group *group)
 {
     for (int i = 0; i < group->count; i++) {
         int status = -1;
 
-        wait_until(has_exited(group->pids[i], &status), seconds);
+        wait_until(has_exited(group->pids[i], &status));
         if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
             pool_print_logs(group->pool);
             fail_msg("client %d exited with wait status %#x", i, status);

@@ -19,7 +19,7 @@ typedef struct {
 /* Forks n processes that each call run() with their index and their own store connection. A failed
  * assertion in any of them makes clients_wait() fail. */
 void clients_start(client_group *group, pool *p, int n, void (*run)(pool *p, int index));
-void clients_wait(client_group *group, int seconds);
+void clients_wait(client_group *group);
 /* Kills a random client and starts a replacement with the same index. */
 void clients_kill_one(client_group *group);
 

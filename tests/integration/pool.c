@@ -60,7 +60,7 @@ void pool_ledger_write(const pool *p, const char *line)
 
 void pool_open_gate(const pool *p)
 {
-    pool_ledger_write(p, "gate open");
+    pool_ledger_write(p, "gate open - 0");
 }
 
 bool pool_gate_is_open(const pool *p)
@@ -94,12 +94,25 @@ static int do_noop(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
+bool pool_keep_sleeping(jobq_job *job, int duration, int64_t *end_ms)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+
+    if (duration == UNTIL_GATE)
+        return !pool_gate_is_open(current_pool);
+    if (duration == PAST_STOP && !jobq_job_is_stopping(job))
+        return true;
+    if (*end_ms == 0)
+        *end_ms = now_ms + (duration == PAST_STOP ? 300 : duration);
+    return now_ms < *end_ms;
+}
+
 static int do_sleep(jobq_job *job, int arg)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + arg;
+    int64_t end_ms = 0;
     int outcome = JOBQ_OUTCOME_DONE;
 
-    while (outcome == JOBQ_OUTCOME_DONE && jobq__clock_mono_ms() < end_ms) {
+    while (outcome == JOBQ_OUTCOME_DONE && pool_keep_sleeping(job, arg, &end_ms)) {
         pause_ms(5);
         outcome = interrupt_outcome(job);
     }
@@ -108,12 +121,8 @@ static int do_sleep(jobq_job *job, int arg)
 
 static int do_wait_for_gate(jobq_job *job, int arg)
 {
-    int outcome = JOBQ_OUTCOME_DONE;
-
     (void)arg;
-    while (outcome == JOBQ_OUTCOME_DONE && !pool_gate_is_open(current_pool))
-        outcome = do_sleep(job, 5);
-    return outcome;
+    return do_sleep(job, UNTIL_GATE);
 }
 
 static int do_posix_sleep(jobq_job *job, int arg)
@@ -124,19 +133,18 @@ static int do_posix_sleep(jobq_job *job, int arg)
 
 static int do_unresponsive(jobq_job *job, int arg)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + arg;
+    int64_t end_ms = 0;
 
-    (void)job;
-    while (jobq__clock_mono_ms() < end_ms)
+    while (pool_keep_sleeping(job, arg, &end_ms))
         pause_ms(2);
     return JOBQ_OUTCOME_DONE;
 }
 
 static int do_ignore_interrupt(jobq_job *job, int arg)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + arg;
+    int64_t end_ms = 0;
 
-    while (jobq__clock_mono_ms() < end_ms) {
+    while (pool_keep_sleeping(job, arg, &end_ms)) {
         pause_ms(2);
         if (interrupt_outcome(job) != JOBQ_OUTCOME_DONE)
             pool_ledger_record("ignored-interrupt", jobq_job_name(job, NULL), jobq_job_id(job));
@@ -410,7 +418,7 @@ static int do_daemonize(jobq_job *job, int arg)
         pool_ledger_record("detached", jobq_job_name(job, NULL), jobq_job_id(job));
         pause_ms(arg);
         write_string(1, "written by the detached process\n");
-        pause_ms(60000);
+        pause_ms(NEVER_MS);
         _exit(0);
     }
     return JOBQ_OUTCOME_DONE;
@@ -433,19 +441,17 @@ static int do_redirect_output(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Sleeps for arg ms. On cancellation it returns `outcome` early, unless that is
- * JOBQ_OUTCOME_DONE. */
+/* Sleeps for arg ms. Returns `outcome` if the job was cancelled meanwhile. */
 static int poll_cancellation(jobq_job *job, int arg, int outcome)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + arg;
+    int64_t end_ms = 0;
     bool cancelled = false;
 
-    while (jobq__clock_mono_ms() < end_ms && !(cancelled && outcome != JOBQ_OUTCOME_DONE)) {
+    while (pool_keep_sleeping(job, arg, &end_ms)) {
         pause_ms(5);
         if (!cancelled && jobq_job_is_cancelled(job)) {
             pool_ledger_record("noticed-cancel", jobq_job_name(job, NULL), jobq_job_id(job));
             cancelled = true;
-            pause_ms(outcome == JOBQ_OUTCOME_DONE ? 0 : 1000);
         }
     }
     return cancelled ? outcome : JOBQ_OUTCOME_DONE;
@@ -574,11 +580,11 @@ static int run_failure_hook(jobq_job *job, const jobq_info *dead)
     case POOL_HOOK_CRASHES:
         return do_crash(job, SIGSEGV);
     case POOL_HOOK_HANGS:
-        return do_sleep(job, 60000);
+        return do_sleep(job, UNTIL_GATE);
     case POOL_HOOK_UNRESPONSIVE:
-        return do_unresponsive(job, 60000);
+        return do_unresponsive(job, UNTIL_GATE);
     case POOL_HOOK_SLEEPS:
-        return do_sleep(job, 400);
+        return do_sleep(job, PAST_STOP);
     case POOL_HOOK_RECOVERS:
         if (jobq_job_get(job, JOBQ_JOB_FAILURES) > 0)
             break;
@@ -596,7 +602,7 @@ static void record_event(const char *name, const jobq_job *job)
 {
     pool_ledger_record("event", name, jobq_job_id(job));
     if (strcmp(jobq_job_name(job, NULL), "exit") == 0)
-        pause_ms(60000);
+        pause_ms(NEVER_MS);
 }
 
 /* Calls jobq_worker_next() in a loop, because jobq_worker_run() does not expose events. */
@@ -760,7 +766,7 @@ static int run_worker(const pool *p, const char *options)
     if (p->queues[0])
         for (queues = p->queues, count = 0; count < 4 && queues[count]; count++)
             ;
-    set_options(conf, "output=jobs");
+    set_options(conf, "output=jobs timeout=3600");
     set_options(conf, options);
     current_pool = p;
     ledger_path = p->ledger;
@@ -963,23 +969,21 @@ static off_t ledger_size(const pool *p)
 
 enum { MAX_RUN_SECONDS = 300 };
 
-/* With `since_progress`, the timeout starts again whenever a handler writes to the ledger, up to a
- * total of MAX_RUN_SECONDS. */
-static int wait_for_exit(pool *p, int seconds, bool since_progress)
+int pool_wait(pool *p)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
-    int64_t end_ms = start_ms + seconds * 1000;
+    int64_t end_ms = start_ms + HANG_MS;
     off_t seen_size = 0;
     int status = 0;
 
     while (waitpid(p->pid, &status, WNOHANG) == 0) {
         pool_dispatcher(p); /* updates p->known */
-        if (since_progress && ledger_size(p) != seen_size) {
+        if (ledger_size(p) != seen_size) {
             seen_size = ledger_size(p);
-            end_ms = jobq__clock_mono_ms() + seconds * 1000;
+            end_ms = jobq__clock_mono_ms() + HANG_MS;
         }
         if (jobq__clock_mono_ms() > end_ms ||
-            (since_progress && jobq__clock_mono_ms() > start_ms + MAX_RUN_SECONDS * 1000)) {
+            jobq__clock_mono_ms() > start_ms + MAX_RUN_SECONDS * 1000) {
             pool_print_logs(p);
             fail_msg("the worker did not exit within %d s",
                      (int)((jobq__clock_mono_ms() - start_ms) / 1000));
@@ -990,15 +994,10 @@ static int wait_for_exit(pool *p, int seconds, bool since_progress)
     return WIFSIGNALED(status) ? 1000 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-int pool_wait(pool *p, int seconds)
-{
-    return wait_for_exit(p, seconds, /* since_progress */ false);
-}
-
 int pool_run(pool *p, const char *options)
 {
     pool_start(p, options);
-    return wait_for_exit(p, 60, /* since_progress */ true);
+    return pool_wait(p);
 }
 
 void pool_signal(pool *p, int signal_number)
@@ -1006,10 +1005,10 @@ void pool_signal(pool *p, int signal_number)
     assert_int_equal(kill(p->pid, signal_number), 0);
 }
 
-void pool_stop(pool *p, int seconds)
+void pool_stop(pool *p)
 {
     pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, seconds), 0);
+    assert_int_equal(pool_wait(p), 0);
 }
 
 int pool_ledger_count(const pool *p, const char *prefix)

@@ -63,6 +63,12 @@ void pool_close(pool *p);
 int pool_set_up(void **state);
 int pool_tear_down(void **state);
 
+/* Replace a duration in the handlers that sleep. */
+enum {
+    UNTIL_GATE = -1, /* until the test calls pool_open_gate(), and so possibly forever */
+    PAST_STOP = -2   /* until shortly after the worker has begun to stop */
+};
+
 /* Pushes a job with options such as "timeout=0.5 tries=1". The returned id is valid until the next
  * push. The handlers and their arguments are:
  *   noop                 does nothing
@@ -96,7 +102,7 @@ int pool_tear_down(void **state);
  *   daemonize MS         detaches a process that records "detached" and prints after MS
  *   make_orphans N       creates N short-lived orphans, each of which records "orphan"
  *   cancel_ignore MS     sleeps, and records "noticed-cancel" when the job is cancelled
- *   cancel_fail MS       like cancel_ignore, but fails one second after the cancellation
+ *   cancel_fail MS       like cancel_ignore, but fails if the job was cancelled
  *   cancel_release MS    like cancel_fail, but releases the job
  *   set_result MS        reports progress, may execute a statement in the store, and returns its id
  * Each handler records "begin NAME ID PID" and, on success, "end NAME ID PID".
@@ -130,18 +136,22 @@ bool pool_gate_is_open(const pool *p);
 void pool_ledger_record(const char *event, const char *name, const char *id);
 /* For handlers: returns the `arg` that the job was pushed with. */
 int pool_argument(const jobq_job *job);
+/* For handlers: whether a sleep of `duration` continues. *end_ms must be 0 in the first call. */
+bool pool_keep_sleeping(jobq_job *job, int duration, int64_t *end_ms);
 
-/* Starts the worker with these options ("processes=2 once=1") on queue "default". */
+/* Starts the worker with these options ("processes=2 once=1") on queue "default". The default
+ * timeout is an hour, so that it cannot end a job that a test expects to be interrupted. */
 void pool_start(pool *p, const char *options);
 /* Waits for the master and returns its exit code, or 1000 plus the signal that killed it. If the
- * worker returned an error, the exit code is 100 minus that (negative) error code. */
-int pool_wait(pool *p, int seconds);
-/* Starts the worker and returns what pool_wait() would. Fails if the worker hangs, that is, if it
- * neither exits nor writes to the ledger for 60 s. Also fails after five minutes in total. */
+ * worker returned an error, the exit code is 100 minus that (negative) error code. Fails if the
+ * worker neither exits nor writes to the ledger for HANG_SECONDS, or after five minutes in
+ * total. */
+int pool_wait(pool *p);
+/* Starts the worker and returns what pool_wait() would. */
 int pool_run(pool *p, const char *options);
 void pool_signal(pool *p, int signal_number);
-/* Sends SIGTERM and asserts that the worker exits with 0 within `seconds`. */
-void pool_stop(pool *p, int seconds);
+/* Sends SIGTERM and asserts that the worker exits with 0. */
+void pool_stop(pool *p);
 
 int pool_ledger_count(const pool *p, const char *prefix); /* counts ledger lines with this prefix */
 bool pool_output_contains(const pool *p, const char *text); /* searches stdout and stderr */

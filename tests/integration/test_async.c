@@ -13,8 +13,6 @@
 
 #include <poll.h>
 
-#include "util/clock.h"
-
 /* ---- the child ------------------------------------------------------------------------------- */
 
 enum { MAX_RUNNING = 300 };
@@ -23,6 +21,7 @@ enum { MAX_RUNNING = 300 };
  * "cleanup_error" and "fail" fail. */
 typedef struct {
     jobq_job *job; /* NULL if this entry is unused */
+    int duration;
     int64_t end_ms;
     bool interruptible;
     jobq_outcome outcome;
@@ -37,14 +36,16 @@ static bool is_named(const jobq_job *job, const char *name)
 }
 
 /* Injects the faults that affect every job in the child. */
-static void inject_fault(const jobq_job *job)
+static void inject_fault(jobq_job *job)
 {
+    int64_t end_ms = 0;
+
     if (is_named(job, "crash"))
         raise(pool_argument(job));
     if (is_named(job, "exit"))
         _exit(pool_argument(job));
-    if (is_named(job, "unresponsive")) /* blocks the whole loop */
-        usleep((useconds_t)pool_argument(job) * 1000);
+    while (is_named(job, "unresponsive") && pool_keep_sleeping(job, pool_argument(job), &end_ms))
+        usleep(5000); /* blocks the whole loop */
 }
 
 static void start_job(jobq_job *job)
@@ -55,13 +56,13 @@ static void start_job(jobq_job *job)
     while (jobs[i].job)
         i++;
     jobs[i] = (running_job){.job = job,
-                            .end_ms = jobq__clock_mono_ms() + pool_argument(job),
+                            .duration = pool_argument(job),
                             .interruptible = is_named(job, "sleep"),
                             .outcome = is_named(job, "cleanup_error") ? JOBQ_OUTCOME_CLEANUP_FAILED
                                        : is_named(job, "fail")        ? JOBQ_OUTCOME_FAILED
                                                                       : JOBQ_OUTCOME_DONE};
     if (!is_named(job, "sleep") && !is_named(job, "ignore_interrupt"))
-        jobs[i].end_ms = 0;
+        jobs[i].duration = 0;
     snprintf(count, sizeof(count), "%d", ++running_count);
     pool_ledger_record("begin", jobq_job_name(job, NULL), jobq_job_id(job));
     pool_ledger_record("running", count, jobq_job_id(job));
@@ -76,6 +77,8 @@ static void finish_job(running_job *entry, jobq_outcome outcome)
         pool_ledger_record("end", jobq_job_name(job, NULL), jobq_job_id(job));
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         pool_ledger_record("timed-out", jobq_job_name(job, NULL), jobq_job_id(job));
+    if (outcome == JOBQ_OUTCOME_STOPPED)
+        pool_ledger_record("stopped", jobq_job_name(job, NULL), jobq_job_id(job));
     entry->job = NULL;
     running_count--;
     jobq_job_settle(job, outcome, /* delay_ms */ -1);
@@ -89,7 +92,7 @@ static void poll_job(running_job *entry)
         finish_job(entry, JOBQ_OUTCOME_TIMED_OUT);
     else if (kind == JOBQ_INTERRUPT_STOP)
         finish_job(entry, JOBQ_OUTCOME_STOPPED);
-    else if (jobq__clock_mono_ms() >= entry->end_ms)
+    else if (!pool_keep_sleeping(entry->job, entry->duration, &entry->end_ms))
         finish_job(entry, entry->outcome);
 }
 
@@ -107,8 +110,7 @@ static void wait_for_wakeup(jobq_worker *worker)
 
     if (fd.fd < 0)
         pool_ledger_record("no", "descriptor", "-");
-    if (poll(&fd, 1, running_count ? 5 : 5000) == 0 && running_count == 0)
-        pool_ledger_record("missed", "wakeup", "-");
+    poll(&fd, 1, running_count ? 5 : -1);
 }
 
 static int run_event_loop(jobq_worker *worker)
@@ -159,22 +161,22 @@ static const char *attempt_outcome(pool *p, const char *id, size_t i)
     return text;
 }
 
-static int64_t timed_run_ms(pool *p, const char *options)
+/* No job ends until `count` are running. */
+static void run_together(pool *p, const char *options, int count)
 {
-    const int64_t start_ms = jobq__clock_mono_ms();
-
-    assert_int_equal(pool_run(p, options), 0);
-    return jobq__clock_mono_ms() - start_ms;
+    pool_start(p, options);
+    wait_until(pool_ledger_count(p, "begin sleep") >= count);
+    pool_open_gate(p);
+    assert_int_equal(pool_wait(p), 0);
 }
 
-/* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s when 50 run at once. Rule
- * G1. */
+/* Rule G1. */
 static void test_fifty_jobs_run_concurrently(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "sleep", 500, NULL, 100);
-    assert_true(timed_run_ms(p, "processes=1 stop_when_empty=1") < 10000);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 100);
+    run_together(p, "processes=1 stop_when_empty=1", 50);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 100);
     assert_true(pool_ledger_count(p, "running 50 ") >= 1);
     assert_int_equal(pool_ledger_count(p, "running 51 "), 0);
@@ -188,31 +190,29 @@ static void test_final_attempts_run_concurrently(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "sleep", 300, "tries=1", 60);
-    assert_true(timed_run_ms(p, "processes=1 stop_when_empty=1") < 10000);
+    pool_push_many(p, "sleep", UNTIL_GATE, "tries=1", 60);
+    run_together(p, "processes=1 stop_when_empty=1", 50);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 60);
-    assert_true(pool_ledger_count(p, "running 20 ") >= 1);
+    assert_true(pool_ledger_count(p, "running 50 ") >= 1);
 }
 
 /* The descriptor wakes the child both when it is idle and while it has running jobs. Rule G1. */
 static void test_descriptor_wakes_child(void **state)
 {
     pool *p = *state;
-    const int64_t start_ms = jobq__clock_mono_ms();
 
-    pool_push(p, "sleep", 4000, NULL);
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     for (int i = 1; i <= 3; i++) {
         pool_push(p, "noop", 0, NULL);
-        wait_until(pool_ledger_count(p, "end noop") == i, 3);
+        wait_until(pool_ledger_count(p, "end noop") == i);
     }
-    wait_until(pool_ledger_count(p, "end sleep") == 1, 20);
-    assert_true(jobq__clock_mono_ms() - start_ms < 15000);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end sleep") == 1);
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 4, 3);
-    pool_stop(p, 30);
-    assert_int_equal(pool_ledger_count(p, "missed wakeup"), 0);
+    wait_until(pool_ledger_count(p, "end noop") == 4);
+    pool_stop(p);
 }
 
 /* A handler without async_concurrency runs alone in its child, and no job starves. Rule G1. */
@@ -224,7 +224,7 @@ static void test_sync_handler_runs_alone(void **state)
     for (int i = 0; i < 40; i++)
         pool_push(p, i % 4 == 3 ? "noop" : "sleep", 50, NULL);
     pool_start(p, "processes=1 stop_when_empty=1");
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 10);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 30);
     assert_true(pool_ledger_count(p, "running 2 ") >= 1);
@@ -236,8 +236,8 @@ static void test_child_obeys_async_concurrency(void **state)
     pool *p = *state;
 
     p->handler_options = "async_concurrency=3";
-    pool_push_many(p, "sleep", 100, NULL, 20);
-    assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 20);
+    run_together(p, "processes=2 stop_when_empty=1", 6);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 20);
     assert_true(pool_ledger_count(p, "running 3 ") >= 1);
     assert_int_equal(pool_ledger_count(p, "running 4 "), 0);
@@ -252,16 +252,15 @@ static void test_crash_is_shared(void **state)
     char ids[2][64];
 
     for (int i = 0; i < 2; i++)
-        strcpy(ids[i], pool_push(p, "sleep", 60000, "backoff=300"));
+        strcpy(ids[i], pool_push(p, "sleep", UNTIL_GATE, "backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2);
     pool_push(p, "crash", SIGKILL, "tries=1");
     for (int i = 0; i < 2; i++) {
-        wait_until(strcmp(attempt_outcome(p, ids[i], 0), "crashed shared") == 0, 20);
-        assert_string_equal(pool_job_summary(p, ids[i]),
-                            "delayed failures=0 crashes=1 deliveries=1");
+        wait_until(strcmp(attempt_outcome(p, ids[i], 0), "crashed shared") == 0);
+        pool_assert_job(p, ids[i], "delayed failures=0 crashes=1 ");
     }
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* A handler's exit normally counts as a failure (rule D4). If the child is running several jobs,
@@ -272,13 +271,13 @@ static void test_exit_is_shared(void **state)
     pool *p = *state;
     char sleeping[64], exiting[64];
 
-    strcpy(sleeping, pool_push(p, "sleep", 60000, "backoff=300"));
+    strcpy(sleeping, pool_push(p, "sleep", UNTIL_GATE, "backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     strcpy(exiting, pool_push(p, "exit", 3, "backoff=300"));
-    wait_until(strcmp(attempt_outcome(p, exiting, 0), "crashed shared") == 0, 20);
+    wait_until(strcmp(attempt_outcome(p, exiting, 0), "crashed shared") == 0);
     assert_string_equal(attempt_outcome(p, sleeping, 0), "crashed shared");
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* A job that runs alone caused the crash, so its history entry is not marked "shared". Rule C5. */
@@ -289,8 +288,8 @@ static void test_lone_crash_is_not_shared(void **state)
 
     strcpy(id, pool_push(p, "crash", SIGSEGV, "backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(strcmp(attempt_outcome(p, id, 0), "crashed") == 0, 20);
-    pool_stop(p, 30);
+    wait_until(strcmp(attempt_outcome(p, id, 0), "crashed") == 0);
+    pool_stop(p);
 }
 
 /* Rule I1: one job times out and stops, while the others continue. */
@@ -299,15 +298,17 @@ static void test_timeout_affects_one_job(void **state)
     pool *p = *state;
     char id[64];
 
-    pool_push(p, "sleep", 2500, NULL);
-    strcpy(id, pool_push(p, "sleep", 60000, "timeout=0.5 backoff=300"));
-    pool_push(p, "sleep", 2500, NULL);
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
+    strcpy(id, pool_push(p, "sleep", UNTIL_GATE, "timeout=0.5 backoff=300"));
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_start(p, "processes=1");
-    wait_until(strcmp(attempt_outcome(p, id, 0), "timed_out") == 0, 20);
-    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
-    wait_until(pool_ledger_count(p, "end sleep") == 2, 20);
+    wait_until(pool_ledger_count(p, "timed-out sleep") == 1);
+    pool_open_gate(p); /* the outcome is stored when the child has exited */
+    wait_until(strcmp(attempt_outcome(p, id, 0), "timed_out") == 0);
+    pool_assert_job(p, id, "delayed failures=1 crashes=0 ");
+    wait_until(pool_ledger_count(p, "end sleep") == 2);
     assert_int_equal(pool_ledger_pid_count(p, "begin sleep"), 1);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* When an unresponsive job gets its child killed, the other jobs are requeued without penalty. Rule
@@ -317,16 +318,16 @@ static void test_kill_spares_others(void **state)
     pool *p = *state;
     char unresponsive[64], other[64];
 
-    strcpy(other, pool_push(p, "sleep", 5000, "backoff=300"));
-    strcpy(unresponsive, pool_push(p, "ignore_interrupt", 60000, "timeout=0.5 backoff=300"));
+    strcpy(other, pool_push(p, "sleep", UNTIL_GATE, "backoff=300"));
+    strcpy(unresponsive, pool_push(p, "ignore_interrupt", UNTIL_GATE, "timeout=0.5 backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(strcmp(attempt_outcome(p, unresponsive, 0), "timed_out") == 0, 20);
-    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
-    assert_string_equal(pool_job_summary(p, unresponsive),
-                        "delayed failures=1 crashes=0 deliveries=1");
-    assert_string_equal(pool_job_summary(p, other), "reserved failures=0 crashes=0 deliveries=2");
-    wait_until(pool_ledger_count(p, "end sleep") == 1, 20);
-    pool_stop(p, 30);
+    wait_until(strcmp(attempt_outcome(p, unresponsive, 0), "timed_out") == 0);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2);
+    pool_assert_job(p, unresponsive, "delayed failures=1 crashes=0 ");
+    pool_assert_job(p, other, "reserved failures=0 crashes=0 ");
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end sleep") == 1);
+    pool_stop(p);
 }
 
 /* Rule H1: running jobs finish, and no more start. */
@@ -335,10 +336,10 @@ static void test_shutdown_finishes_running_jobs(void **state)
     pool *p = *state;
 
     p->handler_options = "async_concurrency=10";
-    pool_push_many(p, "sleep", 2000, NULL, 30);
+    pool_push_many(p, "sleep", PAST_STOP, NULL, 30);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 10, 20);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "begin sleep") == 10);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 10);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 10);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 20);
@@ -350,11 +351,11 @@ static void test_drain_timeout_requeues_running_jobs(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "sleep", 60000, NULL, 10);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 10);
     pool_start(p, "processes=1 drain=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 10, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 10);
     pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(p), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 10);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
 }
@@ -365,14 +366,18 @@ static void test_failed_cleanup_retires_child(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "sleep", 2000, NULL);
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     pool_push(p, "cleanup_error", 0, "tries=2 backoff=0");
-    wait_until(pool_ledger_count(p, "begin cleanup_error") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin cleanup_error") >= 1);
+    usleep(500000); /* time for a premature retry */
+    assert_int_equal(pool_ledger_count(p, "begin cleanup_error"), 1);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "begin cleanup_error") == 2);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
     assert_int_equal(pool_ledger_pid_count(p, "begin"), 2);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* A child with a blocked event loop gets no more jobs, and its unstarted jobs are reassigned. */
@@ -380,13 +385,14 @@ static void test_blocked_loop_gets_no_more_jobs(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "unresponsive", 6000, NULL);
+    pool_push(p, "unresponsive", UNTIL_GATE, NULL);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 1);
     pool_push_many(p, "sleep", 10, NULL, 60);
-    wait_until(pool_ledger_count(p, "end sleep") == 60, 5);
+    wait_until(pool_ledger_count(p, "end sleep") == 60);
     assert_int_equal(pool_ledger_count(p, "end unresponsive"), 0);
-    pool_stop(p, 30);
+    pool_open_gate(p);
+    pool_stop(p);
 }
 
 /* The heartbeat covers all concurrent jobs that run longer than the lease. */
@@ -396,9 +402,9 @@ static void test_heartbeat_covers_concurrent_jobs(void **state)
 
     pool_push_many(p, "sleep", 4000, NULL, 5);
     pool_start(p, "processes=1 lease=2");
-    wait_until(pool_ledger_count(p, "end sleep") == 5, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 5);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 5);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* Rule C5: a replacement dispatcher adopts all running jobs. */
@@ -407,18 +413,19 @@ static void test_new_dispatcher_adopts_running_jobs(void **state)
     pool *p = *state;
     pid_t dispatcher;
 
-    pool_push_many(p, "sleep", 3000, NULL, 20);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 20);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 20, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 20);
     dispatcher = pool_dispatcher(p);
     kill(dispatcher, SIGKILL);
-    wait_until(pool_ledger_count(p, "end sleep") == 20, 20);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end sleep") == 20);
     pool_push_many(p, "sleep", 100, NULL, 20);
-    wait_until(pool_ledger_count(p, "end sleep") == 40, 30);
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 40);
+    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 40);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 0);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* Rule L3: a hard cancellation does not affect the other jobs in the child. */
@@ -427,17 +434,19 @@ static void test_forced_cancel_affects_one_job(void **state)
     pool *p = *state;
     char id[64];
 
-    pool_push(p, "sleep", 3000, NULL);
-    strcpy(id, pool_push(p, "sleep", 60000, NULL));
-    pool_push(p, "sleep", 3000, NULL);
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
+    strcpy(id, pool_push(p, "sleep", UNTIL_GATE, NULL));
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 3, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 3);
     assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ true)),
                      JOBQ_CANCEL_PENDING);
-    wait_until(strncmp(pool_job_summary(p, id), "dead", 4) == 0, 20);
-    wait_until(pool_ledger_count(p, "end sleep") == 2, 20);
+    wait_until(pool_ledger_count(p, "stopped sleep") == 1);
+    pool_open_gate(p); /* the outcome is stored when the child has exited */
+    wait_until(strncmp(pool_job_summary(p, id), "dead", 4) == 0);
+    wait_until(pool_ledger_count(p, "end sleep") == 2);
     assert_int_equal(pool_ledger_pid_count(p, "begin sleep"), 1);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 int main(void)

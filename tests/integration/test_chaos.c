@@ -24,7 +24,7 @@
 
 #include "util/clock.h"
 
-enum { MAX_WORKERS = 20, MAX_JOBS = 100000, MAX_AFFECTED = 20000, DRAIN_SECONDS = 60 };
+enum { MAX_WORKERS = 20, MAX_JOBS = 100000, MAX_AFFECTED = 20000 };
 enum { KEYS = 12, MAX_TRACKED = 4000, TRACKED_SAMPLES = 300 };
 
 /* The kind of fault injected into a worker. */
@@ -139,7 +139,7 @@ static void kill_master(fixture *f, chaos_worker *worker)
     mark_all_affected(f, worker);
     pool_signal(&worker->pool, SIGKILL);
     mark_all_affected(f, worker);
-    pool_wait(&worker->pool, 20);
+    pool_wait(&worker->pool);
     start_worker(worker);
 }
 
@@ -369,17 +369,17 @@ static void drain_and_check(fixture *f)
 {
     pool *p = &f->workers[0].pool;
 
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, DRAIN_SECONDS);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     check_keys_and_capacity_free(f);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, DRAIN_SECONDS);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     check_results(f);
     assert_true(is_consistent(p));
     check_no_orphaned_redis_keys(f);
     for (int i = 0; i < f->worker_count; i++)
         pool_signal(&f->workers[i].pool, SIGTERM);
     for (int i = 0; i < f->worker_count; i++)
-        assert_int_equal(pool_wait(&f->workers[i].pool, 30), 0);
+        assert_int_equal(pool_wait(&f->workers[i].pool), 0);
 }
 
 /* ---- ledger checks --------------------------------------------------------------------------- */

@@ -50,7 +50,7 @@ static void expect_jobs_run_once_during_slot_migration(fixture *f, const char *p
 
     pool_push_many(p, "sleep", 5, push_options, 600);
     pool_start(p, "processes=3");
-    wait_until(pool_ledger_count(p, "end sleep") > 20, 20);
+    wait_until(pool_ledger_count(p, "end sleep") > 20);
     for (int i = 0; i < 4; i++) {
         size_t from = cluster_owner(&f->redis, f->slot), to = (from + 1) % CLUSTER_MASTERS;
 
@@ -62,10 +62,10 @@ static void expect_jobs_run_once_during_slot_migration(fixture *f, const char *p
         cluster_finish_migration(&f->redis, f->slot, to);
         poll(NULL, 0, 100);
     }
-    wait_until(pool_ledger_count(p, "end sleep") == 600, 60);
+    wait_until(pool_ledger_count(p, "end sleep") == 600);
     pool_push(p, "noop", 0, push_options); /* the worker is idle by now */
-    wait_until(pool_ledger_count(p, "end noop") == 1, 20);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 600);
     assert_false(pool_output_contains(p, "error:"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
@@ -92,12 +92,12 @@ static void test_jobs_survive_node_restart(void **state)
 
     pool_push_many(p, "sleep", 20, NULL, 200);
     pool_start(p, "processes=2 max_reserve_failures=0");
-    wait_until(pool_ledger_count(p, "end sleep") > 20, 20);
+    wait_until(pool_ledger_count(p, "end sleep") > 20);
     server_kill(node);
-    wait_until(pool_output_contains(p, "error:"), 20);
+    wait_until(pool_output_contains(p, "error:"));
     server_restart(node);
-    wait_until(pool_ledger_count(p, "end sleep") >= 200, 60);
-    pool_stop(p, 40);
+    wait_until(pool_ledger_count(p, "end sleep") >= 200);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 200);
     cluster_wait_healthy(&f->redis);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
@@ -112,15 +112,16 @@ static void test_control_reaches_workers(void **state)
     char id[64];
 
     pool_start(p, "processes=1");
-    snprintf(id, sizeof(id), "%s", pool_push(p, "cancel_fail", 20000, NULL));
-    wait_until(pool_ledger_count(p, "begin cancel_fail") == 1, 20);
+    snprintf(id, sizeof(id), "%s", pool_push(p, "cancel_fail", UNTIL_GATE, NULL));
+    wait_until(pool_ledger_count(p, "begin cancel_fail") == 1);
     assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false),
                      JOBQ_CANCEL_PENDING);
-    wait_until(pool_ledger_count(p, "noticed-cancel") == 1, 5);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 1);
+    pool_open_gate(p);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
-    wait_until(pool_output_contains(p, "Paused"), 5);
+    wait_until(pool_output_contains(p, "Paused"));
     assert_ok(jobq_queue_restart_workers(p->queue));
-    assert_int_equal(pool_wait(p, 40), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_true(pool_output_contains(p, "restart requested"));
 }
 

@@ -157,9 +157,9 @@ static void test_capacity_limits_concurrent_pushes(void **state)
 
     assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, CAPACITY));
     clients_start(&clients, p, PUSHERS, push_until_stopped);
-    wait_until(pool_ledger_count(p, "full") >= 20, 30);
+    wait_until(pool_ledger_count(p, "full") >= 20);
     assert_in_range(count_all(p), CAPACITY, max_jobs);
-    wait_until(pool_ledger_count(p, "accepted") == count_all(p), 30); /* the ledger lags behind */
+    wait_until(pool_ledger_count(p, "accepted") == count_all(p)); /* the ledger lags behind */
     start_worker(p, "processes=2");
     for (int i = 0; pool_ledger_count(p, "done") < 10 * CAPACITY; i++) {
         const int64_t current = count_all(p);
@@ -169,9 +169,9 @@ static void test_capacity_limits_concurrent_pushes(void **state)
     }
     kill_random_children(p, 600, 100, /* dispatcher */ true);
     clients_stop(p);
-    clients_wait(&clients, 30);
-    wait_until(count_all(p) == 0, 30);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    wait_until(count_all(p) == 0);
+    pool_stop(p);
     assert_true(peak <= max_jobs);
     /* Every accepted job ran, and no rejected job did. */
     assert_int_equal(count_ledger_job_ids(p, "done"), pool_ledger_count(p, "accepted"));
@@ -281,11 +281,11 @@ static void test_unique_under_kills(void **state)
     clients_start(&clients, p, 4, run_chaos_process);
     kill_random_children(p, CHAOS_MS, 150, /* dispatcher */ true);
     clients_stop(p);
-    clients_wait(&clients, 30);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
+    clients_wait(&clients);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     check_keys_are_free(p, keys);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     print_message("%d runs of %d jobs, %d audits\n", pool_ledger_count(p, "run"),
                   count_ledger_job_ids(p, "run"), pool_ledger_count(p, "audited"));
     assert_int_equal(pool_ledger_count(p, "overlap"), 0);
@@ -313,7 +313,7 @@ static void replace_until_stopped(pool *p, int client_index)
 /* The last payload pushed runs last. At most one job waits and one runs. Rule B6. */
 static void test_debounce_runs_last_payload(void **state)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + 30000;
+    const int64_t end_ms = jobq_test_deadline();
     pool *p = *state;
     int64_t max_jobs = 0;
     client_group clients;
@@ -328,11 +328,11 @@ static void test_debounce_runs_last_payload(void **state)
         kill_random_children(p, 1, 60, /* dispatcher */ false);
     }
     clients_stop(p);
-    clients_wait(&clients, 30);
+    clients_wait(&clients);
     assert_true(client_push(p, "debounced", 999999, DEBOUNCED, NULL) >= 0);
-    wait_until(pool_ledger_count(p, "done 999999 ") == 1, 30);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "done 999999 ") == 1);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     print_message("%d pushes, %d jobs\n", pool_ledger_count(p, "pushed"),
                   count_ledger_job_ids(p, "done"));
     assert_true(max_jobs <= 2);
@@ -373,9 +373,9 @@ static void test_repeated_push_applies_once_under_kills(void **state)
     start_worker(p, "processes=2 max_crashes=0");
     clients_start(&clients, p, PUSHERS, push_idempotent);
     kill_random_children(p, 1000, 100, /* dispatcher */ true);
-    clients_wait(&clients, 60);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     push_idempotent(p, 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_ledger_count(p, "accepted"), IDEMPOTENT_JOBS);
@@ -427,13 +427,12 @@ static void test_key_is_released_before_start(void **state)
             pool_kill(pool_dispatcher(p));
         /* Wait for progress. Under load, no job might otherwise start between two kills. */
         wait_until(pool_ledger_count(p, "stored") > stored || pool_ledger_count(p, "done 0 ") > 0 ||
-                       pool_ledger_count(p, "key-not-released") > 0,
-                   30);
+                   pool_ledger_count(p, "key-not-released") > 0);
     }
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     clients_stop(p);
-    clients_wait(&clients, 30);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "key-not-released"), 0);
     assert_int_equal(pool_ledger_count(p, "duplicate key"), 0);
     assert_int_equal(pool_ledger_count(p, "audit problem"), 0);
@@ -447,7 +446,7 @@ static void run_short_chain(pool *p, const char *options)
     chain_options = options;
     assert_int_equal(client_push(p, "push_successor", 4, options, NULL), 0);
     start_worker(p, "processes=2 stop_when_empty=1");
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "key-not-released"), 0);
     check_keys_are_free(p, (const char *const[]){"unique=chain", NULL});
 }
@@ -523,11 +522,11 @@ static void test_metrics_match_ledger(void **state)
 
     start_worker(p, "processes=3");
     clients_start(&clients, p, 2, push_mixed_jobs);
-    clients_wait(&clients, 30);
-    wait_until((sum_metrics(p, &sum), sum.counts[JOBQ_METRIC_DONE] > 0), 30);
+    clients_wait(&clients);
+    wait_until((sum_metrics(p, &sum), sum.counts[JOBQ_METRIC_DONE] > 0));
     pool_push_many(p, "succeed", 1, NULL, LATE_JOBS); /* flushed at shutdown */
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     sum_metrics(p, &sum);
     crashed = pool_ledger_count(p, "run") - pool_ledger_count(p, "done") -
               pool_ledger_count(p, "failed") - pool_ledger_count(p, "released");
@@ -578,11 +577,11 @@ static void check_worker_status(pool *p, const char *options)
 
     usleep(400000);
     pool_start(p, options);
-    wait_until(read_running_job(p, reported), 60);
+    wait_until(read_running_job(p, reported));
     assert_string_equal(reported, id);
     pool_open_gate(p);
-    wait_until(!read_running_job(p, reported), 60);
-    pool_stop(p, 30);
+    wait_until(!read_running_job(p, reported));
+    pool_stop(p);
     sum_metrics(p, &sum);
     assert_int_equal(sum_buckets(sum.waits), 1);
     for (int k = 0; k <= 8; k++)
@@ -637,8 +636,8 @@ static void test_retention_set_on_burial(void **state)
     for (int i = 0; i < CASES; i++)
         assert_int_equal(client_push(p, cases[i].name, cases[i].arg, cases[i].options, ids[i]), 0);
     pool_start(p, "processes=2 keep_dead=50 max_releases=2");
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == CASES, 30);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == CASES);
+    pool_stop(p);
     for (int i = 0; i < CASES; i++)
         check_retention(p->queue, ids[i], cases[i].reason, RETENTION_SECONDS);
 }
@@ -678,14 +677,14 @@ static void test_expired_dead_jobs_are_deleted(void **state)
     assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, 3));
     for (int i = 0; i < 3; i++)
         assert_int_equal(client_push(p, "fail", 0, "tries=1", NULL), 0);
-    pool_start(p, "processes=1 keep_dead=1.5 lease=1");
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 3, 30);
     if (capacity_is_exact())
         assert_code(client_push(p, "fail", 0, NULL, NULL), JOBQ_EFULL);
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);
-    wait_until(client_push(p, "noop", 0, NULL, NULL) == 0, 30);
-    wait_until(pool_ledger_count(p, "end noop") == 1, 30);
-    pool_stop(p, 30);
+    pool_start(p, "processes=1 keep_dead=1.5 lease=1");
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0);
+    wait_until(client_push(p, "noop", 0, NULL, NULL) == 0);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
 }
 
 /* Dead jobs are also deleted by a worker whose only queue is paused. Rule F4. */
@@ -698,8 +697,8 @@ static void test_dead_jobs_are_deleted_while_paused(void **state)
     assert_int_equal(pool_run(p, "processes=1 keep_dead=1.5 stop_when_empty=1"), 0);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
     pool_start(p, "processes=1 lease=120");
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0);
+    pool_stop(p);
 }
 
 /* Retries a dead job at its retention deadline plus after_ms. Returns whether that succeeded. */
@@ -725,7 +724,7 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
         return false;
     }
     assert_true(requested_ms <= deadline_ms);
-    wait_until(pool_ledger_count(p, line) > runs, 30);
+    wait_until(pool_ledger_count(p, line) > runs);
     return true;
 }
 
@@ -750,11 +749,11 @@ static void test_retry_races_with_deletion(void **state)
     pool_start(p, "processes=2 keep_dead=0.3 max_crashes=0 sleep=0.05");
     clients_start(&clients, p, 6, retry_until_stopped);
     kill_random_children(p, 1500, 150, /* dispatcher */ true);
-    wait_until(pool_ledger_count(p, "retried") >= 5 && pool_ledger_count(p, "too late") >= 5, 60);
+    wait_until(pool_ledger_count(p, "retried") >= 5 && pool_ledger_count(p, "too late") >= 5);
     clients_stop(p);
-    clients_wait(&clients, 60);
-    wait_until(count_all(p) == 0, 30);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    wait_until(count_all(p) == 0);
+    pool_stop(p);
     assert_true(is_consistent(p));
 }
 

@@ -70,14 +70,14 @@ static void test_pid1_reaps_and_stops(void **state)
     pool_push_many(p, "make_orphans", 5, NULL, 4);
     pool_push_many(p, "noop", 0, NULL, 20);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, "end") == 24 && pool_ledger_count(p, "orphan") == 20, 30);
+    wait_until(pool_ledger_count(p, "end") == 24 && pool_ledger_count(p, "orphan") == 20);
     master = master_pid(p);
     assert_true(master > 0);
-    wait_until(count_zombies(master) == 0, 10);
+    wait_until(count_zombies(master) == 0);
     pool_push(p, "sleep", 500, NULL);
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     assert_int_equal(kill(master, SIGTERM), 0);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_true(pool_output_contains(p, "Stopping: shutdown requested"));
@@ -92,13 +92,13 @@ static void test_pid1_second_signal_interrupts(void **state)
 
     skip_without_pid_namespace();
     p->mode = POOL_PID1;
-    strcpy(id, pool_push(p, "sleep", 60000, NULL));
+    strcpy(id, pool_push(p, "sleep", UNTIL_GATE, NULL));
     pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     master = master_pid(p);
     kill(master, SIGTERM);
     kill(master, SIGINT);
-    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
+    assert_int_equal(pool_wait(p), JOBQ_EXIT_SIGINT);
     pool_assert_job(p, id, "ready failures=0 crashes=0 ");
 }
 
@@ -112,7 +112,7 @@ static void test_pid1_replaces_child(void **state)
     pool_push(p, "crash", SIGKILL, "tries=1");
     pool_push_many(p, "noop", 0, NULL, 10);
     pool_start(p, "processes=1 stop_when_empty=1");
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 10);
     assert_true(pool_output_contains(p, "Crashed: crash"));
 }
@@ -139,9 +139,9 @@ static void test_oom_prefers_children(void **state)
     pool *p = *state;
     pid_t children[2];
 
-    pool_push_many(p, "sleep", 60000, NULL, 2);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 2);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, "begin sleep") == 2 && pool_dispatcher(p), 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2 && pool_dispatcher(p));
     assert_int_equal(pool_children(p, children, 2), 2);
     for (int i = 0; i < 2; i++) {
         assert_true(oom_score(children[i]) > oom_score(p->pid));
@@ -149,7 +149,7 @@ static void test_oom_prefers_children(void **state)
     }
     pool_signal(p, SIGTERM);
     pool_signal(p, SIGINT); /* two identical signals could be merged */
-    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
+    assert_int_equal(pool_wait(p), JOBQ_EXIT_SIGINT);
 }
 
 /* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run. */
@@ -161,7 +161,7 @@ static void test_repeatedly_killed_job_is_buried(void **state)
     strcpy(id, pool_push(p, "crash", SIGKILL, "tries=0 backoff=0"));
     pool_push_many(p, "noop", 0, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 max_crashes=3"), 0);
-    assert_string_equal(pool_job_summary(p, id), "dead failures=0 crashes=3 deliveries=3");
+    pool_assert_job(p, id, "dead failures=0 crashes=3 ");
     assert_int_equal(pool_ledger_count(p, "begin crash"), 3);
     assert_int_equal(pool_ledger_count(p, "end noop"), 20);
     assert_true(pool_output_contains(p, "the job is dead (crashed): killed by signal 9"));

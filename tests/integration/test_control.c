@@ -13,10 +13,6 @@ typedef struct {
     pool pool, other;
 } fixture;
 
-/* The time allowed for the store to notify a worker of a command. Without a notification, the
- * worker would need at least ten seconds to notice it. */
-enum { NOTIFY_SECONDS = 5 };
-
 static int set_up(void **state)
 {
     static fixture f;
@@ -72,9 +68,9 @@ static int cancel_job(pool *p, const char *id, bool force)
 static void stop_worker_forcibly(pool *p)
 {
     pool_signal(p, SIGTERM);
-    usleep(300000); /* simultaneous signals count as one */
+    wait_until(pool_output_contains(p, "Waiting for")); /* simultaneous signals count as one */
     pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(p), JOBQ_EXIT_INTERRUPTED);
 }
 
 static bool is_idle(pool *p)
@@ -87,7 +83,7 @@ static void start_idle(pool *p, const char *options)
 {
     pool_push(p, "noop", 0, NULL);
     pool_start(p, options);
-    wait_until(is_idle(p), 20);
+    wait_until(is_idle(p));
 }
 
 static bool starts_within(const pool *p, const char *prefix, int n, int64_t ms)
@@ -148,45 +144,42 @@ static void test_pause_lets_running_jobs_finish(void **state)
     pool *p = &((fixture *)*state)->pool;
     char last[JOBQ_ID_SIZE];
 
-    pool_push_many(p, "sleep", 7000, NULL, 2);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 2);
     pool_start(p, "processes=2 prefetch=20");
-    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2);
     pool_push_many(p, "noop", 0, NULL, 9);
     strcpy(last, pool_push(p, "noop", 0, NULL));
     pause_queue(p, "default", /* ttl_ms */ 0);
-    wait_until(pool_output_contains(p, "Paused: default"), NOTIFY_SECONDS);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) == 10, NOTIFY_SECONDS);
+    wait_until(pool_output_contains(p, "Paused: default"));
+    wait_until(pool_stat(p, JOBQ_STAT_READY) == 10);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
     pool_assert_job(p, last, "ready failures=0 crashes=0 ");
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end sleep") == 2, 20);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end sleep") == 2);
     assert_false(starts_within(p, "begin noop", 1, 1000));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 11);
     resume_queue(p, "default");
-    wait_until(pool_output_contains(p, "Resumed: default"), NOTIFY_SECONDS);
-    wait_until(pool_ledger_count(p, "end noop") == 11, 20);
-    pool_stop(p, 30);
+    wait_until(pool_output_contains(p, "Resumed: default"));
+    wait_until(pool_ledger_count(p, "end noop") == 11);
+    pool_stop(p);
 }
 
 /* Prefetched jobs are requeued while the current job is still running, and never start. Rule L1. */
 static void test_pause_requeues_prefetched(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    int started;
 
-    pool_push(p, "sleep", 800, NULL);
-    pool_push_many(p, "sleep", 8000, NULL, 5);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 6);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger_count(p, "begin sleep") >= 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") >= 1);
     pause_queue(p, NULL, /* ttl_ms */ 0);
-    wait_until(pool_output_contains(p, "Paused: "), NOTIFY_SECONDS);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) >= 4, NOTIFY_SECONDS);
-    started = pool_ledger_count(p, "begin sleep");
-    assert_in_range(started, 1, 2); /* under load, the first job may finish before the pause */
-    assert_true(pool_ledger_count(p, "end sleep") <= 1);
-    wait_until(pool_ledger_count(p, "end sleep") >= 1, 20);
-    assert_false(starts_within(p, "begin sleep", started + 1, 500));
-    pool_stop(p, 30);
+    wait_until(pool_output_contains(p, "Paused: "));
+    wait_until(pool_stat(p, JOBQ_STAT_READY) == 5);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end sleep") >= 1);
+    assert_false(starts_within(p, "begin sleep", 2, 500));
+    pool_stop(p);
     resume_queue(p, NULL);
 }
 
@@ -195,11 +188,11 @@ static void test_usr2_requeues_prefetched(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
-    pool_push_many(p, "sleep", 8000, NULL, 6);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 6);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     pool_signal(p, SIGUSR2);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) == 5, NOTIFY_SECONDS);
+    wait_until(pool_stat(p, JOBQ_STAT_READY) == 5);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 1);
     stop_worker_forcibly(p);
@@ -213,11 +206,11 @@ static void test_other_queues_are_served_during_pause(void **state)
     p->queues[0] = "mail";
     p->queues[1] = "default";
     pause_queue(p, "mail", /* ttl_ms */ 0);
-    start_idle(p, "processes=1 sleep=30");
-    wait_until(pool_output_contains(p, "Paused: mail"), NOTIFY_SECONDS);
+    start_idle(p, "processes=1 sleep=3600 lease=3600");
+    wait_until(pool_output_contains(p, "Paused: mail"));
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 2, NOTIFY_SECONDS);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 2);
+    pool_stop(p);
 }
 
 /* A pause with a TTL expires by the store's clock. Rule L1. */
@@ -229,12 +222,12 @@ static void test_pause_expires_after_ttl(void **state)
     start_idle(p, "processes=1");
     start_ms = jobq__clock_mono_ms();
     pause_queue(p, "default", /* ttl_ms */ 2500);
-    wait_until(pool_output_contains(p, "Paused: default"), NOTIFY_SECONDS);
+    wait_until(pool_output_contains(p, "Paused: default"));
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 2, 2 + NOTIFY_SECONDS);
+    wait_until(pool_ledger_count(p, "end noop") == 2);
     assert_true(jobq__clock_mono_ms() - start_ms >= 2400);
-    wait_until(pool_output_contains(p, "Resumed: default"), NOTIFY_SECONDS);
-    pool_stop(p, 30);
+    wait_until(pool_output_contains(p, "Resumed: default"));
+    pool_stop(p);
 }
 
 /* A paused worker exits after stop_when_empty_for. At each heartbeat it still looks for pending
@@ -247,7 +240,7 @@ static void test_idle_timeout_applies_while_paused(void **state)
     pause_queue(p, NULL, /* ttl_ms */ 0);
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 lease=3 stop_when_empty_for=3");
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
 }
 
@@ -262,25 +255,25 @@ static void test_force_ignores_only_global_pause(void **state)
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1");
     assert_false(starts_within(p, "begin noop", 1, 1500));
-    pool_stop(p, 30);
+    pool_stop(p);
     pool_start(p, "processes=1");
     assert_false(starts_within(p, "begin noop", 1, 1500));
     pool_open_at(&f->other, p->dsn, NULL);
     pool_start(&f->other, "processes=1 force=1");
-    wait_until(pool_ledger_count(&f->other, "end noop") == 1, 20);
+    wait_until(pool_ledger_count(&f->other, "end noop") == 1);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
     pause_queue(p, "default", /* ttl_ms */ 0);
-    wait_until(pool_output_contains(&f->other, "Paused: default"), NOTIFY_SECONDS);
+    wait_until(pool_output_contains(&f->other, "Paused: default"));
     pool_push(p, "noop", 0, NULL);
     assert_false(starts_within(&f->other, "begin noop", 2, 1000));
     resume_queue(p, "default");
-    wait_until(pool_ledger_count(&f->other, "end noop") == 2, NOTIFY_SECONDS);
+    wait_until(pool_ledger_count(&f->other, "end noop") == 2);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
-    pool_stop(&f->other, 30);
+    pool_stop(&f->other);
     pool_push(p, "noop", 0, NULL);
     resume_queue(p, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 1, NOTIFY_SECONDS);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
 }
 
 /* Rule G3: a paused queue counts as empty, and the worker's last log line names it. */
@@ -317,15 +310,15 @@ static void test_not_ready_while_all_are_paused(void **state)
     p->queues[0] = "mail";
     p->queues[1] = "default";
     pool_start(p, options);
-    wait_until(access(file, F_OK) == 0, 20);
+    wait_until(access(file, F_OK) == 0);
     pause_queue(p, "mail", /* ttl_ms */ 0);
-    wait_until(pool_output_contains(p, "Paused: mail"), NOTIFY_SECONDS);
+    wait_until(pool_output_contains(p, "Paused: mail"));
     assert_int_equal(access(file, F_OK), 0);
     pause_queue(p, "default", /* ttl_ms */ 0);
-    wait_until(access(file, F_OK) != 0, NOTIFY_SECONDS);
+    wait_until(access(file, F_OK) != 0);
     resume_queue(p, "mail");
-    wait_until(access(file, F_OK) == 0, NOTIFY_SECONDS);
-    pool_stop(p, 30);
+    wait_until(access(file, F_OK) == 0);
+    pool_stop(p);
 }
 
 /* ---- restart (rule L2) ----------------------------------------------------------------------- */
@@ -340,39 +333,37 @@ static void test_restart_stops_running_workers(void **state)
     pool_open_at(idle, p->dsn, NULL);
     start_idle(idle, "processes=2");
     pool_push(p, "sleep", 1, NULL);
-    wait_until(pool_ledger_count(idle, "end sleep") == 1, 20);
+    wait_until(pool_ledger_count(idle, "end sleep") == 1);
     pool_signal(idle, SIGUSR2); /* pause it, so that the other worker gets the jobs */
-    wait_until(pool_output_contains(idle, "Paused"), 20);
-    pool_push_many(p, "sleep", 5000, NULL, 4);
+    wait_until(pool_output_contains(idle, "Paused"));
+    pool_push_many(p, "sleep", PAST_STOP, NULL, 4);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     pool_signal(idle, SIGCONT);
-    wait_until(pool_output_contains(idle, "Resumed"), 20);
+    wait_until(pool_output_contains(idle, "Resumed"));
     pool_signal(idle, SIGUSR2);
     assert_ok(jobq_queue_restart_workers(p->queue));
-    assert_int_equal(pool_wait(p, 30), 0);
-    assert_int_equal(pool_wait(idle, 30), 0);
+    assert_int_equal(pool_wait(p), 0);
+    assert_int_equal(pool_wait(idle), 0);
     assert_true(pool_output_contains(p, "Stopping: restart requested"));
     assert_true(pool_output_contains(idle, "Stopping: restart requested"));
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 1);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
+    assert_ok(jobq_queue_clear(p->queue, "default", 7, NULL, NULL));
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=4 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
 }
 
-/* An idle worker reacts to a restart promptly. Rule L2. */
+/* An idle worker reacts to a restart without waiting for a heartbeat. Rule L2. */
 static void test_restart_idle_worker(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    int64_t start_ms;
 
-    start_idle(p, "processes=2");
-    start_ms = jobq__clock_mono_ms();
+    start_idle(p, "processes=2 lease=3600");
     assert_ok(jobq_queue_restart_workers(p->queue));
-    assert_int_equal(pool_wait(p, 30), 0);
-    assert_true(jobq__clock_mono_ms() - start_ms < NOTIFY_SECONDS * 1000);
+    assert_int_equal(pool_wait(p), 0);
     assert_true(pool_output_contains(p, "Stopping: restart requested"));
 }
 
@@ -403,19 +394,23 @@ static void test_cancelled_prefetched_job_never_starts(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[JOBQ_ID_SIZE];
+    bool was_reserved;
 
-    pool_push(p, "sleep", 800, NULL);
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_push_many(p, "noop", 0, NULL, 2);
     strcpy(id, pool_push(p, "cancel_ignore", 0, NULL));
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 5 || pool_ledger_count(p, "end sleep"), 20);
-    cancel_job(p, id, /* force */ false);
-    wait_until(is_cancelled(p, id), NOTIFY_SECONDS);
-    wait_until(pool_ledger_count(p, "end noop") == 3, 20);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
+    /* On a slow machine, the worker has already requeued the job. */
+    was_reserved = cancel_job(p, id, /* force */ false) == JOBQ_CANCEL_PENDING;
+    wait_until(is_cancelled(p, id));
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end noop") == 3);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin cancel_ignore"), 0);
-    assert_string_equal(last_outcome(p, id), "stopped");
+    if (was_reserved)
+        assert_string_equal(last_outcome(p, id), "stopped");
     pool_assert_job(p, id, "dead failures=0 crashes=0 ");
 }
 
@@ -425,20 +420,21 @@ static void test_cancelled_job_may_still_succeed(void **state)
     pool *p = &((fixture *)*state)->pool;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "cancel_ignore", 10000, NULL));
-    pool_push(p, "cancel_ignore", 10000, NULL);
-    pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, "begin cancel_ignore") == 2, 20);
+    strcpy(id, pool_push(p, "cancel_ignore", UNTIL_GATE, NULL));
+    pool_push(p, "cancel_ignore", UNTIL_GATE, NULL);
+    pool_start(p, "processes=2 lease=3600");
+    wait_until(pool_ledger_count(p, "begin cancel_ignore") == 2);
     /* Let the next heartbeat pass, so that only a notification can deliver the cancellation. */
     usleep(2500000);
     assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_CANCEL_PENDING);
-    wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 1);
     assert_int_equal(pool_ledger_count(p, "end cancel_ignore"), 0);
-    wait_until(pool_ledger_count(p, "end cancel_ignore") == 2, 20);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end cancel_ignore") == 2);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_int_equal(pool_ledger_count(p, "noticed-cancel"), 1);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* A cancelled job that fails or is released becomes dead, even if it has tries left. Rule L3. */
@@ -447,20 +443,22 @@ static void test_cancelled_job_is_not_retried(void **state)
     pool *p = &((fixture *)*state)->pool;
     char failing[JOBQ_ID_SIZE], releasing[JOBQ_ID_SIZE];
 
-    strcpy(failing, pool_push(p, "cancel_fail", 60000, NULL));
-    strcpy(releasing, pool_push(p, "cancel_release", 60000, NULL));
+    strcpy(failing, pool_push(p, "cancel_fail", UNTIL_GATE, NULL));
+    strcpy(releasing, pool_push(p, "cancel_release", UNTIL_GATE, NULL));
     pool_start(p, "processes=2 verbose=1");
-    wait_until(pool_ledger_count(p, "begin") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin") == 2);
     cancel_job(p, failing, /* force */ false);
     cancel_job(p, releasing, /* force */ false);
-    wait_until(is_cancelled(p, failing), NOTIFY_SECONDS);
-    wait_until(is_cancelled(p, releasing), NOTIFY_SECONDS);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 2);
+    pool_open_gate(p);
+    wait_until(is_cancelled(p, failing));
+    wait_until(is_cancelled(p, releasing));
     assert_string_equal(last_outcome(p, failing), "failed");
     assert_string_equal(last_outcome(p, releasing), "released");
-    wait_until(pool_output_contains(p, "Cancelled: cancel_fail"), 10);
+    wait_until(pool_output_contains(p, "Cancelled: cancel_fail"));
     assert_true(pool_output_contains(p, ": aborted after cancellation"));
     assert_true(pool_output_contains(p, "Cancelled: cancel_release"));
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* A hard cancellation interrupts the handler, and kills it if necessary. Other jobs continue. Rule
@@ -470,25 +468,26 @@ static void test_forced_cancel_interrupts_handler(void **state)
     pool *p = &((fixture *)*state)->pool;
     char sleeping[JOBQ_ID_SIZE], unresponsive[JOBQ_ID_SIZE], ignoring[JOBQ_ID_SIZE];
 
-    strcpy(sleeping, pool_push(p, "sleep", 60000, NULL));
-    strcpy(unresponsive, pool_push(p, "unresponsive", 60000, "tries=1"));
-    strcpy(ignoring, pool_push(p, "ignore_interrupt", 60000, NULL));
-    pool_push(p, "cancel_ignore", 8000, NULL);
+    strcpy(sleeping, pool_push(p, "sleep", UNTIL_GATE, NULL));
+    strcpy(unresponsive, pool_push(p, "unresponsive", UNTIL_GATE, "tries=1"));
+    strcpy(ignoring, pool_push(p, "ignore_interrupt", UNTIL_GATE, NULL));
+    pool_push(p, "cancel_ignore", UNTIL_GATE, NULL);
     pool_start(p, "processes=4 timeout_grace=0.5");
-    wait_until(pool_ledger_count(p, "begin") == 4, 20);
+    wait_until(pool_ledger_count(p, "begin") == 4);
     cancel_job(p, sleeping, /* force */ true);
-    wait_until(is_cancelled(p, sleeping), NOTIFY_SECONDS);
+    wait_until(is_cancelled(p, sleeping));
     assert_int_equal(cancel_job(p, unresponsive, /* force */ true), JOBQ_CANCEL_PENDING);
     assert_int_equal(cancel_job(p, ignoring, /* force */ false), JOBQ_CANCEL_PENDING);
     assert_int_equal(cancel_job(p, ignoring, /* force */ true), JOBQ_CANCEL_PENDING);
-    wait_until(is_cancelled(p, unresponsive), NOTIFY_SECONDS);
-    wait_until(is_cancelled(p, ignoring), NOTIFY_SECONDS);
+    wait_until(is_cancelled(p, unresponsive));
+    wait_until(is_cancelled(p, ignoring));
     assert_string_equal(last_outcome(p, sleeping), "stopped");
     assert_string_equal(last_outcome(p, unresponsive), "stopped");
     pool_assert_job(p, unresponsive, "dead failures=0 crashes=0 ");
-    wait_until(pool_ledger_count(p, "end cancel_ignore") == 1, 20);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end cancel_ignore") == 1);
     assert_int_equal(pool_ledger_count(p, "noticed-cancel"), 0);
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_true(pool_output_contains(p, "Cancelled: unresponsive"));
 }
 
@@ -498,15 +497,16 @@ static void test_cancel_survives_dispatcher_crash(void **state)
     pool *p = &((fixture *)*state)->pool;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "cancel_fail", 60000, NULL));
+    strcpy(id, pool_push(p, "cancel_fail", UNTIL_GATE, NULL));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin cancel_fail") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin cancel_fail") == 1);
     cancel_job(p, id, /* force */ false);
-    wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);
-    wait_until(pool_kill(pool_dispatcher(p)), 10);
-    wait_until(is_cancelled(p, id), 30);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 1);
+    wait_until(pool_kill(pool_dispatcher(p)));
+    pool_open_gate(p);
+    wait_until(is_cancelled(p, id));
     assert_string_equal(last_outcome(p, id), "failed");
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* If the whole worker dies, the next worker buries the cancelled job without starting it. Rule
@@ -516,18 +516,18 @@ static void test_cancel_survives_worker_crash(void **state)
     pool *p = &((fixture *)*state)->pool;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "unresponsive", 60000, NULL));
+    strcpy(id, pool_push(p, "unresponsive", UNTIL_GATE, NULL));
     pool_start(p, "processes=1 lease=2");
-    wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 1);
     pool_dispatcher(p);
     assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_CANCEL_PENDING);
-    kill(-p->pid, SIGKILL);                             /* master and dispatcher at once */
-    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
+    kill(-p->pid, SIGKILL);                         /* master and dispatcher at once */
+    assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     pool_start(p, "processes=1 lease=2");
-    wait_until(is_cancelled(p, id), 40);
+    wait_until(is_cancelled(p, id));
     assert_int_equal(pool_ledger_count(p, "begin unresponsive"), 1);
-    wait_until(pool_output_contains(p, "Cancelled: unresponsive"), NOTIFY_SECONDS);
-    pool_stop(p, 30);
+    wait_until(pool_output_contains(p, "Cancelled: unresponsive"));
+    pool_stop(p);
 }
 
 /* A cancelled job that fails during an outage is buried when the store recovers. Rule L3. */
@@ -537,17 +537,18 @@ static void test_cancel_survives_outage(void **state)
     pool *p = &f->pool;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "slow_fail", 6000, NULL));
+    strcpy(id, pool_push(p, "cancel_fail", UNTIL_GATE, NULL));
     pool_start(p, "processes=1 max_reserve_failures=0");
-    wait_until(pool_ledger_count(p, "begin") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin") == 1);
     cancel_job(p, id, /* force */ false);
-    usleep(1500000);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 1);
     server_stop(f->server);
-    wait_until(pool_output_contains(p, "error: store call failed"), 40);
-    usleep(5000000);
+    wait_until(pool_output_contains(p, "error: store call failed"));
+    pool_open_gate(p);
+    usleep(1000000); /* the outage outlasts the job */
     server_restart(f->server);
-    wait_until(is_cancelled(p, id), 60);
-    pool_stop(p, 30);
+    wait_until(is_cancelled(p, id));
+    pool_stop(p);
 }
 
 int main(void)

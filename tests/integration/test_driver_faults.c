@@ -311,7 +311,7 @@ static void expire_lease(void)
         .worker = fixture.queue, .lease_ms = 1, .running = fixture.tokens, .running_count = 2};
 
     assert_ok(jobq__store_renew(store, &renewal));
-    wait_until(store_now() > renewal.now_ms + 2, 10);
+    wait_until(store_now() > renewal.now_ms + 2);
 }
 
 static int rescue(void)

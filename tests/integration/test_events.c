@@ -193,7 +193,7 @@ static int run_worker_until(fixture *f, const char *processes, const char *line)
 {
     const pid_t pid = start_worker(f, processes);
 
-    wait_until(count_lines(f, line) > 0, 20);
+    wait_until(count_lines(f, line) > 0);
     return stop_worker(pid);
 }
 
@@ -271,13 +271,13 @@ static void test_outage_and_recovery_events(void **state)
     assert_ok(jobq_queue_migrate(f->queue));
     f->events = events;
     pid = start_worker(f, "1");
-    wait_until(count_workers(f) > 0, 20);
+    wait_until(count_workers(f) > 0);
     db = open_sqlite(f);
     assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-    wait_until(count_lines(f, "store.error - with a message 2") == 1, 30);
+    wait_until(count_lines(f, "store.error - with a message 2") == 1);
     assert_int_equal(sqlite3_exec(db, "COMMIT", NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
-    wait_until(count_lines(f, "store.recovered") > 0, 30);
+    wait_until(count_lines(f, "store.recovered") > 0);
     assert_int_equal(stop_worker(pid), 0);
     assert_int_equal(count_lines(f, "store.recovered"), 1);
     assert_int_equal(count_lines(f, "store.error - with a message 1"), 1);
@@ -294,12 +294,12 @@ static void test_pause_and_resume_events(void **state)
     assert_ok(jobq_queue_migrate(f->queue));
     f->events = events;
     pid = start_worker(f, "2");
-    wait_until(count_workers(f) > 0, 20);
+    wait_until(count_workers(f) > 0);
     assert_ok(jobq_queue_pause(f->queue, "other", 5, /* ttl_ms */ 0));
     assert_ok(jobq_queue_pause(f->queue, "default", 7, /* ttl_ms */ 0));
-    wait_until(count_lines(f, "queue.paused default") == 1, 20);
+    wait_until(count_lines(f, "queue.paused default") == 1);
     assert_ok(jobq_queue_resume(f->queue, "default", 7));
-    wait_until(count_lines(f, "queue.resumed default") == 1, 20);
+    wait_until(count_lines(f, "queue.resumed default") == 1);
     assert_int_equal(stop_worker(pid), 0);
     assert_int_equal(count_lines(f, ""), 2);
     assert_true(first_line_starts_with(f, "queue.paused"));
@@ -325,17 +325,17 @@ static void test_veto_stops_jobs_from_starting(void **state)
     for (int i = 0; i < 200; i++)
         push(f, "sleep");
     pid = start_worker(f, "1");
-    wait_until(count_lines(f, "sleep") >= 3, 20);
+    wait_until(count_lines(f, "sleep") >= 3);
     close(open(f->veto_file, O_CREAT | O_WRONLY, 0600));
-    wait_until(has_no_reserved_jobs(f, values), 5);
+    wait_until(has_no_reserved_jobs(f, values));
     ran = count_lines(f, "sleep");
     assert_true(ran < 200);
     assert_int_equal(values[JOBQ_STAT_READY], 200 - ran);
-    wait_until(count_lines(f, "looping") > ran + 5, 20); /* the event keeps firing */
+    wait_until(count_lines(f, "looping") > ran + 5); /* the event keeps firing */
     assert_int_equal(count_lines(f, "sleep"), ran);
     unlink(f->veto_file);
-    wait_until(count_lines(f, "sleep") == 200, 30);
-    wait_until(count_lines(f, "idle") > 0, 20);
+    wait_until(count_lines(f, "sleep") == 200);
+    wait_until(count_lines(f, "idle") > 0);
     assert_int_equal(stop_worker(pid), 0);
     assert_true(count_lines(f, "looping") >= 200);
 }

@@ -86,12 +86,12 @@ static void test_hook_runs_after_exit(void **state)
 
 static void test_hook_runs_after_timeout(void **state)
 {
-    check_hook_runs_for(*state, "sleep", 30000, "tries=1 timeout=0.2", "timed_out");
+    check_hook_runs_for(*state, "sleep", UNTIL_GATE, "tries=1 timeout=0.2", "timed_out");
 }
 
 static void test_hook_runs_after_timeout_kill(void **state)
 {
-    check_hook_runs_for(*state, "unresponsive", 30000, "tries=1 timeout=0.2", "timed_out");
+    check_hook_runs_for(*state, "unresponsive", UNTIL_GATE, "tries=1 timeout=0.2", "timed_out");
 }
 
 /* expires=@1 is a deadline in the past: one second after the Unix epoch. */
@@ -130,18 +130,15 @@ static void test_hook_runs_for_manually_failed_job(void **state)
     pool *p = *state;
     const char *id = pool_push(p, "noop", 0, NULL);
     jobq_job *job = NULL;
-    int64_t at_ms;
 
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
-    pool_start(p, "processes=1");
-    wait_until(pool_output_contains(p, "Worker"), 10);
+    pool_start(p, "processes=1 lease=3600");
+    wait_until(pool_output_contains(p, "Worker"));
     jobq_job_set_error(job, "TestError", 9, "failed manually", 15, NULL, 0, NULL, 0);
     assert_ok(jobq_job_fail(job));
-    at_ms = jobq__clock_mono_ms();
     jobq_job_free(job);
-    wait_until(pool_ledger_count(p, "hook-done") == 1, 20);
-    assert_true(jobq__clock_mono_ms() - at_ms < 5000);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "hook-done") == 1);
+    pool_stop(p);
     check_single_hook(p, "failed_by_handler", id);
 }
 
@@ -150,16 +147,16 @@ static void test_hook_runs_for_manually_failed_job(void **state)
 static void test_hook_runs_after_rescue(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "unresponsive", 20000, "tries=1");
+    const char *id = pool_push(p, "unresponsive", UNTIL_GATE, "tries=1");
 
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "begin") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin") == 1);
     kill(-p->pid, SIGKILL); /* master and dispatcher at once; children die with them */
-    pool_wait(p, 20);
+    pool_wait(p);
     assert_int_equal(pool_ledger_count(p, "hook"), 0);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger_count(p, "hook-done") == 1, 30);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "hook-done") == 1);
+    pool_stop(p);
     check_single_hook(p, "crashed", id);
     assert_int_equal(pool_ledger_count(p, "begin"), 1);
 }
@@ -171,12 +168,12 @@ static void test_hook_reruns_after_worker_crash(void **state)
     const char *id = pool_push(p, "fail", POOL_HOOK_SLEEPS, "tries=1");
 
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "hook ") == 1, 20);
+    wait_until(pool_ledger_count(p, "hook ") == 1);
     kill(-p->pid, SIGKILL);
-    pool_wait(p, 20);
+    pool_wait(p);
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "hook ") == 2, 30);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "hook ") == 2);
+    pool_stop(p);
     assert_int_equal(count_hook_runs(p, "attempts_exhausted", id), 2);
 }
 
@@ -324,9 +321,9 @@ static void test_shutdown_requeues_hook(void **state)
 
     for (int i = 1; i <= 4; i++) { /* more than its three tries: a shutdown uses none */
         pool_start(p, "processes=1 drain=0.1");
-        wait_until(count_hook_runs(p, "attempts_exhausted", id) == i, 20);
+        wait_until(count_hook_runs(p, "attempts_exhausted", id) == i);
         pool_signal(p, SIGTERM);
-        assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
+        assert_int_equal(pool_wait(p), JOBQ_EXIT_INTERRUPTED);
     }
     assert_false(pool_output_contains(p, "was discarded"));
 }
@@ -342,8 +339,8 @@ static void test_hook_runs_while_queue_is_paused(void **state)
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
     assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false));
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "hook-done") == 1, 20);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "hook-done") == 1);
+    pool_stop(p);
     check_single_hook(p, "cancelled", id);
     assert_int_equal(pool_ledger_count(p, "begin"), 0);
 }

@@ -73,8 +73,8 @@ static void kill_all(pool *p)
     for (size_t i = n; i-- > 0;)
         if (pids[i] > 0)
             kill(pids[i], SIGKILL);
-    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
-    wait_until(pool_all_exited(p), 10);
+    assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
+    wait_until(pool_all_exited(p));
 }
 
 /* ---- each job runs once ---------------------------------------------------------------------- */
@@ -167,21 +167,21 @@ static void test_host_failure_counts_only_for_running_jobs(void **state)
     dead_summary dead;
 
     pool_push_many(p, "noop", 0, "tries=1", 300);
-    pool_push_many(p, "unresponsive", 60000, "tries=1", 2);
+    pool_push_many(p, "unresponsive", UNTIL_GATE, "tries=1", 2);
     pool_push_many(p, "noop", 0, "tries=1", 300);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger_count(p, "begin unresponsive") == 2, 30);
-    wait_until(count_running_in_heartbeat(p) == 2, 10);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 2);
+    wait_until(count_running_in_heartbeat(p) == 2);
     kill_all(p);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger_count(p, "end noop") == 600, 30);
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 2, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 600);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 2);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 600);
     assert_int_equal(pool_ledger_count(p, "begin unresponsive"), 2);
     dead = summarize_dead(p->queue, p, "unresponsive");
     assert_int_equal(dead.crashed, 2);
     assert_int_equal(dead.started, 2);
-    pool_stop(p, 20);
+    pool_stop(p);
 }
 
 /* Rule C5. */
@@ -192,9 +192,11 @@ static void test_host_failure_buries_at_most_one_job_per_child(void **state)
 
     pool_push_many(p, "sleep", 40, "tries=1", 60);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger_count(p, "end sleep") >= 10, 30);
+    wait_until(pool_ledger_count(p, "end sleep") >= 10);
     kill_all(p);
-    assert_int_equal(pool_run(p, "processes=4 lease=1 stop_when_empty_for=2.5"), 0);
+    pool_start(p, "processes=4 lease=1");
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     dead = summarize_dead(p->queue, p, "sleep");
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 60 - (dead.count - dead.started));
     assert_in_range(dead.count, 0, 2); /* jobs that were running, or recorded as about to start */
@@ -215,13 +217,14 @@ static void test_final_attempt_never_starts_twice(void **state)
 
         pool_start(p, "processes=2 lease=1");
         wait_until(pool_ledger_count(p, "begin noop") >= target ||
-                       pool_stat(p, JOBQ_STAT_BACKLOG) == 0,
-                   30);
+                   pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
         if (i % 2)
             pool_kill(pool_dispatcher(p));
         kill_all(p);
     }
-    assert_int_equal(pool_run(p, "processes=2 lease=1 stop_when_empty_for=2.5"), 0);
+    pool_start(p, "processes=2 lease=1");
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     dead = summarize_dead(p->queue, NULL, "noop");
     print_message("%d dead of %d, of which %d never started\n", dead.count, JOBS,
                   JOBS - pool_ledger_count(p, "begin noop"));

@@ -79,12 +79,12 @@ static void test_cancelled_batch_runs_only_its_callback(void **state)
 
     create(p, JOBQ_FLOW_BATCH, 6, id);
     /* On a slow machine, one call may return before all members are cancelled. */
-    wait_until(jobq_queue_cancel(p->queue, id, strlen(id), false) != JOBQ_CANCEL_PENDING, 60);
+    wait_until(jobq_queue_cancel(p->queue, id, strlen(id), false) != JOBQ_CANCEL_PENDING);
     assert_int_equal(jobq_queue_wait_flow(p->queue, id, strlen(id), 0, &status), JOBQ_EDEAD);
     assert_true(status.skipped == 6 && status.dead == 0);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "end sleep") == 1, 60);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end sleep") == 1);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin "), 1);
 }
 

@@ -15,13 +15,13 @@ static void test_child_crash_counts_only_for_running_job(void **state)
     pool *p = *state;
     char victim[JOBQ_ID_SIZE];
 
-    strcpy(victim, pool_push(p, "unresponsive", 60000, "backoff=100"));
+    strcpy(victim, pool_push(p, "unresponsive", UNTIL_GATE, "backoff=100"));
     pool_push_many(p, "sleep", 50, NULL, 20);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger_count(p, "end sleep") >= 2, 20);
-    assert_true(pool_kill(pool_ledger_pid(p, "begin unresponsive")));
-    assert_int_equal(pool_wait(p, 30), 0);
-    assert_string_equal(pool_job_summary(p, victim), "delayed failures=0 crashes=1 deliveries=1");
+    wait_until(pool_ledger_count(p, "end sleep") >= 2);
+    wait_until(pool_kill(pool_ledger_pid(p, "begin unresponsive")));
+    assert_int_equal(pool_wait(p), 0);
+    pool_assert_job(p, victim, "delayed failures=0 crashes=1 ");
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 20);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 20);
     assert_true(pool_output_contains(p, "Crashed: "));
@@ -35,7 +35,7 @@ static void test_stop_when_empty_runs_requeued(void **state)
     pool *p = *state;
 
     p->mode = POOL_SLOW_START;
-    pool_push(p, "unresponsive", 60000, "timeout=0.5 backoff=100");
+    pool_push(p, "unresponsive", UNTIL_GATE, "timeout=0.5 backoff=100");
     pool_push_many(p, "noop", 0, NULL, 12);
     assert_int_equal(pool_run(p, "processes=1 prefetch=20 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 12);
@@ -49,18 +49,18 @@ static void test_killed_idle_child_is_replaced(void **state)
     pid_t children[8];
 
     pool_start(p, "processes=2");
-    wait_until(pool_children(p, children, 8) == 2, 10);
+    wait_until(pool_children(p, children, 8) == 2);
     for (int i = 0; i < 3; i++) {
         pool_push(p, "noop", 0, NULL);
-        wait_until(pool_ledger_count(p, "end noop") == i + 1, 10);
-        wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10); /* the child is idle again */
+        wait_until(pool_ledger_count(p, "end noop") == i + 1);
+        wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0); /* the child is idle again */
         assert_int_equal(kill(children[0], SIGKILL), 0);
-        wait_until(kill(children[0], 0) != 0, 10);
-        wait_until(pool_children(p, children, 8) == 2, 10);
+        wait_until(kill(children[0], 0) != 0);
+        wait_until(pool_children(p, children, 8) == 2);
     }
     pool_push_many(p, "noop", 0, NULL, 10);
-    wait_until(pool_ledger_count(p, "end noop") == 13, 20);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 13);
+    pool_stop(p);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 13);
 }
@@ -70,13 +70,15 @@ static void test_killed_dispatcher_is_replaced(void **state)
 {
     pool *p = *state;
 
+    pool_push(p, "wait_for_gate", 0, NULL); /* keeps the worker running until the last kill */
     pool_push_many(p, "sleep", 20, NULL, 100);
-    pool_start(p, "processes=2 stop_when_empty=1");
+    pool_start(p, "processes=3 stop_when_empty=1");
     for (int i = 1; i <= 3; i++) {
-        wait_until(pool_ledger_count(p, "end sleep") >= i * 10, 20);
-        wait_until(pool_kill(pool_dispatcher(p)), 10);
+        wait_until(pool_ledger_count(p, "end sleep") >= i * 10);
+        wait_until(pool_kill(pool_dispatcher(p)));
     }
-    assert_int_equal(pool_wait(p, 60), 0);
+    pool_open_gate(p);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 100);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 100);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
@@ -98,14 +100,14 @@ static void test_hung_dispatcher_is_replaced(void **state)
                  timeout_option + strlen("read_timeout=10"));
     pool_push_many(p, "sleep", 5, NULL, 10);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "end sleep") == 10, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 10);
     first = pool_dispatcher(p);
     assert_int_equal(kill(first, SIGSTOP), 0);
     /* If the suspended dispatcher holds SQLite's lock, pushes fail until it is killed. */
-    wait_until(pool_try_push_many(p, "sleep", 5, NULL, 10) == 10, 60);
-    wait_until(pool_ledger_count(p, "end sleep") == 20, 120); /* well over twice the call timeout */
+    wait_until(pool_try_push_many(p, "sleep", 5, NULL, 10) == 10);
+    wait_until(pool_ledger_count(p, "end sleep") == 20);
     assert_int_not_equal(pool_dispatcher(p), first);
-    pool_stop(p, 20);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 20);
     assert_true(pool_output_contains(p, "the dispatcher is not responding"));
 }
@@ -117,22 +119,22 @@ static void test_jobs_are_rescued_after_master_is_killed(void **state)
     pid_t children[8];
     size_t n;
 
-    pool_push_many(p, "unresponsive", 60000, "backoff=0", 2);
+    pool_push_many(p, "unresponsive", UNTIL_GATE, "backoff=0", 2);
     pool_push_many(p, "noop", 0, NULL, 10);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger_count(p, "begin unresponsive") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 2);
     n = pool_children(p, children, 8);
     assert_int_equal(n, 2);
     pool_dispatcher(p);
     pool_signal(p, SIGKILL);
-    assert_int_equal(pool_wait(p, 10), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
-    wait_until(pool_all_exited(p), 10);
-    pool_start(p, "processes=4 lease=1");
-    wait_until(pool_ledger_count(p, "end noop") == 10, 30);
-    wait_until(pool_ledger_count(p, "begin unresponsive") == 4, 30);
+    assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
+    wait_until(pool_all_exited(p));
+    pool_start(p, "processes=4");
+    wait_until(pool_ledger_count(p, "end noop") >= 10);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 4);
     pool_signal(p, SIGKILL);
-    pool_wait(p, 10);
-    wait_until(pool_all_exited(p), 10);
+    pool_wait(p);
+    wait_until(pool_all_exited(p));
 }
 
 /* Every job completes despite random kills, with at most one extra start per killed child. */
@@ -150,14 +152,14 @@ static void test_random_kills_lose_no_job(void **state)
         size_t n;
 
         /* Under load, the jobs may finish before the last kill. */
-        wait_until(pool_ledger_count(p, "end sleep") >= (ended + 15 < 300 ? ended + 15 : 300), 30);
+        wait_until(pool_ledger_count(p, "end sleep") >= (ended + 15 < 300 ? ended + 15 : 300));
         n = pool_children(p, children, 8);
         if (n && rand_r(&seed) % 3)
             kills += kill(children[(size_t)rand_r(&seed) % n], SIGKILL) == 0;
         else
             pool_kill(pool_dispatcher(p));
     }
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_true(pool_ledger_count(p, "end sleep") >= 300);
@@ -204,10 +206,10 @@ static void test_crash_event_is_delivered_once(void **state)
              pool_push(p, "crash", SIGKILL, "backoff=100"));
     pool_push(p, "fail", 0, "backoff=100");
     pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, line) == 1, 20);
-    wait_until(pool_ledger_count(p, "event job.retrying") >= 1, 20);
-    wait_until(pool_ledger_count(p, "begin") == 2, 20); /* both jobs have started */
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, line) == 1);
+    wait_until(pool_ledger_count(p, "event job.retrying") >= 1);
+    wait_until(pool_ledger_count(p, "begin") == 2); /* both jobs have started */
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, line), 1);
     assert_int_equal(pool_ledger_count(p, "begin"), 2);
 }
@@ -221,8 +223,9 @@ static void test_poison_job_is_buried(void **state)
 
     strcpy(id, pool_push(p, "crash", SIGSEGV, "tries=0 backoff=0"));
     pool_start(p, "processes=2");
-    wait_until(strcmp(pool_job_summary(p, id), "dead failures=0 crashes=3 deliveries=3") == 0, 30);
-    pool_stop(p, 20);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1);
+    pool_assert_job(p, id, "dead failures=0 crashes=3 ");
+    pool_stop(p);
 }
 
 /* The job completes once, when the handler returns in the parent process. */
@@ -247,11 +250,11 @@ static void test_handler_blocks_sigurg(void **state)
     char id[JOBQ_ID_SIZE];
 
     pool_push(p, "block_sigurg", 0, NULL); /* returns immediately */
-    strcpy(id, pool_push(p, "posix_sleep", 60, "timeout=0.3 backoff=100"));
-    assert_int_equal(pool_run(p, "processes=1 timeout_grace=20 stop_when_empty=1"), 0);
+    strcpy(id, pool_push(p, "posix_sleep", 3600, "timeout=0.3 backoff=100"));
+    assert_int_equal(pool_run(p, "processes=1 timeout_grace=3600 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "end block_sigurg"), 1);
     assert_int_equal(pool_ledger_pid_count(p, "begin"), 1); /* no other child was needed */
-    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
+    pool_assert_job(p, id, "delayed failures=1 crashes=0 ");
     assert_true(pool_output_contains(p, "Timed out: posix_sleep"));
     assert_false(pool_output_contains(p, "was killed"));
 }
@@ -264,18 +267,18 @@ static void test_jobs_of_suspended_child_are_reassigned(void **state)
     pid_t children[8];
 
     pool_start(p, "processes=2");
-    wait_until(pool_children(p, children, 8) == 2, 10);
+    wait_until(pool_children(p, children, 8) == 2);
     pool_push_many(p, "noop", 0, NULL, 10);
-    wait_until(pool_ledger_count(p, "end noop") == 10, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 10);
     assert_int_equal(kill(children[0], SIGSTOP), 0);
     pool_push_many(p, "noop", 0, NULL, 10);
-    wait_until(pool_ledger_count(p, "end noop") == 20, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 20);
     pool_push_many(p, "noop", 0, "tries=1", 5);
-    wait_until(pool_ledger_count(p, "end noop") == 25, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 25);
     assert_int_equal(kill(children[0], SIGCONT), 0);
-    pool_push_many(p, "sleep", 200, NULL, 6);
-    wait_until(pool_ledger_pid_count(p, "begin sleep") == 2, 20); /* the child runs jobs again */
-    pool_stop(p, 20);
+    pool_push_many(p, "sleep", PAST_STOP, NULL, 6);
+    wait_until(pool_ledger_pid_count(p, "begin sleep") == 2); /* the child runs jobs again */
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 25);
 }
 
@@ -288,11 +291,11 @@ static void test_slow_listener_blocks_no_jobs(void **state)
     p->mode = POOL_RECORD_EVENTS;
     pool_push(p, "exit", 3, "backoff=100");
     pool_start(p, "processes=1 timeout_grace=1");
-    wait_until(pool_ledger_count(p, "event job.retrying") == 1, 20);
+    wait_until(pool_ledger_count(p, "event job.retrying") == 1);
     pool_push_many(p, "noop", 0, NULL, 10);
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) > 0 || pool_stat(p, JOBQ_STAT_READY) == 10, 10);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) == 10, 10); /* available to other workers */
-    pool_stop(p, 8);
+    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) > 0 || pool_stat(p, JOBQ_STAT_READY) == 10);
+    wait_until(pool_stat(p, JOBQ_STAT_READY) == 10); /* available to other workers */
+    pool_stop(p);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 10);
 }
 

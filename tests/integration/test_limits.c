@@ -76,9 +76,9 @@ static void run_both(fixture *f, int jobs)
 {
     pool_start(&f->first, "processes=3");
     pool_start(&f->second, "processes=3");
-    wait_until(pool_ledger_count(&f->first, "end ") == jobs, 60);
-    pool_stop(&f->first, 30);
-    pool_stop(&f->second, 30);
+    wait_until(pool_ledger_count(&f->first, "end ") == jobs);
+    pool_stop(&f->first);
+    pool_stop(&f->second);
 }
 
 /* Rule U3. */
@@ -125,14 +125,14 @@ static void test_killed_worker_leaks_no_slot(void **state)
     limit(&f->first, "a", "concurrency=1 rate=100");
     pool_push_many(&f->first, "wait_for_gate", 0, "group=a backoff=0", 2);
     pool_start(&f->first, "lease=1");
-    wait_until(pool_ledger_count(&f->first, "begin ") == 1, 30);
+    wait_until(pool_ledger_count(&f->first, "begin ") == 1);
     assert_int_equal(kill(-f->first.pid, SIGKILL), 0);
-    pool_wait(&f->first, 30);
-    wait_until(pool_all_exited(&f->first), 30);
+    pool_wait(&f->first);
+    wait_until(pool_all_exited(&f->first));
     pool_open_gate(&f->first);
     pool_start(&f->second, "lease=1");
-    wait_until(pool_stat(&f->second, JOBQ_STAT_BACKLOG) == 0, 60);
-    pool_stop(&f->second, 30);
+    wait_until(pool_stat(&f->second, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(&f->second);
 }
 
 /* Rule U6. */
@@ -142,14 +142,14 @@ static void test_raised_limit_wakes_an_idle_worker(void **state)
 
     limit(p, "a*", "concurrency=1");
     pool_push_many(p, "wait_for_gate", 0, "group=a", 4);
-    pool_start(p, "processes=4");
-    wait_until(pool_ledger_count(p, "begin ") == 1, 30);
+    pool_start(p, "processes=4 lease=3600");
+    wait_until(pool_ledger_count(p, "begin ") == 1);
     limit(p, "a*", "concurrency=3");
-    wait_until(pool_ledger_count(p, "begin ") == 3, 8);
+    wait_until(pool_ledger_count(p, "begin ") == 3);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BLOCKED), 1);
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end ") == 4, 30);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end ") == 4);
+    pool_stop(p);
 }
 
 /* Rule U2. */

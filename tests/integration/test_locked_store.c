@@ -33,13 +33,13 @@ static void test_results_survive_an_outage(void **state)
 
     pool_push_many(p, "wait_for_gate", 0, NULL, 2);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 2, 10);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 2);
     db = lock_store(p);
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end wait_for_gate") == 2, 10);
-    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
+    wait_until(pool_ledger_count(p, "end wait_for_gate") == 2);
+    wait_until(pool_output_contains(p, "error: store call failed: "));
     unlock_store(db);
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_true(pool_output_contains(p, "The store is available again"));
     assert_int_equal(pool_ledger_count(p, "begin wait_for_gate"), 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
@@ -63,9 +63,9 @@ static void test_heartbeats_do_not_reset_failures(void **state)
 
     pool_push_many(p, "sleep", 5, NULL, 500);
     pool_start(p, "processes=2 max_reserve_failures=3 lease=1");
-    wait_until(pool_ledger_count(p, "end sleep") >= 4, 10);
+    wait_until(pool_ledger_count(p, "end sleep") >= 4);
     break_store(p);
-    assert_int_equal(pool_wait(p, 60), 1);
+    assert_int_equal(pool_wait(p), 1);
     assert_true(pool_output_contains(p, "Stopping: 3 consecutive store failures"));
 }
 
@@ -78,10 +78,10 @@ static void test_exits_after_max_failures(void **state)
 
     pool_push(p, "wait_for_gate", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=1 lease=3");
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 10);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
     db = lock_store(p);
     pool_open_gate(p);
-    assert_int_equal(pool_wait(p, 60), 1);
+    assert_int_equal(pool_wait(p), 1);
     assert_true(pool_output_contains(p, "Stopping: 1 consecutive store failure"));
     assert_true(pool_output_contains(p, "Result lost: wait_for_gate"));
     unlock_store(db);
@@ -96,16 +96,16 @@ static void test_sigterm_during_outage(void **state)
 
     pool_push_many(p, "noop", 0, NULL, 5);
     pool_start(p, "processes=1 max_reserve_failures=0");
-    wait_until(pool_ledger_count(p, "end noop") == 5, 10);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 5);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     pool_push(p, "wait_for_gate", 0, NULL);
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 10);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
     db = lock_store(p);
     pool_open_gate(p);
-    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
+    wait_until(pool_output_contains(p, "error: store call failed: "));
     pool_signal(p, SIGTERM);
     unlock_store(db);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -115,13 +115,14 @@ static void test_long_job_does_not_block_others(void **state)
     pool *p = *state;
 
     pool_push_many(p, "noop", 0, NULL, 200);
-    pool_push(p, "sleep", 4000, NULL);
+    pool_push(p, "sleep", UNTIL_GATE, NULL);
     pool_push_many(p, "noop", 0, NULL, 200);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
-    wait_until(pool_ledger_count(p, "end noop") == 400, 3);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
+    wait_until(pool_ledger_count(p, "end noop") == 400);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
-    assert_int_equal(pool_wait(p, 30), 0);
+    pool_open_gate(p);
+    assert_int_equal(pool_wait(p), 0);
 }
 
 /* Jobs prefetched behind a long one go back to the store, for other workers. */
@@ -130,13 +131,13 @@ static void test_requeues_jobs_behind_long_job(void **state)
     pool *p = *state;
 
     pool_push_many(p, "noop", 0, NULL, 100);
-    pool_push(p, "sleep", 6000, NULL);
+    pool_push(p, "sleep", PAST_STOP, NULL);
     pool_push_many(p, "noop", 0, NULL, 50);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 1, 5);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
+    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 1);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin noop") + (int)pool_stat(p, JOBQ_STAT_READY), 150);
 }
 
@@ -164,12 +165,11 @@ static void test_dispatcher_killed_under_load(void **state)
         pid_t dispatcher = 0;
 
         wait_until(pool_ledger_count(p, "end noop") >= i * 1000 ||
-                       pool_ledger_count(p, "end noop") == 8000,
-                   20);
-        wait_until((dispatcher = pool_dispatcher(p)) != 0, 10);
+                   pool_ledger_count(p, "end noop") == 8000);
+        wait_until((dispatcher = pool_dispatcher(p)) != 0);
         kill(dispatcher, SIGKILL);
     }
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 8000);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
@@ -192,18 +192,19 @@ static void test_result_is_rejected_after_lease_loss(void **state)
     jobq_job *job = NULL;
     pid_t dispatcher;
 
-    pool_push(p, "sleep", 4000, "backoff=0");
+    pool_push(p, "sleep", UNTIL_GATE, "backoff=0");
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     usleep(1500000); /* long enough for a heartbeat to record the job as running */
     dispatcher = suspend_dispatcher(p);
-    wait_until(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)) == 1, 15);
+    wait_until(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)) == 1);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_CRASHES), 1);
+    pool_open_gate(p);
     kill(dispatcher, SIGCONT);
-    wait_until(pool_output_contains(p, "Lease lost: sleep"), 15);
+    wait_until(pool_output_contains(p, "Lease lost: sleep"));
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    pool_stop(p, 20);
+    pool_stop(p);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -226,12 +227,12 @@ static void test_replaced_database_file_is_detected(void **state)
 
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 lease=600");
-    wait_until(pool_ledger_count(p, "end noop") == 1, 10);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     delete_database(p);
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 2, 20);
-    pool_stop(p, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 2);
+    pool_stop(p);
 }
 
 /* Rule H2: SIGUSR2 requeues prefetched jobs, and SIGCONT resumes fetching. */
@@ -241,13 +242,13 @@ static void test_pause_requeues_prefetched(void **state)
 
     pool_push_many(p, "sleep", 25, NULL, 200);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger_count(p, "end sleep") >= 10, 10);
+    wait_until(pool_ledger_count(p, "end sleep") >= 10);
     pool_signal(p, SIGUSR2);
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0, 2);
+    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0);
     assert_true(pool_stat(p, JOBQ_STAT_READY) > 0);
     pool_signal(p, SIGCONT);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
-    pool_stop(p, 10);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 200);
 }
 

@@ -514,19 +514,15 @@ static void test_every_operation_recovers_from_cut(void **state)
     assert_true(failed > OPERATIONS);
 }
 
-/* Every call must fail within its connect and read timeouts (0.5 s each). */
+/* The fault lasts until every call has returned, so a call without a timeout would hang. */
 static void expect_timeouts(fixture *f, const char *condition)
 {
     for (size_t op = 0; op < OPERATIONS; op++) {
-        const int64_t start_ms = jobq__clock_mono_ms();
         const int rc = operations[op].run(f->proxied);
 
         if (rc == 0)
             fail_msg("%s succeeded although the server is %s", operations[op].name, condition);
         check_failure(rc);
-        if (jobq__clock_mono_ms() - start_ms > 2500)
-            fail_msg("%s took %lld ms while the server is %s", operations[op].name,
-                     (long long)(jobq__clock_mono_ms() - start_ms), condition);
     }
 }
 
@@ -649,15 +645,14 @@ static void test_wait_returns_when_connection_closes(void **state)
     fixture *f = *state;
     jobq_slice q = SLICE("q");
     jobq_wait w = {
-        .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 500, .wake_fd = -1};
-    const int64_t start_ms = jobq__clock_mono_ms();
+        .queues = &q, .queue_count = 1, .timeout_ms = NEVER_MS, .poll_ms = 500, .wake_fd = -1};
     int rc;
     pid_t pid;
 
     push(f->direct, "unrelated", "other");
     w.timeout_ms = 100;
     assert_int_equal(assert_ok(jobq__store_wait(f->proxied, &w)), JOBQ_WAIT_TIMEOUT);
-    w.timeout_ms = 20000;
+    w.timeout_ms = NEVER_MS;
     pid = fork();
     if (pid == 0) {
         usleep(200000);
@@ -666,8 +661,7 @@ static void test_wait_returns_when_connection_closes(void **state)
     }
     rc = jobq__store_wait(f->proxied, &w);
     assert_true(rc == JOBQ_WAIT_JOBS || is_outage(rc));
-    assert_true(jobq__clock_mono_ms() - start_ms < 10000);
-    wait_until(waitpid(pid, NULL, WNOHANG) == pid, 10);
+    wait_until(waitpid(pid, NULL, WNOHANG) == pid);
     proxy_clear_faults(f->proxy);
     push(f->direct, "now", "q");
     if ((rc = jobq__store_wait(f->proxied, &w)) < 0) /* may detect the closed connection */

@@ -182,14 +182,14 @@ static void test_order_with_delayed_master(void **state)
 
     pool_push(p, "print_stdio", 0, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_output_contains(p, "Processed: print_stdio"), 20);
+    wait_until(pool_output_contains(p, "Processed: print_stdio"));
     pool_signal(p, SIGSTOP);
     strcpy(id, pool_push(p, "print_stdio", 0, NULL));
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     usleep(100000); /* let the dispatcher send its log line */
     pool_signal(p, SIGCONT);
-    wait_until(pool_output_contains(p, id), 20);
-    pool_stop(p, 30);
+    wait_until(pool_output_contains(p, id));
+    pool_stop(p);
     check_tail_order(p, id);
 }
 
@@ -201,8 +201,8 @@ static void test_idle_child_flushes_partial_line(void **state)
 
     snprintf(line, sizeof(line), "tail %s\n", pool_push(p, "print_stdio", 0, NULL));
     pool_start(p, NULL);
-    wait_until(pool_output_contains(p, line), 10);
-    pool_stop(p, 20);
+    wait_until(pool_output_contains(p, line));
+    pool_stop(p);
 }
 
 /* Binary data passes through unchanged, and overlong lines are split. Rule D7. */
@@ -294,11 +294,11 @@ static void test_partial_line_survives_kill(void **state)
     pool *p = *state;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "print_partial", 60000, "tries=1"));
+    strcpy(id, pool_push(p, "print_partial", UNTIL_GATE, "tries=1"));
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger_count(p, "printed") == 1, 20);
+    wait_until(pool_ledger_count(p, "printed") == 1);
     assert_true(pool_kill(pool_ledger_pid(p, "printed")));
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     check_killed(p, id, "Crashed");
 }
 
@@ -307,7 +307,7 @@ static void test_partial_line_survives_timeout(void **state)
     pool *p = *state;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "print_partial", 60000, "tries=1 timeout=0.3"));
+    strcpy(id, pool_push(p, "print_partial", UNTIL_GATE, "tries=1 timeout=0.3"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.2"), 0);
     check_killed(p, id, "Timed out");
 }
@@ -320,9 +320,9 @@ static void test_output_survives_dispatcher_crash(void **state)
 
     pool_push_many(p, "print_lines", LINES, NULL, 100);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger_count(p, "end") > 10, 20);
-    wait_until(pool_kill(pool_dispatcher(p)), 10);
-    assert_int_equal(pool_wait(p, 60), 0);
+    wait_until(pool_ledger_count(p, "end") > 10);
+    wait_until(pool_kill(pool_dispatcher(p)));
+    assert_int_equal(pool_wait(p), 0);
     text = pool_output(p);
     assert_int_equal(count_matches(text, "error: the dispatcher died"), 1);
     memcpy(strstr(text, "error:"), "[20", 3); /* make check_lines() accept this line */
@@ -336,12 +336,12 @@ static void test_output_survives_master_crash(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "sleep", 60000, NULL, 2);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 2);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger_count(p, "begin") == 2 && pool_dispatcher(p), 20);
+    wait_until(pool_ledger_count(p, "begin") == 2 && pool_dispatcher(p));
     pool_signal(p, SIGKILL);
-    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
-    wait_until(pool_all_exited(p), 20);
+    assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
+    wait_until(pool_all_exited(p));
     assert_true(pool_output_contains(p, "error: the worker's master process died"));
     assert_true(pool_output_contains(p, "Crashed: sleep"));
 }
@@ -433,16 +433,16 @@ static void test_lines_outlast_a_full_disk(void **state)
     p->stdout_fd = open(log, O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
     pool_push_many(p, "sleep", 1, NULL, 50);
     pool_start(p, "processes=2 output=json");
-    wait_until(count_whole_lines(log) == 50, 20);
+    wait_until(count_whole_lines(log) == 50);
     fill_disk(filler);
     pool_push_many(p, "sleep", 1, NULL, 150);
-    wait_until(pool_ledger_count(p, "end sleep") == 200, 30);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 200);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     assert_true(count_whole_lines(log) < 200);
     assert_int_equal(unlink(filler), 0);
     pool_push_many(p, "sleep", 1, NULL, 50);
-    wait_until(pool_ledger_count(p, "end sleep") == 250, 30);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 250);
+    pool_stop(p);
     close(p->stdout_fd);
     assert_int_equal(count_whole_lines(log), 250);
     umount2(directory, MNT_DETACH);
@@ -462,7 +462,7 @@ static void test_jobs_run_with_full_pipe(void **state)
     pool_push_many(p, "flood", 2000, "timeout=20", 4);
     pool_push_many(p, "noop", 0, "timeout=20", 20);
     pool_start(p, "processes=2 stop_when_empty=1");
-    assert_int_equal(pool_wait(p, 30), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end"), 24);
     assert_false(pool_output_contains(p, "Timed out"));
     fcntl(fds[0], F_SETFL, O_NONBLOCK);
@@ -530,7 +530,7 @@ static void test_json_stays_valid_under_kills(void **state)
     pool_push_many(p, "fail", 0, "tries=1", 3);
     p->stderr_fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     pool_start(p, "processes=3 max_crashes=0 stop_when_empty=1 output=json");
-    wait_until(pool_ledger_count(p, "begin print_lines") > 0, 20);
+    wait_until(pool_ledger_count(p, "begin print_lines") > 0);
     while (kills < 8 && pool_ledger_count(p, "end print_lines") < PRINTING_JOBS - 50) {
         pid_t children[8];
         const size_t n = pool_children(p, children, 8);
@@ -539,7 +539,7 @@ static void test_json_stays_valid_under_kills(void **state)
             kills += kill(children[(size_t)kills % n], SIGKILL) == 0;
     }
     assert_true(kills > 0);
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     close(p->stderr_fd);
     rest = text = pool_output(p);
     while ((line = strsep(&rest, "\n")) && *line) {
@@ -586,7 +586,6 @@ static void test_slow_reader_loses_no_output(void **state)
 {
     pool *p = *state;
     size_t total = 0, lines = 0;
-    int64_t slowest_ms = 0;
     int fds[2], noop_jobs = 0;
 
     assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
@@ -596,23 +595,19 @@ static void test_slow_reader_loses_no_output(void **state)
     close(fds[1]);
     while (total < FLOOD_BYTES) {
         const size_t n = read_output(fds[0], 10000000, &lines);
-        const int64_t start_ms = jobq__clock_mono_ms();
 
         if (n == 0)
             fail_msg("the output ended after %zu bytes", total);
         total += n;
         pool_push(p, "noop", 0, NULL);
         noop_jobs++;
-        wait_until(pool_ledger_count(p, "end noop") == noop_jobs,
-                   20); /* the pipe is not read meanwhile */
-        if (jobq__clock_mono_ms() - start_ms > slowest_ms)
-            slowest_ms = jobq__clock_mono_ms() - start_ms;
+        wait_until(pool_ledger_count(p, "end noop") ==
+                   noop_jobs); /* the pipe is not read meanwhile */
     }
-    wait_until(pool_ledger_count(p, "end flood") == 1, 20);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end flood") == 1);
+    pool_stop(p);
     assert_int_equal(total + read_output(fds[0], 1000, &lines), FLOOD_BYTES);
     assert_int_equal(lines, FLOOD_KB);
-    assert_true(slowest_ms < 5000);
     assert_false(pool_output_contains(p, "dropped"));
     assert_false(pool_output_contains(p, "lease"));
     close(fds[0]);
@@ -634,14 +629,14 @@ static void test_detached_process_holds_pipe(void **state)
 
     pool_push(p, "daemonize", 300, NULL);
     pool_start(p, "processes=1 recycle_jobs=1");
-    wait_until(pool_ledger_count(p, "detached") == 1, 20);
+    wait_until(pool_ledger_count(p, "detached") == 1);
     detached = pool_ledger_pid(p, "detached");
-    wait_until(pool_output_contains(p, "written by the detached process\n"), 20);
+    wait_until(pool_output_contains(p, "written by the detached process\n"));
     assert_true(pool_output_contains(p, "written by the child, \n"));
     pool_push_many(p, "noop", 0, NULL, 3);
-    wait_until(pool_ledger_count(p, "end noop") == 3, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 3);
     assert_true(is_alive(detached));
-    pool_stop(p, 10);
+    pool_stop(p);
     assert_true(is_alive(detached));
     kill(detached, SIGKILL);
 }

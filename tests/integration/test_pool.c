@@ -115,10 +115,11 @@ static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int max_lin
  * but runs nothing until that job ends, so processes=1 is respected. */
 static void test_replacement_starts_early(void **state)
 {
-    static const char *const order[] = {"started child",    "begin noop",         "end noop",
-                                        "begin noop",       "end noop",           "begin noop",
-                                        "end noop",         "begin unresponsive", "started child",
-                                        "end unresponsive", "begin noop",         "end noop"};
+    static const char *const order[] = {"started child", "begin noop",         "end noop",
+                                        "begin noop",    "end noop",           "begin noop",
+                                        "end noop",      "begin unresponsive", "started child",
+                                        "gate open",     "end unresponsive",   "begin noop",
+                                        "end noop"};
     pool *p = *state;
     char lines[32][32];
     pid_t pids[32];
@@ -126,15 +127,18 @@ static void test_replacement_starts_early(void **state)
 
     p->mode = POOL_SLOW_START;
     pool_push_many(p, "noop", 0, NULL, 3);
-    pool_push(p, "unresponsive", 2500, NULL);
+    pool_push(p, "unresponsive", UNTIL_GATE, NULL);
     pool_push(p, "noop", 0, NULL);
-    assert_int_equal(pool_run(p, "processes=1 recycle_jobs=4 stop_when_empty=1"), 0);
+    pool_start(p, "processes=1 recycle_jobs=4 stop_when_empty=1");
+    wait_until(pool_ledger_count(p, "started child") == 2);
+    pool_open_gate(p);
+    assert_int_equal(pool_wait(p), 0);
     n = read_ledger(p, lines, pids, 32);
-    assert_in_range(n, 12, 12);
+    assert_int_equal(n, 13);
     for (int i = 0; i < n; i++)
         assert_string_equal(lines[i], order[i]);
-    assert_int_equal(pids[10], pids[8]);
-    assert_int_not_equal(pids[10], pids[7]);
+    assert_int_equal(pids[11], pids[8]);
+    assert_int_not_equal(pids[11], pids[7]);
 }
 
 /* Rule G1: no child exceeds recycle_jobs, however short the jobs are. */
@@ -163,15 +167,15 @@ static void test_recycling_continues_beside_long_jobs(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "sleep", 60000, NULL, 2);
+    pool_push_many(p, "sleep", UNTIL_GATE, NULL, 2);
     pool_start(p, "processes=3 recycle_jobs=2 recycle_time=0.3 drain=0.1");
-    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
-    wait_until(pool_output_contains(p, "it reached the recycle_time limit"), 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2);
+    wait_until(pool_output_contains(p, "it reached the recycle_time limit"));
     pool_push_many(p, "noop", 0, NULL, 20);
-    wait_until(pool_ledger_count(p, "end noop") == 20, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 20);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 2);
     pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(p), JOBQ_EXIT_INTERRUPTED);
 }
 
 /* Rules G1, G7: recycle_time also applies to idle children. */
@@ -181,11 +185,11 @@ static void test_recycle_time_replaces_idle_child(void **state)
     pid_t old_child = 0, new_child = 0;
 
     pool_start(p, "processes=1 recycle_time=0.3");
-    wait_until(pool_children(p, &old_child, 1) == 1, 10);
-    wait_until(pool_children(p, &new_child, 1) == 1 && kill(old_child, 0) != 0, 20);
+    wait_until(pool_children(p, &old_child, 1) == 1);
+    wait_until(pool_children(p, &new_child, 1) == 1 && kill(old_child, 0) != 0);
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 1, 10);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
     assert_false(pool_output_contains(p, "error: "));
 }
 
@@ -231,7 +235,7 @@ static void test_final_attempt_runs_after_long_job(void **state)
     pool_push(p, "sleep", 2500, NULL);
     pool_push_many(p, "noop", 0, "tries=1", 3);
     pool_start(p, "processes=1 stop_when_empty=1");
-    assert_int_equal(pool_wait(p, 30), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 3);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
@@ -276,15 +280,15 @@ static void test_crash_loop_backs_off(void **state)
     snprintf(path, sizeof(path), "%s.die", p->ledger);
     close(open(path, O_CREAT | O_WRONLY, 0600));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "died child") >= 6, 30);
+    wait_until(pool_ledger_count(p, "died child") >= 6);
     duration_ms = jobq__clock_mono_ms() - start_ms;
     assert_true(duration_ms >= 50 + 100 + 200 + 400 + 800);
     assert_true(
         pool_output_contains(p, "error: a child died before its first job: killed by signal 9"));
     unlink(path);
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "end noop") == 1, 20);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
     assert_true(pool_output_contains(p, "Ran 1 job"));
 }
 
@@ -305,7 +309,7 @@ static void test_stop_from_handler(void **state)
     pool *p = *state;
 
     pool_push(p, "stop_worker", 200, NULL);
-    pool_push_many(p, "sleep", 300, NULL, 20);
+    pool_push_many(p, "sleep", PAST_STOP, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2"), 0);
     assert_int_equal(pool_ledger_count(p, "end stop_worker"), 1);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), pool_ledger_count(p, "end sleep"));
@@ -345,11 +349,11 @@ static void test_all_processes_log_to_output_descriptor(void **state)
     p->mode = POOL_LOG_TO_LEDGER;
     pool_start(p, "processes=1 max_jobs=2");
     pool_push(p, "noop", 0, NULL);
-    wait_until(pool_ledger_count(p, "[") == 1, 20); /* "[time] Processed: ..." */
-    wait_until(pool_kill(pool_dispatcher(p)), 10);
-    wait_until(pool_output_contains(p, "; restarting it"), 20); /* errors stay on stderr */
+    wait_until(pool_ledger_count(p, "[") == 1); /* "[time] Processed: ..." */
+    wait_until(pool_kill(pool_dispatcher(p)));
+    wait_until(pool_output_contains(p, "; restarting it")); /* errors stay on stderr */
     pool_push(p, "noop", 0, NULL);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "["), 2);
     assert_int_equal(pool_ledger_count(p, "Worker "), 1);
     assert_int_equal(pool_ledger_count(p, "Stopping: ran 2 jobs"), 1);

@@ -70,10 +70,10 @@ static void test_file_is_not_created_early(void **state)
 
     assert_true(inotify_add_watch(watch, jobq_test_tmpdir(), IN_CREATE | IN_DELETE) >= 0);
     pool_start(p, with_ready_file("processes=0"));
-    wait_until(ready_file_exists(), 10);
+    wait_until(ready_file_exists());
     pool_push(p, "noop", 0, "");
-    wait_until(pool_ledger_count(p, "end noop") == 1, 10);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
+    pool_stop(p);
     assert_string_equal(read_file_events(watch), "+-");
     close(watch);
 }
@@ -84,15 +84,15 @@ static void check_file_tracks_readiness(void **state, const char *extra_options)
     pool *p = *state;
 
     pool_start(p, with_ready_file(extra_options));
-    wait_until(ready_file_exists(), 10);
+    wait_until(ready_file_exists());
     pool_signal(p, SIGUSR2);
-    wait_until(!ready_file_exists(), 10);
+    wait_until(!ready_file_exists());
     pool_signal(p, SIGCONT);
-    wait_until(ready_file_exists(), 10);
-    pool_push(p, "sleep", 2000, "");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
+    wait_until(ready_file_exists());
+    pool_push(p, "sleep", PAST_STOP, "");
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     assert_true(ready_file_exists());
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_false(ready_file_exists());
 }
 
@@ -113,11 +113,11 @@ static void test_file_is_recreated_by_new_dispatcher(void **state)
     pid_t first;
 
     pool_start(p, with_ready_file("processes=1"));
-    wait_until(ready_file_exists(), 10);
+    wait_until(ready_file_exists());
     first = pool_dispatcher(p);
     kill(first, SIGKILL);
-    wait_until(pool_dispatcher(p) > 0 && pool_dispatcher(p) != first && ready_file_exists(), 20);
-    pool_stop(p, 30);
+    wait_until(pool_dispatcher(p) > 0 && pool_dispatcher(p) != first && ready_file_exists());
+    pool_stop(p);
     assert_false(ready_file_exists());
 }
 
@@ -127,10 +127,10 @@ static void test_file_is_removed_after_master_crash(void **state)
     pool *p = *state;
 
     pool_start(p, with_ready_file("processes=1"));
-    wait_until(ready_file_exists(), 10);
+    wait_until(ready_file_exists());
     kill(p->pid, SIGKILL);
-    wait_until(!ready_file_exists(), 20);
-    assert_int_equal(pool_wait(p, 30), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
+    wait_until(!ready_file_exists());
+    assert_int_equal(pool_wait(p), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
 }
 
 static void test_invalid_path_is_rejected(void **state)

@@ -40,7 +40,7 @@ static void expire_lease(pool *owner, const char *options, int signal_number)
 
     pool_push(owner, "wait_for_gate", 0, "backoff=0");
     pool_start(owner, options);
-    wait_until(pool_ledger_count(owner, "begin wait_for_gate") == 1, 20);
+    wait_until(pool_ledger_count(owner, "begin wait_for_gate") == 1);
     /* On SQLite, a dispatcher that is suspended during a write would keep the database locked. Hold
      * the write lock while sending the signal, so that the dispatcher cannot be writing. */
     if (owner->db[0]) {
@@ -52,7 +52,7 @@ static void expire_lease(pool *owner, const char *options, int signal_number)
         kill(pool_dispatcher(owner), signal_number);
     kill(-owner->pid, signal_number);
     sqlite3_close(db);
-    wait_until(count_live_workers(owner->queue) == 0, 20);
+    wait_until(count_live_workers(owner->queue) == 0);
 }
 
 static void *reserve_and_finish(void *queue)
@@ -76,14 +76,14 @@ static void assert_owner_keeps_its_job(pool *owner, const char *options, second_
     pool_open_at(&second, owner->dsn, NULL);
     if (mode == RESERVE_CALL) {
         assert_int_equal(pthread_create(&thread, NULL, reserve_and_finish, second.queue), 0);
-        wait_until(count_live_workers(owner->queue) == 1, 20);
+        wait_until(count_live_workers(owner->queue) == 1);
     } else {
         /* The grace period does not delay other jobs. */
         pool_push(owner, "noop", 0, NULL);
         pool_open_gate(&second);
         pool_start(&second, mode == POOL_WORKER ? "processes=1 stop_when_empty=1"
                                                 : "processes=0 stop_when_empty=1");
-        wait_until(pool_ledger_count(&second, "end noop") == 1, 20);
+        wait_until(pool_ledger_count(&second, "end noop") == 1);
     }
     if (pool_dispatcher(owner) > 0)
         kill(pool_dispatcher(owner), SIGCONT);
@@ -91,12 +91,12 @@ static void assert_owner_keeps_its_job(pool *owner, const char *options, second_
     if (mode == RESERVE_CALL)
         pthread_join(thread, NULL);
     else
-        assert_int_equal(pool_wait(&second, 20), 0);
+        assert_int_equal(pool_wait(&second), 0);
     pool_close(&second);
 
     assert_int_equal(pool_stat(owner, JOBQ_STAT_RESERVED), 1);
     pool_open_gate(owner);
-    wait_until(pool_stat(owner, JOBQ_STAT_BACKLOG) == 0, 20);
+    wait_until(pool_stat(owner, JOBQ_STAT_BACKLOG) == 0);
     assert_int_equal(pool_ledger_count(owner, "begin wait_for_gate"), 1);
     assert_false(pool_output_contains(owner, "Lease lost"));
 }
@@ -130,7 +130,7 @@ static void test_one_reserve_call_rescues(void **state)
 static void assert_rescued_by(pool *p, const char *options, int other_jobs)
 {
     expire_lease(p, "processes=1 lease=1", SIGKILL);
-    pool_wait(p, 20);
+    pool_wait(p);
     pool_open_gate(p);
     for (int i = 0; i < other_jobs; i++)
         pool_push(p, "noop", 0, NULL);

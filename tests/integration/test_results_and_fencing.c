@@ -37,7 +37,7 @@ static int do_report_progress(jobq_job *job, int arg)
     char *result;
     int rc;
 
-    for (int i = 1; i < 3000 && (i == 1 || !pool_gate_is_open(current_pool)); i++) {
+    for (int i = 1; i == 1 || !pool_gate_is_open(current_pool); i++) {
         if (jobq_job_progress(job, i < 100 ? i : 100, "in progress", 11) < 0)
             return JOBQ_OUTCOME_FAILED;
         usleep(10000);
@@ -100,7 +100,7 @@ static int do_fenced_insert(jobq_job *job, int arg)
     int rc;
 
     (void)arg;
-    for (int i = 0; i < 2000 && !pool_gate_is_open(current_pool); i++)
+    while (!pool_gate_is_open(current_pool))
         usleep(10000);
     rc = insert_fenced(job);
     pool_ledger_record(rc == 0             ? "inserted"
@@ -290,13 +290,12 @@ static void test_waiting_clients_receive_results(void **state)
     }
     clients_start(&clients, p, 3, wait_for_results);
     start_worker(p, "processes=2");
-    wait_until((first = progress_of(p, "tracked-0")) > 0, 20);
+    wait_until((first = progress_of(p, "tracked-0")) > 0);
     wait_until(progress_of(p, "tracked-0") > first ||
-                   pool_ledger_count(p, "done report_progress") > 0,
-               20);
+               pool_ledger_count(p, "done report_progress") > 0);
     pool_open_gate(p);
-    clients_wait(&clients, 60);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    pool_stop(p);
     for (int i = 0; i < SIZES; i++) {
         snprintf(options, sizeof(options), "tracked-%d", i);
         pool_assert_job(p, options, "done failures=0 crashes=0 ");
@@ -326,7 +325,7 @@ static void test_wait_without_result(void **state)
     jobq_info_free(info);
     assert_code(jobq_queue_wait(p->queue, id, strlen(id), 30000, &info), JOBQ_ENOTFOUND);
     assert_code(jobq_queue_wait(p->queue, "delayed", 7, 100, &info), JOBQ_EPENDING);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* Rule D6: a submitted result survives the death of both the child and the dispatcher. Rule N7. */
@@ -341,14 +340,13 @@ static void test_result_survives_child_crash(void **state)
 
     start_worker(p, "processes=1");
     assert_int_equal(client_push(p, "report_progress", 500000, "id=orphan track=true", NULL), 0);
-    wait_until(progress_of(p, "orphan") > 0, 20);
+    wait_until(progress_of(p, "orphan") > 0);
     child = pool_ledger_pid(p, "begin report_progress");
     dispatcher = pool_dispatcher(p);
     assert_int_equal(kill(dispatcher, SIGSTOP), 0);
     idle_count = pool_ledger_count(p, "idle");
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "idle") > idle_count,
-               20); /* the child has submitted its result */
+    wait_until(pool_ledger_count(p, "idle") > idle_count); /* the child has submitted its result */
     assert_int_equal(kill(child, SIGKILL), 0);
     assert_int_equal(kill(dispatcher, SIGKILL), 0);
     assert_ok(jobq_queue_wait(p->queue, "orphan", 6, 30000, &info));
@@ -356,7 +354,7 @@ static void test_result_survives_child_crash(void **state)
     assert_non_null(body);
     assert_int_equal(n, 500000);
     jobq_info_free(info);
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin report_progress"), 1);
 }
 
@@ -425,20 +423,20 @@ static void test_lost_lease_rejects_fenced_statement(void **state)
     pool_open_at(&other, p->dsn, NULL);
     assert_int_equal(client_push(p, "fenced_insert", 0, "backoff=0", NULL), 0);
     start_worker(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "begin fenced_insert") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin fenced_insert") == 1);
     dispatcher = pool_dispatcher(p);
     n = pool_children(p, children, 8);
     signal_all(p, children, n, dispatcher, SIGSTOP);
     pool_open_gate(&other);
-    start_worker(&other, "processes=1 lease=1");
-    wait_until(pool_ledger_count(&other, "inserted") == 1, 30);
-    wait_until(pool_stat(&other, JOBQ_STAT_BACKLOG) == 0, 30);
+    start_worker(&other, "processes=1");
+    wait_until(pool_ledger_count(&other, "inserted") == 1);
+    wait_until(pool_stat(&other, JOBQ_STAT_BACKLOG) == 0);
     pool_open_gate(p);
     signal_all(p, children, n, dispatcher, SIGCONT);
-    wait_until(pool_ledger_count(p, "rejected") + pool_ledger_count(p, "inserted") == 1, 30);
-    pool_stop(&other, 30);
+    wait_until(pool_ledger_count(p, "rejected") + pool_ledger_count(p, "inserted") == 1);
+    pool_stop(&other);
     pool_close(&other);
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "rejected"), 1);
     assert_int_equal(count_rows(p), 1);
 }
@@ -467,7 +465,7 @@ static void kill_during_transaction(pool *p, int number)
     char prefix[32];
 
     snprintf(prefix, sizeof(prefix), "transaction %d ", number);
-    wait_until((pid = pool_ledger_pid(p, prefix)) != 0, 30);
+    wait_until((pid = pool_ledger_pid(p, prefix)) != 0);
     usleep((useconds_t)(number % 7) * 300);
     for (size_t i = pool_children(p, children, 8); i > 0; i--)
         if (children[i - 1] == pid)
@@ -488,8 +486,8 @@ static void test_completion_is_atomic_under_kills(void **state)
         if (i % 2 == 1)
             kill_during_transaction(p, i);
     }
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 60);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "no statement"), 0);
     assert_int_equal(count_done(p), TX_JOBS);
     assert_int_equal(count_rows(p), TX_JOBS - rolled_back);
@@ -515,7 +513,7 @@ static void test_inline_results_and_fenced_statements(void **state)
         if (i != DIES_BEFORE_COMMIT && i != DIES_AFTER_COMMIT)
             assert_int_equal(client_push(p, "complete_in_tx", i, "tries=1", NULL), 0);
     start_worker(p, "processes=0 stop_when_empty=1");
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_ok(jobq_queue_wait(p->queue, "inline", 6, 0, &info));
     assert_non_null(jobq_info_result(info, &n, NULL, NULL));
     assert_int_equal(n, 300000);
@@ -535,8 +533,8 @@ static void test_work_after_commit_keeps_lease(void **state)
     create_job_writes_table(p);
     assert_int_equal(client_push(p, "complete_in_tx", CONTINUES_AFTER_COMMIT, NULL, NULL), 0);
     start_worker(p, "processes=1 lease=0.6");
-    wait_until(pool_ledger_count(p, "done complete_in_tx") == 1, 30);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "done complete_in_tx") == 1);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "lost"), 0);
     assert_int_equal(count_done(p), 1);
     assert_false(pool_output_contains(p, "Lease lost"));
@@ -611,7 +609,7 @@ static void test_concurrent_jobs_keep_separate_results(void **state)
         assert_true(jobq_info_progress(info, &percent, NULL) && percent == i);
         jobq_info_free(info);
     }
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "error"), 0);
     assert_int_equal(pool_ledger_count(p, "stored step"), CONCURRENT_JOBS);
 }
@@ -653,11 +651,11 @@ static void test_repeated_push_runs_once(void **state)
     clients_start(&clients, &proxied, 2, push_until_confirmed);
     for (int i = 0; relay && i < CUTS; i++) {
         proxy_cut(relay, i % 3 ? TO_CLIENT : TO_SERVER, (int64_t)(rand_r(&seed) % 900));
-        wait_until(proxy_cuts(relay) > i || pool_ledger_count(p, "done succeed") >= PUSHES - 4, 60);
+        wait_until(proxy_cuts(relay) > i || pool_ledger_count(p, "done succeed") >= PUSHES - 4);
     }
-    clients_wait(&clients, 60);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(&proxied, "stored twice"), 0);
     pool_close(&proxied);
     if (relay)

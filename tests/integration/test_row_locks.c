@@ -55,11 +55,11 @@ static app_db *postpone_an_outcome(pool *p, const char *worker_options)
     app_db *db;
 
     pool_start(p, worker_options);
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
     db = begin(p);
     lock_job(db, id);
     pool_open_gate(p);
-    wait_until(pool_output_contains(p, "is locked by another transaction"), 20);
+    wait_until(pool_output_contains(p, "is locked by another transaction"));
     return db;
 }
 
@@ -67,8 +67,8 @@ static void expect_stored_once(pool *p, app_db *db)
 {
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 1);
     commit(db);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
-    pool_stop(p, 20);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin wait_for_gate"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_false(pool_output_contains(p, "store call failed"));
@@ -79,8 +79,8 @@ static void run_jobs(pool *p, const char *name, const char *options, int count)
     const int before = pool_ledger_count(p, "end ");
 
     pool_push_many(p, name, 0, options, count);
-    wait_until(pool_ledger_count(p, "end ") == before + count, 60);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 1, 20);
+    wait_until(pool_ledger_count(p, "end ") == before + count);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 1);
 }
 
 /* The results of these jobs need more room than the child's result ring has. */
@@ -111,10 +111,10 @@ static void test_locked_ready_job_delays_no_other(void **state)
     lock_job(db, push(p, "sleep", NULL));
     pool_push_many(p, "noop", 0, NULL, 200);
     pool_start(p, "processes=2");
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 1, 20);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 1);
     commit(db);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
-    pool_stop(p, 20);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin "), 201);
     assert_false(pool_output_contains(p, "store call failed"));
 }
@@ -138,7 +138,7 @@ static void test_shutdown_waits_for_the_outcome(void **state)
     pool_signal(p, SIGTERM);
     usleep(300000);
     commit(db);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -148,7 +148,7 @@ static void test_shutdown_gives_up_after_one_lease(void **state)
     app_db *db = postpone_an_outcome(p, "processes=1 lease=1");
 
     pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 1);
+    assert_int_equal(pool_wait(p), 1);
     assert_true(pool_output_contains(p, "Result lost: wait_for_gate"));
     commit(db);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 1);
@@ -177,10 +177,10 @@ static void test_rescue_skips_a_locked_job(void **state)
     reserve(p, &(jobq_exchange){.worker = jobq__slice_text("w"), .lease_ms = 1, .out = &jobs}, 2);
     lock_job(db, locked);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "end noop") == 1, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 1);
     commit(db);
-    wait_until(pool_ledger_count(p, "end noop") == 2, 20);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 2);
+    pool_stop(p);
     assert_false(pool_output_contains(p, "store call failed"));
     jobq__batch_free(&jobs);
 }
@@ -287,14 +287,14 @@ static void test_replacing_pushes_do_not_postpone_the_outcome(void **state)
     commit(db);
 
     clients_start(&clients, p, 1, lock_successor_briefly);
-    wait_until(pool_ledger_count(p, "locked") == 1, 20);
+    wait_until(pool_ledger_count(p, "locked") == 1);
     done = jobq__settlement_requeue(jobs.first);
     done.op = JOBQ_OP_DONE;
     x.settle = &done;
     x.settle_count = 1;
     x.skip_locked = true;
     assert_ok(jobq__store_exchange(p->queue->store, &x));
-    clients_wait(&clients, 20);
+    clients_wait(&clients);
     assert_int_equal(done.result, 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
     jobq__batch_free(&jobs);

@@ -37,10 +37,10 @@ static void test_pool_doubles_up_to_the_maximum_and_shrinks(void **state)
 
     pool_push_many(p, "wait_for_gate", 0, NULL, 8);
     pool_start(p, "processes=2 max_processes=5 scale_down_after=3");
-    wait_until(pool_ledger_count(p, "begin") == 5 && has_size(p, 5), 60);
+    wait_until(pool_ledger_count(p, "begin") == 5 && has_size(p, 5));
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end") == 8 && has_size(p, 2), 60);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end") == 8 && has_size(p, 2));
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin"), 8);
     assert_true(pool_output_contains(p, "(2 to 5 processes)"));
     assert_true(pool_output_contains(p, "Scaling up to 4 processes: jobs are waiting"));
@@ -58,13 +58,13 @@ static void test_shrinking_leaves_running_jobs_alone(void **state)
     pool_push_many(p, "sleep", 2500, NULL, 2);
     pool_push(p, "wait_for_gate", 0, NULL);
     pool_start(p, "max_processes=4 scale_down_after=1");
-    wait_until(pool_ledger_count(p, "begin") == 4 && pool_ledger_count(p, "end") == 2, 60);
-    wait_until(has_size(p, 2), 60);
+    wait_until(pool_ledger_count(p, "begin") == 4 && pool_ledger_count(p, "end") == 2);
+    wait_until(has_size(p, 2));
     usleep(1500 * 1000);
     assert_true(has_size(p, 2));
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end") == 4 && has_size(p, 1), 60);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end") == 4 && has_size(p, 1));
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin"), 4);
 }
 
@@ -79,13 +79,13 @@ static void test_jobs_that_cannot_start_cause_no_growth(void **state)
     pool_push_many(p, "noop", 0, "delay=1000", 5);
     pool_push(p, "wait_for_gate", 0, NULL);
     pool_start(p, "max_processes=4");
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 60);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
     usleep(TWO_CHECKS_MS * 1000);
     assert_false(pool_output_contains(p, "Scaling"));
     assert_ok(jobq_queue_resume(p->queue, "paused", 6));
-    wait_until(pool_ledger_count(p, "end noop") == 5, 60);
+    wait_until(pool_ledger_count(p, "end noop") == 5);
     pool_open_gate(p);
-    pool_stop(p, 30);
+    pool_stop(p);
 }
 
 /* `group` is NULL for the limit of the whole queue. */
@@ -104,18 +104,18 @@ static void assert_growth_follows_limit(pool *p, const char *group, const char *
     set_concurrency(p, group, 1);
     pool_push(p, "wait_for_gate", 0, options);
     pool_start(p, "max_processes=8");
-    wait_until(pool_ledger_count(p, "begin") == 1, 60);
+    wait_until(pool_ledger_count(p, "begin") == 1);
     pool_push_many(p, "wait_for_gate", 0, options, 9);
-    wait_until(pool_stat(p, JOBQ_STAT_BLOCKED) == 9, 60);
+    wait_until(pool_stat(p, JOBQ_STAT_BLOCKED) == 9);
     usleep(TWO_CHECKS_MS * 1000);
     assert_false(pool_output_contains(p, "Scaling"));
     set_concurrency(p, group, 3);
-    wait_until(pool_ledger_count(p, "begin") == 3, 60);
+    wait_until(pool_ledger_count(p, "begin") == 3);
     usleep(TWO_CHECKS_MS * 1000);
     assert_int_equal(listed_size(p), 4);
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end") == 10, 60);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end") == 10);
+    pool_stop(p);
 }
 
 static void test_growth_follows_the_limit_of_a_group(void **state)
@@ -145,11 +145,11 @@ static void test_short_jobs_and_recycling_children(void **state)
 
     pool_push_many(p, "sleep", 50, NULL, 150);
     pool_start(p, "max_processes=4 scale_down_after=0.5 recycle_jobs=3");
-    wait_until(pool_ledger_count(p, "end") == 150, 120);
+    wait_until(pool_ledger_count(p, "end") == 150);
     assert_true(pool_output_contains(p, "Scaling up to 2"));
     /* A child that is due for recycling remains together with its replacement. */
-    wait_until(listed_size(p) == 1 && pool_children(p, children, 32) <= 2, 60);
-    pool_stop(p, 30);
+    wait_until(listed_size(p) == 1 && pool_children(p, children, 32) <= 2);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin"), 150);
 }
 
@@ -160,15 +160,15 @@ static void test_size_survives_a_dispatcher_crash(void **state)
 
     pool_push_many(p, "wait_for_gate", 0, NULL, 2);
     pool_start(p, "max_processes=4 scale_down_after=3");
-    wait_until(pool_ledger_count(p, "begin") == 2, 60);
+    wait_until(pool_ledger_count(p, "begin") == 2);
     assert_true(pool_kill(dispatcher = pool_dispatcher(p)));
-    wait_until(pool_dispatcher(p) != 0 && pool_dispatcher(p) != dispatcher, 60);
+    wait_until(pool_dispatcher(p) != 0 && pool_dispatcher(p) != dispatcher);
     pool_push_many(p, "wait_for_gate", 0, NULL, 2);
-    wait_until(pool_ledger_count(p, "begin") == 4 && has_size(p, 4), 60);
+    wait_until(pool_ledger_count(p, "begin") == 4 && has_size(p, 4));
     assert_true(pool_kill(pool_dispatcher(p)));
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end") == 4 && has_size(p, 1), 60);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "end") == 4 && has_size(p, 1));
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin"), 4);
 }
 

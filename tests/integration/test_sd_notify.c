@@ -103,10 +103,10 @@ static void check_ready_then_stopping(fixture *f, const char *options)
 {
     pool_push(&f->pool, "noop", 0, NULL);
     pool_start(&f->pool, options);
-    wait_until(count_received(f, "READY=1|") == 1, 20);
-    wait_until(pool_ledger_count(&f->pool, "end noop") == 1, 20);
+    wait_until(count_received(f, "READY=1|") == 1);
+    wait_until(pool_ledger_count(&f->pool, "end noop") == 1);
     assert_int_equal(count_received(f, "STOPPING=1|"), 0);
-    pool_stop(&f->pool, 20);
+    pool_stop(&f->pool);
     assert_int_equal(count_received(f, "STOPPING=1|"), 1);
     assert_int_equal(count_received(f, "READY=1|"), 1);
     assert_int_equal(count_received(f, "WATCHDOG=1|"), 0);
@@ -149,15 +149,15 @@ static void test_busy_worker_pings_watchdog(void **state)
     snprintf(name, sizeof(name), "@jobqueue-test-%d", (int)getpid());
     listen_at(f, name);
     setenv("WATCHDOG_USEC", "200000", 1);
-    pool_push(&f->pool, "unresponsive", 60000, NULL);
+    pool_push(&f->pool, "unresponsive", UNTIL_GATE, NULL);
     pool_start(&f->pool, "processes=1");
-    wait_until(count_received(f, "WATCHDOG=1|") >= 3, 20);
+    wait_until(count_received(f, "WATCHDOG=1|") >= 3);
     pool_signal(&f->pool, SIGTERM);
-    wait_until(count_received(f, "STOPPING=1|") == 1, 20);
+    wait_until(count_received(f, "STOPPING=1|") == 1);
     before = count_received(f, "WATCHDOG=1|");
-    wait_until(count_received(f, "WATCHDOG=1|") >= before + 2, 20);
+    wait_until(count_received(f, "WATCHDOG=1|") >= before + 2);
     pool_signal(&f->pool, SIGTERM);
-    assert_int_equal(pool_wait(&f->pool, 20), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(&f->pool), JOBQ_EXIT_INTERRUPTED);
 }
 
 /* An idle worker must wake up to send watchdog pings. Rule G5. */
@@ -172,8 +172,8 @@ static void test_idle_worker_pings_watchdog(void **state)
     for (int processes = 0; processes < 2; processes++) {
         f->received[0] = '\0';
         pool_start(&f->pool, processes ? "processes=1" : "processes=0");
-        wait_until(count_received(f, "WATCHDOG=1|") >= 5, 20);
-        pool_stop(&f->pool, 20);
+        wait_until(count_received(f, "WATCHDOG=1|") >= 5);
+        pool_stop(&f->pool);
         while (receive_message(f)) /* empty the socket for the next worker */
             ;
     }
@@ -193,7 +193,7 @@ static void test_ignores_unusable_settings(void **state)
     pool_push(&f->pool, "sleep", 300, NULL);
     pool_start(&f->pool, "processes=1 stop_when_empty=1");
     f->main_pid = f->pool.pid;
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     assert_int_equal(count_received(f, "READY=1|"), 1);
     assert_int_equal(count_received(f, "WATCHDOG"), 0);
     close(f->fd);

@@ -108,13 +108,13 @@ static void test_results_survive_outage(void **state)
 
     pool_push_many(p, "wait_for_gate", 0, NULL, 2);
     pool_start(p, "processes=2 stop_when_empty=1 max_reserve_failures=0");
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 2);
     server_stop(f->server);
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end wait_for_gate") == 2, 20);
-    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
+    wait_until(pool_ledger_count(p, "end wait_for_gate") == 2);
+    wait_until(pool_output_contains(p, "error: store call failed: "));
     server_restart(f->server);
-    assert_int_equal(pool_wait(p, 60), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_ledger_count(p, "begin wait_for_gate"), 2);
     check_ledger(p, "wait_for_gate", 2);
 }
@@ -170,16 +170,16 @@ static void test_large_results_survive(void **state)
     pool_push(p, "gated_result", 900000, "id=second track=true");
     pool_push(p, "gated_result", 20, "id=third track=true");
     pool_start(p, "processes=3");
-    wait_until(pool_ledger_count(p, "begin gated_result") == 3, 20);
+    wait_until(pool_ledger_count(p, "begin gated_result") == 3);
     server_stop(f->server);
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end gated_result") == 3, 20);
-    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
+    wait_until(pool_ledger_count(p, "end gated_result") == 3);
+    wait_until(pool_output_contains(p, "error: store call failed: "));
     server_restart(f->server);
     check_result(p, "first", 300000);
     check_result(p, "second", 900000);
     check_result(p, "third", 20);
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin gated_result"), 3);
 }
 
@@ -224,16 +224,16 @@ static void test_second_large_result_waits_for_the_first(void **state)
     pool_push(p, "gated_result", 300000, "id=first track=true");
     pool_push(p, "gated_result", 900000, "id=second track=true");
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "begin gated_result") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin gated_result") == 1);
     server_stop(f->server);
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "end gated_result") == 2, 20);
-    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
+    wait_until(pool_ledger_count(p, "end gated_result") == 2);
+    wait_until(pool_output_contains(p, "error: store call failed: "));
     assert_int_equal(pool_ledger_count(p, "settled"), 1);
     server_restart(f->server);
     check_result(p, "first", 300000);
     check_result(p, "second", 900000);
-    pool_stop(p, 30);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin gated_result"), 2);
 }
 
@@ -245,10 +245,10 @@ static void test_exits_after_max_failures(void **state)
 
     pool_push(p, "wait_for_gate", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=2 lease=2");
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
     server_stop(f->server);
     pool_open_gate(p);
-    assert_int_equal(pool_wait(p, 60), 1);
+    assert_int_equal(pool_wait(p), 1);
     assert_true(count_log_lines(p, "error: store call failed: ") >= 1);
     assert_true(pool_output_contains(p, "Stopping: 2 consecutive store failures"));
     /* The outcome is unknown if the connection broke during the exchange. */
@@ -262,7 +262,7 @@ static void test_exits_after_max_failures(void **state)
 static void wait_until_idle(fixture *f)
 {
     int64_t before = -1, since_ms = 0;
-    const int64_t end_ms = jobq__clock_mono_ms() + 30000;
+    const int64_t end_ms = jobq__clock_mono_ms() + HANG_MS;
 
     while (since_ms == 0 || jobq__clock_mono_ms() - since_ms < 300) {
         const int64_t bytes = proxy_bytes(f->proxy, TO_SERVER);
@@ -275,43 +275,30 @@ static void wait_until_idle(fixture *f)
     }
 }
 
-static int64_t timed_stop_ms(pool *p)
-{
-    const int64_t start_ms = jobq__clock_mono_ms();
-
-    pool_stop(p, 30);
-    return jobq__clock_mono_ms() - start_ms;
-}
-
-/* Rule H2: shutdown does not wait for a store that refuses connections or does not respond. The
- * time limits are generous, and the measured times are printed. */
+/* Rule H2: shutdown does not wait for a store that refuses connections or does not respond. A
+ * worker that waited would do so for its lease of an hour. */
 static void test_shutdown_does_not_wait_for_store(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
-    int64_t refused_ms, silent_ms;
 
     pool_push(p, "noop", 0, NULL);
-    pool_start(p, "processes=1 max_reserve_failures=0");
-    wait_until(count_log_lines(p, "Processed: noop") == 1, 20);
+    pool_start(p, "processes=1 max_reserve_failures=0 lease=3600");
+    wait_until(count_log_lines(p, "Processed: noop") == 1);
     /* If an exchange were cut off, the worker would not know whether it had reserved jobs, and
      * would have a reason to wait for the store. */
     wait_until_idle(f);
     proxy_refuse(f->proxy);
-    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
-    refused_ms = timed_stop_ms(p);
+    wait_until(pool_output_contains(p, "error: store call failed: "));
+    pool_stop(p);
     proxy_clear_faults(f->proxy);
-    pool_start(p, "processes=1 max_reserve_failures=0");
+    pool_start(p, "processes=1 max_reserve_failures=0 lease=3600");
     pool_push(p, "noop", 0, NULL);
-    wait_until(count_log_lines(p, "Processed: noop") == 2, 20);
+    wait_until(count_log_lines(p, "Processed: noop") == 2);
     wait_until_idle(f);
     proxy_freeze(f->proxy);
-    silent_ms = timed_stop_ms(p);
+    pool_stop(p);
     proxy_clear_faults(f->proxy);
-    print_message("shutdown took %lld ms with connections refused, %lld ms with no replies\n",
-                  (long long)refused_ms, (long long)silent_ms);
-    assert_true(refused_ms < 4000); /* there are no jobs to settle or requeue */
-    assert_true(silent_ms < 9000);
 }
 
 /* ---- under load ------------------------------------------------------------------------------ */
@@ -327,7 +314,7 @@ static void start_load(pool *p)
 /* Waits until `percent` percent of the jobs have finished. */
 static void wait_for_progress(pool *p, int percent)
 {
-    wait_until(pool_ledger_count(p, "end sleep") >= LOAD_JOBS * percent / 100, 60);
+    wait_until(pool_ledger_count(p, "end sleep") >= LOAD_JOBS * percent / 100);
 }
 
 /* Rule K2. */
@@ -340,7 +327,7 @@ static void test_jobs_survive_server_restarts(void **state)
         wait_for_progress(&f->pool, 30 * i);
         server_restart(f->server);
     }
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
@@ -353,7 +340,7 @@ static void test_jobs_survive_server_kill(void **state)
     wait_for_progress(&f->pool, 40);
     server_kill(f->server);
     server_restart(f->server);
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
@@ -368,9 +355,9 @@ static void test_jobs_survive_frozen_server(void **state)
     wait_for_progress(&f->pool, 30);
     server_freeze(f->server);
     pool_open_gate(&f->pool);
-    wait_until(pool_output_contains(&f->pool, "error: store call failed: "), 20);
+    wait_until(pool_output_contains(&f->pool, "error: store call failed: "));
     server_thaw(f->server);
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
@@ -390,7 +377,7 @@ static void test_jobs_survive_cut_connections(void **state)
         else
             proxy_cut(f->proxy, direction, (int64_t)(rand_r(&seed) % 600));
     }
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
     assert_true(proxy_cuts(f->proxy) >= 2);
 }
@@ -403,10 +390,10 @@ static void test_jobs_survive_dropped_replies(void **state)
     start_load(&f->pool);
     wait_for_progress(&f->pool, 30);
     proxy_discard(f->proxy, TO_CLIENT);
-    wait_until(pool_output_contains(&f->pool, "error: store call failed: "), 20);
+    wait_until(pool_output_contains(&f->pool, "error: store call failed: "));
     proxy_clear_faults(f->proxy);
     proxy_drop(f->proxy);
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
@@ -448,7 +435,7 @@ static void test_jobs_survive_killed_connections(void **state)
         wait_for_progress(&f->pool, 30 * i);
         kill_connections(f);
     }
-    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(pool_wait(&f->pool), 0);
     check_ledger(&f->pool, "sleep", LOAD_JOBS);
 }
 
@@ -461,12 +448,12 @@ static void test_idle_worker_reconnects(void **state)
     pool_start(p, "processes=1 max_reserve_failures=3");
     for (int i = 1; i <= 3; i++) {
         pool_push(p, "noop", 0, NULL);
-        wait_until(pool_ledger_count(p, "end noop") == i, 30);
-        wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
+        wait_until(pool_ledger_count(p, "end noop") == i);
+        wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
         kill_connections(f);
         jobq_queue_disconnect(p->queue);
     }
-    pool_stop(p, 20);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 3);
 }
 
@@ -481,18 +468,18 @@ static void test_short_freeze_keeps_lease(void **state)
     pool_open_at(&other, p->dsn, NULL);
     pool_push(p, "sleep", 6000, NULL);
     pool_start(p, "processes=1 lease=4 max_reserve_failures=0");
-    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1);
     pool_start(&other, "processes=1 lease=4 max_reserve_failures=0");
     usleep(500000);
     proxy_freeze(f->proxy); /* affects only the first worker */
     usleep(1500000);
     proxy_clear_faults(f->proxy);
     proxy_drop(f->proxy);
-    wait_until(pool_ledger_count(p, "end sleep") == 1, 20);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 1);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 1);
     assert_int_equal(pool_ledger_count(&other, "begin sleep"), 0);
-    pool_stop(&other, 20);
+    pool_stop(&other);
     pool_close(&other);
 }
 
@@ -515,9 +502,9 @@ static void test_no_rescue_after_server_start(void **state)
      * for the length of the lease. The worker below tries to rescue the job once its ten seconds
      * are over, so if it exits without running the job, the second rule has worked. */
     pool_start(&other, "processes=1 stop_when_empty=1");
-    assert_int_equal(pool_wait(&other, 40), 0);
+    assert_int_equal(pool_wait(&other), 0);
     assert_int_equal(pool_ledger_count(&other, "begin noop"), 0);
-    wait_until(jobq_job_extend(job) == 0, 20);
+    wait_until(jobq_job_extend(job) == 0);
     jobq_job_free(job);
     pool_close(&other);
 }
@@ -531,17 +518,17 @@ static void test_disconnected_worker_loses_its_job(void **state)
     pool_open_at(&other, p->dsn, NULL);
     pool_push(p, "wait_for_gate", 0, "backoff=0");
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1);
     proxy_refuse(f->proxy);
     pool_start(&other, "processes=1");
-    wait_until(pool_ledger_count(&other, "begin wait_for_gate") == 1, 20);
+    wait_until(pool_ledger_count(&other, "begin wait_for_gate") == 1);
     proxy_clear_faults(f->proxy);
     pool_open_gate(p);
-    wait_until(pool_output_contains(p, "Lease lost: wait_for_gate"), 20);
+    wait_until(pool_output_contains(p, "Lease lost: wait_for_gate"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 1);
     pool_open_gate(&other);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
-    pool_stop(&other, 20);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(&other);
     pool_close(&other);
 }
 

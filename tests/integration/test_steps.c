@@ -244,11 +244,11 @@ static void test_signals_race_with_suspensions(void **state)
     for (int i = 0; i < JOBS; i++) {
         strcpy(id, pool_push(p, "wait", RETURNS, "tries=1"));
         if (i % 2)
-            wait_until(pool_ledger_count(p, "before") > i, 30);
+            wait_until(pool_ledger_count(p, "before") > i);
         assert_ok(jobq_queue_signal(p->queue, id, "go", one, NULL));
     }
-    wait_until(pool_ledger_count(p, "after") == JOBS, 30);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "after") == JOBS);
+    pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "before"), JOBS);
 }
 
@@ -304,8 +304,8 @@ static void stop_during_a_loop(pool *p, const char *options)
     const char *id = pool_push(p, "loop", 0, "tries=1");
 
     pool_start(p, options);
-    wait_until(pool_ledger_count(p, "looping") == 1, 30);
-    pool_stop(p, 20);
+    wait_until(pool_ledger_count(p, "looping") == 1);
+    pool_stop(p);
     pool_assert_job(p, id, "ready failures=0 crashes=0");
     assert_int_equal(pool_ledger_count(p, "after"), 0);
     assert_int_equal(pool_run(p, "processes=1 once=1"), 0);
@@ -330,10 +330,10 @@ static void test_cancelled_job_ends_at_a_checkpoint(void **state)
     const char *id = pool_push(p, "loop", 0, "");
 
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "looping") == 1, 30);
+    wait_until(pool_ledger_count(p, "looping") == 1);
     assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* hard */ false));
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1, 30);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1);
+    pool_stop(p);
     assert_true(pool_output_contains(p, "Cancelled: loop"));
     assert_int_equal(pool_ledger_count(p, "after"), 0);
 }
@@ -355,9 +355,9 @@ static void test_child_keeps_its_connection_only_while_busy(void **state)
 
     pool_push_many(p, "connection", 0, "", 20);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "step") == 20, 30);
-    wait_until(pool_ledger_count(p, "closed") > 0, 30);
-    pool_stop(p, 30);
+    wait_until(pool_ledger_count(p, "step") == 20);
+    wait_until(pool_ledger_count(p, "closed") > 0);
+    pool_stop(p);
     assert_true(pool_ledger_count(p, "connected") > pool_ledger_count(p, "unconnected"));
 }
 

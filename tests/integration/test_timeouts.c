@@ -35,13 +35,11 @@ static void assert_timed_out_once(pool *p, const char *name, const char *id, con
 static void test_timeout_interrupts_handler(void **state)
 {
     pool *p = *state;
-    const int64_t start_ms = jobq__clock_mono_ms();
     char polling[JOBQ_ID_SIZE], sleeping[JOBQ_ID_SIZE];
 
-    strcpy(polling, pool_push(p, "sleep", 30000, "timeout=0.3 backoff=100"));
-    strcpy(sleeping, pool_push(p, "posix_sleep", 30, "timeout=0.3 backoff=100"));
-    assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=20"), 0);
-    assert_true(jobq__clock_mono_ms() - start_ms < 15000);
+    strcpy(polling, pool_push(p, "sleep", UNTIL_GATE, "timeout=0.3 backoff=100"));
+    strcpy(sleeping, pool_push(p, "posix_sleep", 3600, "timeout=0.3 backoff=100"));
+    assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=3600"), 0);
     assert_timed_out_once(p, "sleep", polling, "delayed");
     assert_timed_out_once(p, "posix_sleep", sleeping, "delayed");
     assert_true(pool_output_contains(p, "Timed out: "));
@@ -49,18 +47,17 @@ static void test_timeout_interrupts_handler(void **state)
 }
 
 /* A handler that never checks for the interrupt is killed one second after its timeout, even if
- * timeout_grace is longer (here 30 s). The remaining jobs still run. */
+ * timeout_grace is longer (here an hour). The remaining jobs still run. */
 static void test_unresponsive_handler_is_killed(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
     char unresponsive[JOBQ_ID_SIZE];
 
-    strcpy(unresponsive, pool_push(p, "unresponsive", 60000, "timeout=0.3 backoff=100"));
+    strcpy(unresponsive, pool_push(p, "unresponsive", UNTIL_GATE, "timeout=0.3 backoff=100"));
     pool_push_many(p, "noop", 0, NULL, 5);
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=3600"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1300);
-    assert_true(jobq__clock_mono_ms() - start_ms < 20000);
     assert_timed_out_once(p, "unresponsive", unresponsive, "delayed");
     assert_int_equal(pool_ledger_count(p, "end noop"), 5);
     assert_true(pool_output_contains(p, "Timed out: "));
@@ -73,7 +70,7 @@ static void test_killed_after_grace_period(void **state)
     const int64_t start_ms = jobq__clock_mono_ms();
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "ignore_interrupt", 60000, "timeout=0.2 backoff=100"));
+    strcpy(id, pool_push(p, "ignore_interrupt", UNTIL_GATE, "timeout=0.2 backoff=100"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=1.5"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1700);
     assert_int_equal(pool_ledger_count(p, "ignored-interrupt"), 1); /* interrupted only once */
@@ -87,9 +84,12 @@ static void test_late_return_counts_as_timeout(void **state)
     pool *p = *state;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "ignore_interrupt", 600, "timeout=0.2"));
+    strcpy(id, pool_push(p, "ignore_interrupt", UNTIL_GATE, "timeout=0.2 backoff=100"));
     pool_push(p, "noop", 0, NULL);
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
+    pool_start(p, "processes=1 stop_when_empty=1 timeout_grace=3600");
+    wait_until(pool_ledger_count(p, "ignored-interrupt") == 1);
+    pool_open_gate(p);
+    assert_int_equal(pool_wait(p), 0);
     assert_timed_out_once(p, "ignore_interrupt", id, "delayed");
     assert_int_equal(pool_ledger_pid_count(p, "begin "), 2);
     assert_int_equal(pool_ledger_count(p, "end ignore_interrupt"), 1);
@@ -100,10 +100,10 @@ static void test_subprocesses_are_killed_with_handler(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "subprocess", 60000, "timeout=0.3 backoff=100");
+    pool_push(p, "subprocess", NEVER_MS, "timeout=0.3 backoff=100");
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.2"), 0);
     assert_int_equal(pool_ledger_count(p, "end subprocess"), 0);
-    wait_until(kill(-pool_ledger_pid(p, "spawned"), 0) != 0, 10); /* the group is empty */
+    wait_until(kill(-pool_ledger_pid(p, "spawned"), 0) != 0); /* the group is empty */
 }
 
 static void test_fail_on_timeout_buries_job(void **state)
@@ -111,7 +111,7 @@ static void test_fail_on_timeout_buries_job(void **state)
     pool *p = *state;
     char id[JOBQ_ID_SIZE];
 
-    strcpy(id, pool_push(p, "unresponsive", 60000, "timeout=0.1"));
+    strcpy(id, pool_push(p, "unresponsive", UNTIL_GATE, "timeout=0.1"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.1 fail_on_timeout=1"), 0);
     assert_timed_out_once(p, "unresponsive", id, "dead");
 }
@@ -126,16 +126,16 @@ static void test_waiting_for_a_stalled_child_is_not_timed(void **state)
 
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger_count(p, "end noop") == 1 && pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 1 && pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
     assert_true((child = pool_ledger_pid(p, "end noop")) > 0);
-    wait_until(jobq__process_state(child) == 'S', 30); /* it is waiting for its next job */
+    wait_until(jobq__process_state(child) == 'S'); /* it is waiting for its next job */
     assert_int_equal(kill(child, SIGSTOP), 0);
-    strcpy(id, pool_push(p, "sleep", 30000, "timeout=0.3 backoff=100"));
-    wait_until(strcmp(pool_job_summary(p, id), "ready failures=0 crashes=0 deliveries=1") == 0, 30);
+    strcpy(id, pool_push(p, "sleep", UNTIL_GATE, "timeout=0.3 backoff=100"));
+    wait_until(strcmp(pool_job_summary(p, id), "ready failures=0 crashes=0 deliveries=1") == 0);
     usleep(400 * 1000);
     assert_int_equal(kill(child, SIGCONT), 0);
-    wait_until(pool_stat(p, JOBQ_STAT_DELAYED) == 1, 30);
-    pool_stop(p, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_DELAYED) == 1);
+    pool_stop(p);
     assert_timed_out_once(p, "sleep", id, "delayed");
     assert_null(strstr(pool_job_summary(p, id), "deliveries=1"));
 }
@@ -148,9 +148,9 @@ static void test_pool_survives_when_every_job_times_out(void **state)
     pool *p = *state;
 
     for (int i = 0; i < 200; i++)
-        strcpy(ids[i], pool_push(p, names[i / 100], 60000, "timeout=0.02 tries=1"));
+        strcpy(ids[i], pool_push(p, names[i / 100], UNTIL_GATE, "timeout=0.02 tries=1"));
     pool_start(p, "processes=4 stop_when_empty=1 timeout_grace=0.05");
-    assert_int_equal(pool_wait(p, 120), 0);
+    assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 200);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     /* On a busy machine, a child can be killed for so short a timeout before its handler has

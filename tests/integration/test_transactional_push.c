@@ -29,7 +29,7 @@ static void wait_for_more(const pool *p, const char *prefix, int n)
 {
     const int before = pool_ledger_count(p, prefix);
 
-    wait_until(pool_ledger_count(p, prefix) >= before + n, 30);
+    wait_until(pool_ledger_count(p, prefix) >= before + n);
 }
 
 /* ---- guards (rule B7) ------------------------------------------------------------------------ */
@@ -84,7 +84,7 @@ static void test_guard_and_push_are_atomic(void **state)
         assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
     }
     clients_stop(p);
-    clients_wait(&clients, 30);
+    clients_wait(&clients);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
     /* A killed producer may not have recorded its last push. */
     assert_in_range(stored, pool_ledger_count(p, "accepted"),
@@ -163,9 +163,9 @@ static void test_push_commits_with_transaction(void **state)
         kill_random_children(p, 1, 50, /* dispatcher */ false);
     }
     clients_stop(p);
-    clients_wait(&clients, 30);
-    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_stop(p, 30);
+    clients_wait(&clients);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0);
+    pool_stop(p);
     assert_true(pool_ledger_count(p, "rolled back") > 0);
     compare_with_orders(p);
     assert_true(is_consistent(p));

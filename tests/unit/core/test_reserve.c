@@ -219,7 +219,7 @@ static void rejects_operations_after_lease_loss(void **state)
     push(queue, "n", NULL, NULL, NULL);
     assert_ok(jobq_queue_reserve(queue, names, 1, 100, &job));
     jobq__clock_shift(200, 200);
-    end = jobq_test_deadline(10);
+    end = jobq_test_deadline();
     while (assert_ok(jobq_queue_reserve(queue, names, 1, 30000, &again)) == 0) {
         jobq__clock_shift(1000, 1000);
         jobq_test_pause(end, "the job is rescued", __FILE__, __LINE__);

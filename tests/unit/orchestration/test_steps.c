@@ -607,7 +607,7 @@ static void test_cancelled_job_stops_at_its_next_step(void **state)
     (void)state;
     start(NULL, NULL);
     assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
-    wait_until(jobq_job_is_cancelled(job), 5);
+    wait_until(jobq_job_is_cancelled(job));
     begin("a");
     end_suspended();
     assert_dead("cancelled");
@@ -624,7 +624,8 @@ static void test_paused_queue_does_not_continue_a_job(void **state)
     send_signal("1");
     assert_false(run());
     assert_ok(jobq_queue_resume(queue, "q", 1));
-    wait_until(run(), 5);
+    advance(MINUTE_MS);
+    assert_true(run());
 }
 
 static void suspend_first_of_two(const char *limit)
@@ -958,5 +959,6 @@ int main(void)
         STEP_TEST(test_steps_are_listed_in_order),
     };
 
+    jobq__clock_freeze(true);
     return cmocka_run_group_tests_name("orchestration/steps", tests, NULL, NULL);
 }

@@ -779,5 +779,6 @@ int main(void)
         TEST(test_metrics_are_stored_once),
     };
 
+    jobq__clock_freeze(true);
     return cmocka_run_group_tests_name("worker/exchange", tests, NULL, NULL);
 }

@@ -480,5 +480,6 @@ int main(void)
         cmocka_unit_test(events_round_trip),
     };
 
+    jobq__clock_freeze(true);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -226,7 +226,6 @@ static void *map_shared(size_t n)
 static void test_race_and_kills(void **state)
 {
     race_state race = {.next = 1, .oldest = 1, .seed = jobq_test_seed(), .kill_at = 1000};
-    const int64_t end_ms = jobq__clock_mono_ms() + (getenv("JOBQUEUE_TEST_SLOW") ? 550000 : 120000);
     int idle_passes = 0;
 
     (void)state;
@@ -236,7 +235,7 @@ static void test_race_and_kills(void **state)
     race.child_log = map_shared(sizeof(delivery_log));
     race.outcome = calloc(1, DELIVERIES + 1);
     start_child(&race);
-    while (race.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
+    while (race.oldest <= DELIVERIES) {
         const uint64_t oldest = race.oldest;
 
         assign_jobs(&race);
@@ -295,13 +294,13 @@ static void test_delivery_states(void **state)
 static void test_wakeup_is_never_missed(void **state)
 {
     jobq__slot *slot = map_shared(sizeof(*slot));
-    const int64_t start_ms = jobq__clock_mono_ms();
     uint32_t seen = atomic_load(&slot->wakeup);
     pid_t waker;
 
     (void)state;
+    alarm(HANG_SECONDS);
     jobq__slot_wake(slot);
-    jobq__slot_sleep(slot, seen, 30000);
+    jobq__slot_sleep(slot, seen, NEVER_MS);
     seen = atomic_load(&slot->wakeup);
     if ((waker = fork()) == 0) {
         while (!atomic_load(&slot->sleeping))
@@ -309,9 +308,9 @@ static void test_wakeup_is_never_missed(void **state)
         jobq__slot_wake(slot);
         _exit(0);
     }
-    jobq__slot_sleep(slot, seen, 30000);
-    assert_true(jobq__clock_mono_ms() - start_ms < 20000);
+    jobq__slot_sleep(slot, seen, NEVER_MS);
     jobq__slot_sleep(slot, atomic_load(&slot->wakeup), 1);
+    alarm(0);
     waitpid(waker, NULL, 0);
     munmap(slot, sizeof(*slot));
 }
