@@ -23,9 +23,9 @@ output_matches() {
     }
 }
 
-# retry_until COMMAND...: repeats the command until it succeeds, for up to 30 seconds.
+# retry_until COMMAND...: repeats the command until it succeeds, for up to 90 seconds.
 retry_until() {
-    for _ in $(seq 300); do
+    for _ in $(seq 900); do
         "$@" >/dev/null 2>&1 && return
         sleep 0.1
     done

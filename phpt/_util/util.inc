@@ -116,12 +116,15 @@ function work(Worker $worker, array|string $queues = [], mixed ...$options): int
     return $worker->run($queues, ...$options + ['stopWhenEmpty' => true, 'output' => 'quiet']);
 }
 
-function wait_until(callable $condition, string $description, float $seconds = 20): void
+/** The only limit on how long something may take. It ends a test that hangs. */
+const HANG_SECONDS = 90;
+
+function wait_until(callable $condition, string $description): void
 {
-    $deadline = microtime(true) + $seconds;
+    $deadline = microtime(true) + HANG_SECONDS;
     while (!$condition()) {
         if (microtime(true) > $deadline) {
-            echo "waited $seconds s for: $description\n";
+            echo "timed out waiting for: $description\n";
             return;
         }
         usleep(2000);

@@ -20,9 +20,7 @@ $queue->resume();
 echo $paused(), "\n";
 $queue->pause('mail', ttl: 0.05);
 $queue->pause('tiny', ttl: 0.0001); // must not be rounded to 0, which means forever (rule L1)
-for ($i = 0; $i < 400 && $queue->stats('mail')->paused; $i++) {
-    usleep(10_000);
-}
+wait_until(fn () => !$queue->stats('mail')->paused && !$queue->stats('tiny')->paused, 'the pauses to expire');
 echo 'expired: ', $paused(), $queue->stats('tiny')->paused ? ' tiny' : '', "\n";
 $queue->pause('mail', 0);
 $queue->pause(queue: 'mail', ttl: 3600);

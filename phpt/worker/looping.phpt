@@ -40,12 +40,24 @@ $queue->push('record', id: 'four');
 $open = test_dir($dsn) . '/open';
 $worker = new Worker($queue, processes: 2, sleep: 0.02);
 $worker->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
-$worker->on('looping', fn () => is_file($open) ?: record($dsn, 'closed') ?? false);
-show('exit code', $worker->run(stopWhenEmpty: true, stopWhenEmptyFor: 0.5)); // allows time for both children to start and veto
+$worker->on('looping', function () use ($dsn, $open, $worker) {
+    if (is_file($open)) {
+        return true;
+    }
+    record($dsn, 'closed ' . getmypid());
+    $vetoes = array_count_values(ledger($dsn));
+    if (count($vetoes) === 2 && min($vetoes) >= 10) {
+        $worker->stop();
+    }
+    return false;
+});
+$worker->run(output: 'quiet'); // until both children have vetoed repeatedly
+$deliveries = $queue->find('four')?->deliveries;
+show('exit code', $worker->run(stopWhenEmpty: true));
 show('vetoed job ran', in_array('run four', ledger($dsn), true));
 show('at least two vetoes', count(ledger($dsn)) >= 2);
 show('state', $queue->find('four')?->state->value);
-show('at most three deliveries', $queue->find('four')?->deliveries <= 3);
+show('at most three deliveries', $deliveries <= 3);
 touch($open);
 show('exit code', work($worker));
 show('last line', ledger($dsn)[array_key_last(ledger($dsn))]);

@@ -23,17 +23,17 @@ $worker->handle('polling', function (Job $job) use ($dsn) {
     record($dsn, 'seen');
 });
 $worker->handle('blocking', function (Job $job) use ($dsn) {
-    record($dsn, 'begin');
     try {
-        sleep(30);
+        record($dsn, 'begin');
+        sleep(3600);
     } finally {
         record($dsn, 'finally');
     }
 });
 $worker->handle('thrower', function () use ($dsn) {
-    record($dsn, 'begin');
     try {
-        sleep(30);
+        record($dsn, 'begin');
+        sleep(3600);
     } catch (JobStop $e) {
         record($dsn, $e->errorCode);
         throw new DomainException('another');
@@ -49,7 +49,8 @@ foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals)
     wait_until(fn () => in_array('begin', ledger($dsn)), "$name begins");
     posix_kill($pid, SIGTERM);
     if ($signals > 1) {
-        // Without a pause, the kernel could merge the two signals into one.
+        // The kernel would merge two pending signals into one.
+        wait_until(fn () => preg_match('/^ShdPnd:\s+0+$/m', file_get_contents("/proc/$pid/status")), 'the first signal');
         usleep(300000);
         posix_kill($pid, SIGTERM);
     }

@@ -15,7 +15,7 @@ use JobQueue\{Job, Queue, JobTimeout, Worker};
 
 $dsn = store();
 $queue = new Queue($dsn);
-$worker = new Worker($queue, processes: 4, timeout: 0.3, timeoutGrace: 2);
+$worker = new Worker($queue, processes: 4, timeout: 0.3, timeoutGrace: 2, backoff: 3600);
 // Registers a cleanup, which must run although the job times out.
 $cleaned = fn (Job $job) => $job->defer(fn () => record($dsn, "cleaned $job->name"));
 $worker->handle('sleeps', function (Job $job) use ($cleaned) { $cleaned($job); sleep(20); });
@@ -24,7 +24,7 @@ $worker->handle('wraps', function () { try { usleep(9000000); } catch (JobTimeou
 $worker->handle('swallows', function () { while (true) { try { usleep(9000000); } catch (JobTimeout $e) { } } });
 $worker->handle('finishes', function () use ($dsn) { try { sleep(20); } catch (JobTimeout $e) { record($dsn, $e->getMessage() . ' ' . $e->errorCode); } });
 $worker->handle('fiber', function () { (new Fiber(function () { while (true); }))->start(); });
-$worker->handle('own limit', function (Job $job) use ($dsn) { usleep(600000); record($dsn, 'own ' . var_export($job->remaining() > 5, true)); }, timeout: 10);
+$worker->handle('own limit', function (Job $job) use ($dsn) { usleep(600000); record($dsn, 'own ' . var_export($job->remaining() > 5, true)); }, timeout: 3600);
 $worker->handle('no limit', function (Job $job) use ($dsn) { usleep(600000); record($dsn, 'none ' . var_export($job->remaining(), true)); });
 $worker->handle('no retry', fn () => sleep(20), failOnTimeout: true);
 $ids = [];

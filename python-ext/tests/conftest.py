@@ -22,6 +22,8 @@ import pytest
 from jobqueue import Job, JobInfo, Queue, Worker
 
 ROOT = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2])
+# The only limit on how long something may take. It ends a test that hangs.
+HANG_SECONDS = 90
 
 
 @pytest.fixture(autouse=True)
@@ -74,16 +76,20 @@ class WorkerRun:
 
 
 # A test's program can use `queue`, `worker`, @on(name, **options) to register a handler, and
-# record(*values) to pass JSON values from any of its processes to the test.
+# record(*values) to pass JSON values from any of its processes to the test. A coroutine can
+# wait with `await until(condition)`.
 HEAD = """
 import asyncio, contextvars, functools, json, logging, os, signal, subprocess, sys, threading, time
 from jobqueue import *
 queue = Queue({dsn!r})
-worker = Worker(queue, processes=1, tries=1, backoff=0.05, timeout=20, output="jobs")
+worker = Worker(queue, processes=1, tries=1, backoff=0.05, timeout=300, output="jobs")
 def record(*values):
     fd = os.open({records!r}, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     os.write(fd, (json.dumps(values if len(values) > 1 else values[0]) + "\\n").encode())
     os.close(fd)
+async def until(condition):
+    while not condition():
+        await asyncio.sleep(0.01)
 def on(name, **options):
     def add(function):
         worker.handle(name, function, **options)
@@ -92,7 +98,7 @@ def on(name, **options):
 """
 TAIL = """
 if __name__ == "__main__":
-    sys.exit(worker.run(**dict(stop_when_empty=True, max_time=60) | {options!r}))
+    sys.exit(worker.run(**dict(stop_when_empty=True, max_time=300) | {options!r}))
 """
 
 
@@ -128,14 +134,14 @@ class Program:
             cwd=self.directory,
         )
 
-    def wait(self, process: subprocess.Popen[str], timeout: float = 90) -> WorkerRun:
+    def wait(self, process: subprocess.Popen[str]) -> WorkerRun:
         try:
-            out, err = process.communicate(timeout=timeout)
+            out, err = process.communicate(timeout=HANG_SECONDS)
         except subprocess.TimeoutExpired:
             process.send_signal(signal.SIGKILL)
             out, err = process.communicate()
             raise AssertionError(
-                f"the worker did not exit within {timeout} s:\n{out}{err}"
+                f"the worker did not exit within {HANG_SECONDS} s:\n{out}{err}"
             ) from None
         assert "ResourceWarning" not in err, err
         return WorkerRun(self, process.returncode, out, err)
@@ -149,11 +155,11 @@ def program(directory: Path, dsn: str) -> Program:
     return Program(directory, dsn)
 
 
-def wait_for(condition: Callable[[], Any], description: str, timeout: float = 30) -> Any:
+def wait_for(condition: Callable[[], Any], description: str) -> Any:
     """Polls until the condition returns a true value, and returns that value."""
-    deadline = time.monotonic() + timeout
+    deadline = time.monotonic() + HANG_SECONDS
     while not (value := condition()):
-        assert time.monotonic() < deadline, f"waited {timeout} s for {description}"
+        assert time.monotonic() < deadline, f"waited {HANG_SECONDS} s for {description}"
         time.sleep(0.01)
     return value
 

@@ -11,7 +11,6 @@ import os
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -50,21 +49,22 @@ def last_attempt(queue: Queue, id: str) -> dict[str, Any]:
 
 
 def test_jobs_run_concurrently(program: Program) -> None:
-    """Rule G1: one child runs a hundred 0.2 s sleeps, fifty at a time. Each job has its own
+    """Rule G1: one child runs a hundred jobs, fifty at a time. Each job has its own
     context, order of steps and outcome."""
     program.queue.push_many([("sleeps", {"n": i}) for i in range(100)])
-    started = time.monotonic()
     run = program.run(
         """
         job_number = contextvars.ContextVar("job_number")
-        running = 0
+        running, full = 0, []
         @task("sleeps", async_concurrency=50)
         async def sleeps(job: Job, n: int):
             global running
             job_number.set(n)
             running += 1
             seen = running
-            await asyncio.sleep(0.2)
+            if running == 50: full.append(True)
+            await until(lambda: full)
+            await asyncio.sleep(0.2)  # time to exceed the limit
             running -= 1
             assert job_number.get() == n == job.payload["n"]
             record(n, os.getpid(), seen)
@@ -72,7 +72,6 @@ def test_jobs_run_concurrently(program: Program) -> None:
         """
     )
     assert run.code == 0, run.err
-    assert time.monotonic() - started < 12  # running them serially would take over 20 s
     rows = run.records()
     assert sorted(row[0] for row in rows) == list(range(100))
     assert len({row[1] for row in rows}) == 1
@@ -176,7 +175,7 @@ def test_job_that_ignores_cancellation_is_killed(program: Program) -> None:
                 except asyncio.CancelledError: record("swallowed")
         @on("sleeps", async_concurrency=10)
         async def sleeps(job, payload):
-            await asyncio.sleep(3)
+            await until(queue.dead)
             record("slept", job.attempt, job.crashes)
         """,
         timeout_grace=0.5,
@@ -222,13 +221,17 @@ def test_sys_exit_lets_other_jobs_finish(program: Program) -> None:
     program.queue.push_many([("sleeps", None)] * 3 + [("exits", None)])
     run = program.run(
         """
+        started = []
         @on("sleeps", async_concurrency=10)
         async def sleeps(job, payload):
-            await asyncio.sleep(1.5)
+            started.append(job.id)
+            await until(lambda: "exits" in started)
+            await asyncio.sleep(0.5)
             record("slept", os.getpid(), job.attempt)
         @on("exits", async_concurrency=10)
         async def exits(job, payload):
-            await asyncio.sleep(0.5)
+            await until(lambda: len(started) == 3)
+            started.append("exits")
             worker.queue.push("after")
             sys.exit(3)
         @on("after", async_concurrency=10)
@@ -291,7 +294,8 @@ def test_sigterm_waits_for_all_running_jobs(program: Program) -> None:
         @on("sleeps", async_concurrency=8)
         async def sleeps(job, payload):
             record("begin")
-            await asyncio.sleep(1.5)
+            await until(job.is_stopping)
+            await asyncio.sleep(0.3)
             record("end")
         """,
         stop_when_empty=False,

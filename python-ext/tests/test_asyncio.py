@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from conftest import HANG_SECONDS
 from jobqueue import PayloadError, Queue, State, StoreError, WaitTimeout, task
 from stores import SERVERS, fresh_store
 
@@ -55,13 +56,16 @@ async def test_event_loop_keeps_running_during_a_call() -> None:
     """An unresponsive store blocks only the caller that is using it."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        queue = Queue(f"redis://127.0.0.1:{port}/0", read_timeout=0.5, connect_timeout=0.5)
+        queue = Queue(
+            f"redis://127.0.0.1:{port}/0", read_timeout=HANG_SECONDS, connect_timeout=HANG_SECONDS
+        )
         pushing = asyncio.create_task(queue.apush("a"))
-        ticks = 0
-        while not pushing.done():
-            await asyncio.sleep(0.01)
-            ticks += 1
-    assert pushing.exception() is not None and ticks > 5
+        connection, _ = await asyncio.to_thread(server.accept)
+        await asyncio.to_thread(connection.recv, 1)
+        assert not pushing.done()
+    connection.close()
+    await asyncio.wait([pushing])
+    assert pushing.exception() is not None
 
 
 async def test_async_variants_have_the_signature_of_their_method(queue: Queue) -> None:

@@ -86,7 +86,7 @@ def drain(queue: Queue, ran: list[str], queues: list[str]) -> None:
     worker = Worker(queue, processes=0, output="quiet", tries=1)
     worker.handle("note", lambda job, payload: ran.append(payload) or payload)
     worker.handle("fail", fail)
-    assert worker.run(queues, stop_when_empty=True, max_time=30) == 0
+    assert worker.run(queues, stop_when_empty=True) == 0
 
 
 def contents(queue: Queue) -> dict[str, Any]:

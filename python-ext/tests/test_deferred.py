@@ -36,7 +36,7 @@ def db(dsn: str, queue: Queue) -> Iterator[Database]:
 
 
 def take(queue: Queue, name: str = "default") -> Job:
-    job: Job = wait_for(lambda: queue.reserve(name), "a job", 10)
+    job: Job = wait_for(lambda: queue.reserve(name), "a job")
     return job
 
 
@@ -51,7 +51,7 @@ def expect_progress(program: Program) -> None:
     queue.push("a", "plain", unique=str(before))
     queue.push_many([("a", "grouped", {"group": "g"})] * 3)
     queue.chain([("a", "first", {"queue": "other"}), ("a", "second")])
-    wait_for(lambda: len(program.records()) == before + 6, "unrelated jobs", 8)
+    wait_for(lambda: len(program.records()) == before + 6, "unrelated jobs")
 
 
 WORKER = """
@@ -207,7 +207,7 @@ def test_locked_parent_delays_only_itself(db: Database, dsn: str, program: Progr
         wait_for(lambda: program.queue.stats("other").ready == 1, "the call")
         lock(db, dsn, id)
         program.queue.resume("other")
-        wait_for(lambda: program.records() == ["child"], "the child", 8)
+        wait_for(lambda: program.records() == ["child"], "the child")
         expect_progress(program)
         db.connection.commit()
         wait_for(lambda: program.records()[-1] == "parent", "the parent")

@@ -33,7 +33,6 @@ def test_a_hook_needs_no_connection_in_the_child(program: Program) -> None:
             resource.setrlimit(resource.RLIMIT_NOFILE, (3, hard_limit))
             raise ValueError("no luck")
         """,
-        max_time=10,
     )
     lines = [line[line.index("hook:") :] for line in run.out.splitlines() if "hook:" in line]
     assert sorted(lines) == sorted(f"hook: {size} 1 True" for size in sizes), run.out + run.err

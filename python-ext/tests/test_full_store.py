@@ -68,7 +68,7 @@ def drain(queue: Queue, **options: Any) -> None:
     worker.handle("ok", lambda job, payload: "result")
     worker.handle("fail", fail)
     worker.handle("fail_once", fail_once)
-    assert worker.run(["default", "other"], stop_when_empty=True, max_time=30) == 0
+    assert worker.run(["default", "other"], stop_when_empty=True) == 0
 
 
 def push_jobs(queue: Queue, name: str, /, **options: Any) -> None:

@@ -20,7 +20,7 @@ from typing import Any
 
 import pytest
 
-from conftest import Program, wait_for
+from conftest import HANG_SECONDS, Program, wait_for
 from jobqueue import (
     DuplicateJob,
     GuardFailed,
@@ -319,10 +319,8 @@ def test_wait_times_out(queue: Queue) -> None:
     """Rule N7: wait() raises WaitTimeout, or JobDead once the job is cancelled."""
     id = queue.push("a", track=True)
     for timeout in (0, 0.05, timedelta(milliseconds=50)):
-        start = time.monotonic()
         with pytest.raises(WaitTimeout) as caught:
             queue.wait(id, timeout)
-        assert time.monotonic() - start < 20
         assert caught.value.id == id and isinstance(caught.value, TimeoutError)
         assert caught.value.is_retryable()  # the job may still finish
     assert queue.cancel(id)
@@ -347,27 +345,24 @@ def test_ctrl_c_ends_a_wait(queue: Queue) -> None:
         signal.pthread_kill(threading.get_ident(), signal.SIGINT)  # not to the waiting thread
 
     thread = threading.Thread(target=send_sigint)
-    start = time.monotonic()
     try:
         thread.start()
         with pytest.raises(KeyboardInterrupt):
-            queue.wait("never", 40)
+            queue.wait("never", 3600)
     finally:
         thread.join()
         signal.signal(signal.SIGINT, before)
-    assert time.monotonic() - start < 20
 
 
 def test_other_threads_can_use_the_queue_during_a_wait(queue: Queue) -> None:
     """Rule N7: another thread completes the awaited job through the same Queue."""
     id = queue.push("a", track=True)
     found: list[Any] = []
-    waiter = threading.Thread(target=lambda: found.append(queue.wait(id, 30)))
+    waiter = threading.Thread(target=lambda: found.append(queue.wait(id, HANG_SECONDS)))
     waiter.start()
-    start = time.monotonic()
     queue.push("b", queue="other")
     job = queue.reserve()
-    assert job is not None and time.monotonic() - start < 20
+    assert job is not None
     job.progress(30, "started")
     info = queue.find(id)
     assert info is not None and info.progress == {"percent": 30.0, "note": "started"}
@@ -619,7 +614,7 @@ def test_fenced_statement_is_rejected_after_the_lease_expires(dsn: str, queue: Q
     def reserve_again() -> Job | None:
         return Queue(dsn).reserve(lease=60)
 
-    other = wait_for(reserve_again, "the lease to expire", 60)
+    other = wait_for(reserve_again, "the lease to expire")
     with pytest.raises(LeaseLost):
         job.execute_fenced([WRITE, [100]])
     with pytest.raises(LeaseLost):

@@ -79,7 +79,6 @@ def test_interrupted_failure_hook_is_retried_in_a_new_child(program: Program) ->
         worker.handle("fails", lambda job, _: job.fail("no"), failed=hook, timeout=0.5)
         """,
         stop_when_empty=False,
-        max_time=15,
     )
     assert len(set(run.records())) == 2
 

@@ -8,12 +8,13 @@ registers a handler and record() passes values to the test.
 from __future__ import annotations
 
 import os
+import signal
 import textwrap
 from typing import Any
 
 import pytest
 
-from conftest import Program, WorkerRun
+from conftest import Program, WorkerRun, wait_for
 from jobqueue import Queue, Worker
 
 # Gives a program connect(), which opens a connection without autocommit, named() and rows().
@@ -53,7 +54,7 @@ UNCOMMITTED = "jobqueue.UncommittedTransaction"
 def test_unfinished_stream_does_not_block_the_rollback(program: Program) -> None:
     source = """
         db = functools.cache(lambda: named(connect()))
-        @on("stream", timeout=5)
+        @on("stream")
         def stream(*_):
             results = db().cursor().stream("SELECT generate_series(1, 3)")
             next(results), 1 / 0
@@ -250,15 +251,17 @@ def test_signal_handler_that_raises_fails_only_its_job(program: Program, process
 
 def test_signal_handler_that_raises_between_jobs_loses_no_job(program: Program) -> None:
     source = """
-        signal.signal(signal.SIGALRM, lambda *_: 1 / 0)
-        @on("first")
-        def first(*_):
-            subprocess.Popen(f"sleep 0.2; kill -ALRM {os.getpid()}", shell=True).returncode = 0
-            queue.push("second", delay=1)
+        signal.signal(signal.SIGALRM, lambda *_: (record("alarm"), 1 / 0))
+        on("first")(lambda *_: record(os.getpid()))
         on("second")(lambda *_: record("second") or worker.stop())
         """
-    result = run(program, "first", source, stop_when_empty=False, max_time=10)
-    assert result.records() == ["second"] and not dead(result)
+    first = program.queue.push("first")
+    process = program.start(source, stop_when_empty=False)
+    wait_for(lambda: not program.queue.find(first), "the first job to end")
+    os.kill(program.records()[0], signal.SIGALRM)
+    program.queue.push("second")
+    result = program.wait(process)
+    assert result.records()[1:] == ["alarm", "second"] and not dead(result)
     assert "a signal handler raised ZeroDivisionError" in result.err
 
 

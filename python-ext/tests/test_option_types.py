@@ -87,7 +87,7 @@ def test_connection_options(option: str, value: Any, expected: str, actual: str)
 
 def test_accepted_types(queue: Queue) -> None:
     queue.push("a", None, track=False, unique="5", backoff="10,60", at="2030-01-01T00:00:00Z")
-    queue.push("a", None, id="x", idempotent=True, delay=1.5, backoff=[1, 2.5], expires=60)
+    queue.push("a", None, id="x", idempotent=True, delay=600.5, backoff=[1, 2.5], expires=6000)
     Worker(queue, prefetch="auto", once=True, dont_retry=[KeyError, "shop.NoStock"])
     Worker(queue, prefetch=3, dont_retry="KeyError")
     assert queue.stats("default").delayed == 2

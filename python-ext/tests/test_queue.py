@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from conftest import run_one
+from conftest import HANG_SECONDS, run_one, wait_for
 
 from jobqueue import (
     DuplicateJob,
@@ -273,7 +273,7 @@ def test_acknowledging_after_the_lease_expired_is_rejected(queue: Queue, dsn: st
     job = queue.reserve(lease=1)
     assert job is not None
     other = Queue(dsn)
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + HANG_SECONDS
     while (redelivered := other.reserve()) is None:
         assert time.monotonic() < deadline, "waited for the lease to expire"
         time.sleep(0.05)
@@ -291,7 +291,7 @@ def test_keep_alive_outlasts_the_lease(queue: Queue) -> None:
     kept, expiring = queue.reserve(lease=3), queue.reserve(lease=3)
     assert kept is not None and expiring is not None
     kept.keep_alive()
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + HANG_SECONDS
     while not (rescued := queue.reserve()):
         assert time.monotonic() < deadline, "no lease expired"
         time.sleep(0.1)
@@ -454,11 +454,7 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     assert not queue.stats("default").paused
     # This ttl must not be rounded down to 0, which would pause the queue until it is resumed.
     queue.pause("default", ttl=0.0001)
-    for _ in range(400):
-        if not queue.stats("default").paused:
-            break
-        time.sleep(0.01)
-    assert not queue.stats("default").paused
+    wait_for(lambda: not queue.stats("default").paused, "the pause to expire")
     with pytest.raises(ValueError):
         queue.pause(ttl=-1)
     for selection, restarts in [
@@ -489,7 +485,7 @@ def test_running_job_notices_its_cancellation(queue: Queue) -> None:
 
     def handler(job: Job, payload: Any) -> None:
         queue.cancel(job.id)
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + HANG_SECONDS
         while not job.is_cancelled():
             assert time.monotonic() < deadline, "waited for is_cancelled"
             time.sleep(0.02)
@@ -558,14 +554,18 @@ def test_other_threads_run_while_the_store_is_slow() -> None:
     """The GIL is released, so an unresponsive store does not block other threads."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        queue = Queue(f"redis://127.0.0.1:{port}/0", read_timeout=0.5, connect_timeout=0.5)
+        queue = Queue(
+            f"redis://127.0.0.1:{port}/0", read_timeout=HANG_SECONDS, connect_timeout=HANG_SECONDS
+        )
         pushing = threading.Thread(target=lambda: pytest.raises(StoreError, queue.push, "a"))
         pushing.start()
-        ticks = 0
-        while pushing.is_alive():
-            ticks += 1
-            time.sleep(0.01)
-    assert ticks > 10
+        connection, _ = server.accept()
+    with connection:
+        assert connection.recv(65536)
+        with pytest.raises(BlockingIOError):  # the client has not given up and disconnected
+            while connection.recv(65536, socket.MSG_DONTWAIT):
+                pass
+    pushing.join()
 
 
 def test_a_forked_child_may_push(queue: Queue) -> None:

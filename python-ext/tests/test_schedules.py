@@ -153,7 +153,7 @@ def test_idle_worker_notices_new_schedule(store: str, directory: Path) -> None:
     try:
         wait_for(program.queue.workers, "the worker")
         program.queue.schedule("s", "tick", every=1)
-        wait_for(program.records, "the first tick", timeout=8)
+        wait_for(program.records, "the first tick")
     finally:
         worker.terminate()
         program.wait(worker)
@@ -185,7 +185,7 @@ def test_declared_schedule_follows_live_workers(store: str, directory: Path) -> 
         start("canary", 2 * HOUR, "other")
         for witness in ("main", "canary"):  # its return shows that the worker has checked "report"
             queue.remove_schedule(witness)
-            wait_for(lambda: stored(witness), "the missing schedule", timeout=15)
+            wait_for(lambda: stored(witness), "the missing schedule")
             assert stored("report") == [(2 * HOUR, "other", True)]
         workers[1].terminate()
         wait_for(lambda: stored("report") == [(HOUR, "default", True)], "the old definition")
@@ -225,7 +225,7 @@ def test_worker_that_starts_on_a_paused_queue_holds_the_tick(store: str, directo
     queue.schedule("s", "tick", every=1)
     worker = program.start('on("tick")(lambda job, payload: None)', stop_when_empty=False)
     try:
-        wait_for(lambda: queue.schedules()[0]["held"] == "queue_paused", "the reason", timeout=8)
+        wait_for(lambda: queue.schedules()[0]["held"] == "queue_paused", "the reason")
     finally:
         worker.terminate()
         program.wait(worker)

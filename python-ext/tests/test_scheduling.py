@@ -44,12 +44,13 @@ def slow(job, n):
     record(n)
     if n == 0:
         queue.push("urgent", priority=9)
+        while queue.stats("default").reserved > 1:  # until the prefetched jobs are requeued
+            time.sleep(0.01)
     time.sleep(0.6)
 
 worker.handle("urgent", lambda job, payload: (record("urgent"), worker.stop()))
 """,
         tries=tries,
-        max_time=15,
     )
     assert run.records() == [0, "urgent"]
 
@@ -110,9 +111,7 @@ def test_overdue_job_is_picked_first(queue: Queue, mode: str) -> None:
 
 def test_slow_looping_listener_does_not_starve_jobs(program: Program) -> None:
     program.queue.push_many([("record", "ran")] * 3)
-    run = program.run(
-        HANDLERS + "worker.on('looping', lambda event: time.sleep(0.25))", max_time=15
-    )
+    run = program.run(HANDLERS + "worker.on('looping', lambda event: time.sleep(0.25))")
     assert run.records() == ["ran"] * 3
 
 

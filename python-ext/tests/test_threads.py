@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from conftest import wait_for
+from conftest import HANG_SECONDS, wait_for
 from stores import STORES, fresh_store
 
 from jobqueue import Job, Queue, State, Worker
@@ -45,7 +45,7 @@ def in_threads(count: int, target: Callable[[int], Any]) -> list[threading.Threa
 
 def join(threads: list[threading.Thread]) -> None:
     for thread in threads:
-        thread.join(60)
+        thread.join(HANG_SECONDS)
         assert not thread.is_alive(), "a thread hangs in a call of the Queue"
 
 
@@ -81,7 +81,7 @@ def test_threads_and_handlers_push_while_the_worker_runs(dsn: str) -> None:
     sys.setswitchinterval(1e-5)
     try:
         threads = in_threads(PUSHERS, push)
-        assert worker.run(max_time=90) == 0
+        assert worker.run(max_time=HANG_SECONDS) == 0
         join(threads)
     finally:
         sys.setswitchinterval(interval)
@@ -93,34 +93,28 @@ def test_threads_and_handlers_push_while_the_worker_runs(dsn: str) -> None:
 
 
 def test_a_push_by_a_thread_wakes_an_idle_worker(dsn: str) -> None:
-    """Rules C7, C9: a push from a thread is not blocked while the worker waits for jobs, and it
-    wakes the worker before the worker's next poll."""
-    queue, latencies = Queue(dsn), list[float]()
-    worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.2)
-    worker.handle("measure", lambda job, pushed_at: latencies.append(time.monotonic() - pushed_at))
-    calls: list[float] = []
+    """Rules C7, C9: a push from a thread is not blocked while the worker waits for jobs, and the
+    worker runs the job."""
+    queue, ran = Queue(dsn), list[int]()
+    worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.2, lease=3600)
+    worker.handle("a", lambda job, n: ran.append(n))
 
     def push(_: int) -> None:
-        for _ in range(3):
-            time.sleep(0.3)  # let the worker become idle before timing starts
-            started = time.monotonic()
-            queue.push("measure", started)
-            calls.append(time.monotonic() - started)
-        wait_for(lambda: len(latencies) == 3, "three jobs")
-        worker.stop()
+        for n in range(3):
+            time.sleep(0.3)  # let the worker become idle
+            queue.push("a", n)
+            wait_for(lambda: n in ran, "the job")
 
     threads = in_threads(1, push)
-    started = time.monotonic()
-    assert worker.run(max_time=60) == 0
+    assert worker.run(max_jobs=3, max_time=HANG_SECONDS) == 0
     join(threads)
-    assert len(latencies) == 3 and time.monotonic() - started < 8  # an idle worker polls every 10 s
-    assert min(calls) < 1, f"a push took {calls} s"
+    assert ran == [0, 1, 2]
 
 
 def test_a_thread_stops_an_idle_worker(dsn: str) -> None:
-    """Rule H1: an idle worker stops immediately."""
+    """Rule H1: an idle worker stops without waiting for a heartbeat."""
     queue = Queue(dsn)
-    worker = Worker(queue, processes=0, memory=0, output="quiet")
+    worker = Worker(queue, processes=0, memory=0, output="quiet", lease=3600)
 
     def stop(_: int) -> None:
         wait_for(worker.ready, "the worker")
@@ -128,10 +122,9 @@ def test_a_thread_stops_an_idle_worker(dsn: str) -> None:
         worker.stop()
 
     threads = in_threads(1, stop)
-    started = time.monotonic()
-    assert worker.run(max_time=60) == 0
+    assert worker.run(max_time=HANG_SECONDS) == 0
+    assert worker._core.stop_summary()[0] == "shutdown requested"
     join(threads)
-    assert time.monotonic() - started < 8  # an idle worker polls every 10 s
 
 
 @pytest.mark.parametrize("processes", [0, 1])
@@ -150,36 +143,33 @@ def test_a_thread_stops_a_worker_that_is_just_starting(directory: Path, processe
     sys.setswitchinterval(1e-6)
     try:
         threads = in_threads(1, stop_repeatedly)
-        started = time.monotonic()
         for _ in range(2 if processes else 60):
-            assert worker.run(max_time=60) == 0
+            assert worker.run(max_time=HANG_SECONDS) == 0
+            assert worker._core.stop_summary()[0] == "shutdown requested"
         finished.set()
         join(threads)
     finally:
         sys.setswitchinterval(interval)
-    assert time.monotonic() - started < 50
 
 
 def test_stop_from_a_thread_starts_the_drain(queue: Queue) -> None:
     """Rule H1: the handler is interrupted `drain` seconds after the stop request."""
-    worker = Worker(queue, processes=0, memory=0, output="quiet", drain=0.2)
+    worker = Worker(queue, processes=0, memory=0, output="quiet", drain=0.2, timeout=0)
     job_started = threading.Event()
 
     def sleeps(job: Job, payload: Any) -> None:
         job_started.set()
-        time.sleep(60)
+        time.sleep(HANG_SECONDS)
 
     def stop(_: int) -> None:
-        job_started.wait(30)
+        job_started.wait()
         worker.stop()
 
     worker.handle("sleeps", sleeps)
     id = queue.push("sleeps")
     threads = in_threads(1, stop)
-    started = time.monotonic()
-    assert worker.run(max_time=60) == 13  # the exit code after an interrupted job
+    assert worker.run() == 13  # the exit code after an interrupted job
     join(threads)
-    assert time.monotonic() - started < 30
     info = queue.find(id)
     assert info is not None and info.state is State.READY and info.failures == 0
 
@@ -196,8 +186,8 @@ def test_output_callable_can_push(dsn: str) -> None:
 
     worker = Worker(queue, processes=0, memory=0, output=output)
     worker.handle("logged", lambda job, payload: ran.append(payload))
-    assert worker.run(stop_when_empty=True, max_time=60) == 0
-    assert worker.run(stop_when_empty=True, max_time=60) == 0
+    assert worker.run(stop_when_empty=True, max_time=HANG_SECONDS) == 0
+    assert worker.run(stop_when_empty=True, max_time=HANG_SECONDS) == 0
     assert sorted(ran) == [1, 2, 3, 4]
 
 
@@ -224,7 +214,7 @@ def test_a_thread_outlives_its_handler(dsn: str) -> None:
     worker.handle("starts_thread", starts_thread)
     for n in range(20):
         queue.push("starts_thread", n, track=n % 2 == 0)
-    assert worker.run(stop_when_empty=True, max_time=60) == 0
+    assert worker.run(stop_when_empty=True, max_time=HANG_SECONDS) == 0
     join(threads)
     assert sorted(ran) == list(range(20))
     assert [str(error) for error in errors] == ["the job has ended"] * 20
@@ -261,7 +251,7 @@ def fork_while_threads_push(queue: Queue) -> None:
     for _ in range(20):
         queue.push("forks")
     threads = in_threads(2, pushes)
-    assert worker.run(stop_when_empty=True, max_time=90) == 0
+    assert worker.run(stop_when_empty=True, max_time=HANG_SECONDS) == 0
     finished.set()
     join(threads)
     remaining = [

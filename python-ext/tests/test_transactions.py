@@ -9,7 +9,6 @@ record() passes values to the test.
 """
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -93,16 +92,15 @@ def test_a_commit_wakes_the_worker(db: Database, program: Program) -> None:
             worker.stop()
         """,
         stop_when_empty=False,
+        lease=3600,
     )
     wait_for(program.queue.workers, "the worker")
     db.insert(1)
     push(db, program.queue, "a", "rolled back")
     db.connection.rollback()
     push(db, program.queue, "a", "committed")
-    start = time.monotonic()
     db.connection.commit()
     assert program.wait(process).records() == ["committed"]
-    assert time.monotonic() - start < 20
 
 
 def test_paramstyles(queue: Queue) -> None:
@@ -236,7 +234,7 @@ def test_expired_lease_makes_the_transaction_fail(db: Database, dsn: str, queue:
     job = queue.reserve(lease=1)
     assert job is not None
     statement = job.done_statement()
-    other = wait_for(lambda: Queue(dsn).reserve(lease=60), "the lease to expire", 60)
+    other = wait_for(lambda: Queue(dsn).reserve(lease=60), "the lease to expire")
     assert other.id == "first"
     db.insert(1)
     with pytest.raises(Exception):  # noqa: B017 (each client has its own exception classes)

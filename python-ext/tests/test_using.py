@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from clients import open_database
+from conftest import HANG_SECONDS
 from jobqueue import DuplicateJob, Queue, QueueFull, StoreError, task
 from stores import STORES, fresh_store, private_server
 
@@ -231,7 +232,7 @@ def test_a_view_keeps_no_connection_of_its_own(store: str, other_dsn: str) -> No
             "WHERE datname = current_database() AND backend_type = 'client backend'",
             "mariadb": "SELECT count(*) FROM information_schema.processlist WHERE db = DATABASE()",
         }
-        deadline = time.monotonic() + 10  # the server ends a session in the background
+        deadline = time.monotonic() + HANG_SECONDS  # the server ends a session in the background
         while database.execute(sessions[store])[0] > 1:
             assert time.monotonic() < deadline
             database.connection.rollback()

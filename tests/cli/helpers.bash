@@ -79,7 +79,7 @@ write_script() {
 write_blocking_script() {
     write_script "$1" <<'END'
 touch started
-for i in $(seq 600); do [ -e proceed ] && break; sleep 0.05; done
+while [ -e "$0" ] && [ ! -e proceed ]; do sleep 0.05; done
 echo finished
 END
 }
@@ -109,10 +109,10 @@ wait_for_exit() {
     [ "$status" = "$1" ] || fail "expected exit status $1, got $status"
 }
 
-# wait_until COMMAND...: repeats the command until it succeeds, for at least 20 seconds.
+# wait_until COMMAND...: repeats the command until it succeeds, and fails after 90 seconds.
 wait_until() {
-    local attempt
-    for ((attempt = 0; attempt < 400; attempt++)); do
+    local deadline=$((SECONDS + 90))
+    while ((SECONDS < deadline)); do
         "$@" >/dev/null 2>&1 && return
         sleep 0.05
     done

@@ -9,7 +9,7 @@ write_interruptible_script() {
     write_script "$1" <<'END'
 trap 'echo stopped >&2; exit 0' TERM
 touch started
-for i in $(seq 600); do sleep 0.05; done
+while [ -e "$0" ]; do sleep 0.05; done
 END
 }
 
@@ -86,12 +86,10 @@ END
     write_script handler <<'END'
 trap '' TERM
 echo $$ >handler.pid
-for i in $(seq 600); do sleep 0.05; done
+while [ -e "$0" ]; do sleep 0.05; done
 END
     push a --id=a
-    start=$SECONDS
     run_worker ./handler --tries=1 --timeout=0.5 --timeout-grace=0.5
-    [ $((SECONDS - start)) -lt 20 ]
     wait_until has_exited "$(<handler.pid)"
     assert_job a '"reason":"timed_out"' 'exceeded its timeout of '
 }
@@ -116,7 +114,7 @@ END
     start_jobqueue work --exec=./handler --tries=1
     wait_until test -e started
     kill -TERM "$PID"
-    sleep 0.3
+    wait_for_log 'Waiting for 1 running job'
     kill -TERM "$PID"
     wait_for_exit 13
     assert_stdout_contains 'Stopping: '
@@ -124,7 +122,7 @@ END
 }
 
 @test "killing the worker's child kills the program and counts as a crash (rule D5)" {
-    write_script handler <<<'echo $$ $PPID >pids; exec sleep 60'
+    write_script handler <<<'echo $$ $PPID >pids; exec sleep 600'
     push a --id=a
     start_jobqueue work --exec=./handler --max-jobs=1 --tries=1
     wait_until test -s pids

@@ -243,9 +243,8 @@ cron_job() (
 @test "Docker: a worker that runs as PID 1 reaps orphaned processes" {
     unshare --pid --fork --mount-proc true || skip "cannot create a PID namespace"
     write_script "$APP/leave-orphan" \
-        "(sh -c 'sleep 0.2 & exec true' &)" \
-        'sleep 1' \
-        "! grep -lsE '^State:[[:space:]]*Z' /proc/[0-9]*/status | grep ."
+        'orphan=$(sleep 0.2 >/dev/null & echo $!)' \
+        'while [ -e "/proc/$orphan" ]; do sleep 0.05; done'
     ./jobqueue push orphan --tries=1
     run -0 timeout 60 unshare --pid --fork --mount-proc ./jobqueue work --exec="$APP/leave-orphan" --stop-when-empty
     output_matches 'Processed: orphan'

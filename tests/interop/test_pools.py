@@ -409,5 +409,5 @@ def test_the_command_exits_once_its_password_is_rejected_for_a_lease(private_red
     changed = time.monotonic()
     redis("acl setuser app <old >new")
     redis("client kill user app")
-    assert site.process.wait(40) == 1, site.log()
+    assert site.process.wait(90) == 1, site.log()
     assert time.monotonic() - changed >= 3 and "WRONGPASS" in site.log()

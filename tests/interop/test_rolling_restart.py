@@ -130,7 +130,7 @@ class Site:
         return (self.root / "log").read_text()
 
     def wait_until(self, condition):
-        deadline = time.monotonic() + 40
+        deadline = time.monotonic() + 90
         while not condition():
             assert time.monotonic() < deadline, self.log()
             time.sleep(0.02)

@@ -131,9 +131,9 @@ def test_a_message_that_a_listener_skips_is_delivered_again(make_app, worker):
 @pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
 def test_a_message_is_redelivered_after_a_crash(make_app, worker):
     with make_app(worker) as app:
-        app.configure(redeliver_timeout=1)
         app.send("if ($this->first()) posix_kill(getmypid(), SIGKILL); $this->note('handled')")
         if worker != POOL:
+            app.configure(redeliver_timeout=1)
             app.work("async").output(-signal.SIGKILL)
         app.work("async")
         wait_until(lambda: app.events("Handled"))

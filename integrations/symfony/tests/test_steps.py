@@ -98,18 +98,18 @@ def test_other_handlers_run_once_and_no_catch_sees_a_suspension(app):
 
 def test_a_test_can_advance_time_through_sleeps_and_timeouts(make_app):
     handler = """$this->steps->sleep('pause', 3600);
-        try { $this->steps->waitFor('never', 60); } catch (JobQueue\\SignalTimedOut) { $this->note('timed out'); }
+        try { $this->steps->waitFor('never', 600); } catch (JobQueue\\SignalTimedOut) { $this->note('timed out'); }
         $this->note($this->steps->call('child', new Symfony\\Component\\Messenger\\Envelope(
-            new Run('return 7'), [new Stamp\\TransportNamesStamp('high'), new Stamp\\DelayStamp(5000)])))"""
+            new Run('return 7'), [new Stamp\\TransportNamesStamp('high'), new Stamp\\DelayStamp(500_000)])))"""
     with make_app(TRANSPORT) as app:
         app.env["TEST_PLAIN_DSN"] = "jobqueue:memory:"
         in_memory(
             app,
             f"""$send({message(handler)});
             $this->runner->run();
-            foreach ([3500, 100, 60, 5] as $seconds) {{ $this->note($seconds); $this->runner->advance($seconds); }}""",
+            foreach ([3500, 100, 600, 500] as $seconds) {{ $this->note($seconds); $this->runner->advance($seconds); }}""",
         )
-        assert app.notes() == [3500, 100, 60, "timed out", 5, "timed out", 7]
+        assert app.notes() == [3500, 100, 600, "timed out", 500, "timed out", 7]
 
 
 def test_misuse_fails_with_a_clear_error(make_app):
