@@ -63,15 +63,15 @@ switch ($command) {
         exit($worker->run(stopWhenEmptyFor: 1.5));
 
     case 'flow':
-        echo $queue->graph(
-        [
-            'first' => ['words.count', ['text' => 'to be or not to be'], 'queue' => 'python'],
-            'second' => ['words.count', ['text' => 'that is the question'], 'queue' => 'python'],
-            'sum' => ['words.add', 'queue' => 'php', 'after' => ['first', 'second']],
-        ],
-        then: ['words.report', 'queue' => 'python'],
-    ),
-            "\n";
+        $id = $queue->graph(
+            [
+                'first' => ['words.count', ['text' => 'to be or not to be'], 'queue' => 'python'],
+                'second' => ['words.count', ['text' => 'that is the question'], 'queue' => 'python'],
+                'sum' => ['words.add', 'queue' => 'php', 'after' => ['first', 'second']],
+            ],
+            then: ['words.report', 'queue' => 'python'],
+        );
+        echo "$id\n";
         break;
 
     case 'flow-work':
