@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes and decodes the job header, which holds the push options and the context.
- * Its map has single-letter keys, and times are in ms. Besides JOBQ__HEADER_INTEGERS, they are:
+ * Its map has single-letter keys, and times are in ms. Besides those in header.h, they are:
  *
  *   b  backoff, as a list of delays
  *   e  exponential backoff, as [base, cap]
@@ -10,7 +10,6 @@
  *   d  true to drop the job when it expires
  *   c  context, a map of strings
  *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
- *   g  tags, as one string in which commas separate them
  *   s  true to release the unique key when the job first starts
  */
 #include "payload/header.h"
@@ -35,8 +34,8 @@ typedef enum {
     F_UNTIL_STARTED,
     F_CONTEXT,
     F_FLOW,
-    F_TAGS,
-    F_COUNT
+#define STRING_ENUMERATOR(key, option) F_##option,
+    JOBQ__HEADER_STRINGS(STRING_ENUMERATOR) F_COUNT
 } field;
 _Static_assert(F_COUNT <= 32, "a set of fields is a bit mask in an unsigned int");
 
@@ -61,7 +60,8 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->drop_expired << F_DROP;
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
-    present |= (unsigned)(h->tags.n > 0) << F_TAGS;
+#define MARK_STRING(key, option) present |= (unsigned)(h->option.n > 0) << F_##option;
+    JOBQ__HEADER_STRINGS(MARK_STRING)
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
 
@@ -104,8 +104,9 @@ static size_t backoff_entries(const jobq__header *h)
 }
 
 /* The keys, indexed by `field`. */
-#define KEY(key, option, member) key
-static const char letters[F_COUNT + 1] = JOBQ__HEADER_INTEGERS(KEY) "berRxXdscfg";
+#define KEY(key, ...) key
+static const char letters[F_COUNT + 1] =
+    JOBQ__HEADER_INTEGERS(KEY) "berRxXdscf" JOBQ__HEADER_STRINGS(KEY);
 
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
 {
@@ -137,9 +138,11 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
     case F_FLOW:
         put_flow(packer, &h->flow);
         break;
-    case F_TAGS:
-        put_string(packer, h->tags);
+#define PUT_STRING(key, option)        \
+    case F_##option:                   \
+        put_string(packer, h->option); \
         break;
+        JOBQ__HEADER_STRINGS(PUT_STRING)
     default:
         put_context(packer, h);
     }
@@ -310,12 +313,12 @@ static int read_flow(header_reader *in, const jobq_token *list)
     return 0;
 }
 
-static int read_tags(header_reader *in, const jobq_token *t)
+static int read_string(header_reader *in, const jobq_token *t, jobq_slice *out, const char *message)
 {
     if (t->kind != JOBQ_STR)
-        return malformed("\"g\" (tags) must be a string");
-    in->h.tags = jobq__arena_slice(in->arena, t->as.text.p, t->as.text.n);
-    return in->h.tags.p ? 0 : jobq__error_nomem();
+        return malformed(message);
+    *out = jobq__arena_slice(in->arena, t->as.text.p, t->as.text.n);
+    return out->p ? 0 : jobq__error_nomem();
 }
 
 static int read_flag(const jobq_token *t, bool *out, const char *message)
@@ -396,8 +399,10 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
         return read_context(in, t);
     case F_FLOW:
         return read_flow(in, t);
-    case F_TAGS:
-        return read_tags(in, t);
+#define READ_STRING(key, option) \
+    case F_##option:             \
+        return read_string(in, t, &in->h.option, "\"" key "\" (" #option ") must be a string");
+        JOBQ__HEADER_STRINGS(READ_STRING)
     default:
         return skip_value(in, t);
     }

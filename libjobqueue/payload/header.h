@@ -42,6 +42,12 @@ typedef struct {
 #define JOBQ__HEADER_FLAG(key, option, member) bool has_##option;
 #define JOBQ__HEADER_VALUE(key, option, member) int64_t member;
 
+/* The push options that are stored as one string: X(key, option). Commas separate the elements of a
+ * list. A row adds the slice OPTION to jobq__header, and the code that encodes, decodes and
+ * displays it. The slice is absent if the option is not set, and NUL-terminated when decoded. */
+#define JOBQ__HEADER_STRINGS(X) X("g", tags)
+#define JOBQ__HEADER_SLICE(key, option) jobq_slice option;
+
 /* A has_ flag is set if the option was given when the job was pushed. */
 typedef struct {
     int format; /* JOBQ_FORMAT_* */
@@ -56,7 +62,7 @@ typedef struct {
     const jobq__pair *context;
     size_t context_count;
     jobq__flow_link flow;
-    jobq_slice tags;    /* separated by commas, and NUL-terminated when decoded; absent if none */
+    JOBQ__HEADER_STRINGS(JOBQ__HEADER_SLICE)
     jobq_slice unknown; /* the encoded entries of a later version */
     size_t unknown_count;
 } jobq__header;

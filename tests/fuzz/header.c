@@ -19,6 +19,8 @@ static void compare(const jobq__header *a, const jobq__header *b)
 #define SAME(key, option, member) \
     require(a->has_##option == b->has_##option && a->member == b->member);
     JOBQ__HEADER_INTEGERS(SAME)
+#define SAME_STRING(key, option) require(same_slice(a->option, b->option));
+    JOBQ__HEADER_STRINGS(SAME_STRING)
     require(a->format == b->format);
     require(a->has_backoff == b->has_backoff && a->backoff_exponential == b->backoff_exponential);
     require(a->has_retry_until == b->has_retry_until &&

@@ -20,8 +20,9 @@
 #include "util/error.h"
 
 #define INDEX(key, option, member) INDEX_OF_##option,
-enum { JOBQ__HEADER_INTEGERS(INDEX) INTEGER_OPTIONS };
-enum { OPTIONS_MAX = INTEGER_OPTIONS + 9 /* the others in build_options */ };
+#define STRING_INDEX(key, option) INDEX_OF_##option,
+enum { JOBQ__HEADER_INTEGERS(INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) LISTED_OPTIONS };
+enum { OPTIONS_MAX = LISTED_OPTIONS + 9 /* the others in build_options */ };
 enum { OPTION_VALUE_SIZE = 512 };
 
 struct jobq__info_option {
@@ -261,6 +262,13 @@ static void add_integer_option(jobq_info *info, const char *name, int64_t value)
             snprintf(out, OPTION_VALUE_SIZE, "%s", o->keywords[i]);
 }
 
+/* The tags are left out, because jobq_info_tag reports them. */
+static void add_string_option(jobq_info *info, const char *name, const char *value)
+{
+    if (value && strcmp(name, "tags") != 0)
+        snprintf(add_option(info, name), OPTION_VALUE_SIZE, "%s", value);
+}
+
 static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
 {
     char *out = add_option(info, name);
@@ -300,6 +308,8 @@ static void build_options(jobq_info *info)
     if (h->has_##option)         \
         add_integer_option(info, #option, h->member);
     JOBQ__HEADER_INTEGERS(ADD)
+#define ADD_STRING(key, option) add_string_option(info, #option, h->option.p);
+    JOBQ__HEADER_STRINGS(ADD_STRING)
     if (h->has_backoff)
         add_backoff_option(info, h);
     if (h->has_retry_until)
