@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "config/conf_table.h"
 #include "util/str.h"
 
 /* ---- single fields --------------------------------------------------------------------------- */
@@ -87,11 +88,13 @@ static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
 
     jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
-        if (jobq__str_int(value, strlen(value), &integer))
+        const bool converts = jobq__conf_find_option(name)->type != JOBQ__TYPE_TEXT;
+
+        if (converts && jobq__str_int(value, strlen(value), &integer))
             jobq__emit_int(v, name, integer);
-        else if (jobq__str_double(value, strlen(value), &real))
+        else if (converts && jobq__str_double(value, strlen(value), &real))
             JOBQ__EMIT(v, .name = name, .type = JOBQ_FIELD_REAL, .real = real);
-        else if (strcmp(value, "true") == 0 || strcmp(value, "false") == 0)
+        else if (converts && (strcmp(value, "true") == 0 || strcmp(value, "false") == 0))
             jobq__emit_bool(v, name, strcmp(value, "true") == 0);
         else
             jobq__emit_string(v, name, value);

@@ -8,6 +8,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "config/conf_table.h"
 #include "console/format/print.h"
 #include "console/format/steps.h"
 #include "console/format/table.h"
@@ -100,11 +101,13 @@ static void put_options(jobq__json *j, const jobq_info *info)
         jobq__json_close(j, ']');
     }
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
+        const bool converts = jobq__conf_find_option(name)->type != JOBQ__TYPE_TEXT;
+
         if (strncmp(name, "idempotent", strlen("idempotent")) == 0)
             continue;
-        if (jobq__str_double(value, strlen(value), &number))
+        if (converts && jobq__str_double(value, strlen(value), &number))
             jobq__json_real(j, name, number);
-        else if (strcmp(value, "true") == 0 || strcmp(value, "false") == 0)
+        else if (converts && (strcmp(value, "true") == 0 || strcmp(value, "false") == 0))
             jobq__json_bool(j, name, strcmp(value, "true") == 0);
         else
             jobq__json_string(j, name, value);

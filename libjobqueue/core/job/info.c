@@ -26,8 +26,8 @@ enum { OPTIONS_MAX = LISTED_OPTIONS + 9 /* the others in build_options */ };
 enum { OPTION_VALUE_SIZE = 512 };
 
 struct jobq__info_option {
-    const char *name;
-    char value[OPTION_VALUE_SIZE];
+    const char *name, *value;
+    char buffer[OPTION_VALUE_SIZE]; /* holds a value that had to be formatted */
 };
 
 /* ---- allocation ------------------------------------------------------------------------------ */
@@ -242,7 +242,8 @@ static char *add_option(jobq_info *info, const char *name)
     jobq__info_option *o = &info->options[info->option_count++];
 
     o->name = name;
-    return o->value;
+    o->value = o->buffer;
+    return o->buffer;
 }
 
 /* Formats the value as the option's type. A keyword of a later version is shown as its number. */
@@ -266,7 +267,7 @@ static void add_integer_option(jobq_info *info, const char *name, int64_t value)
 static void add_string_option(jobq_info *info, const char *name, const char *value)
 {
     if (value && strcmp(name, "tags") != 0)
-        snprintf(add_option(info, name), OPTION_VALUE_SIZE, "%s", value);
+        info->options[info->option_count++] = (jobq__info_option){.name = name, .value = value};
 }
 
 static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)

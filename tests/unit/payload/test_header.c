@@ -53,6 +53,7 @@ static const struct {
       .expires_ms = 8,
       .drop_expired = true}},
     {"expires", "\1m\x81\xa1x\x08", 6, {.has_expires = true, .expires_ms = 8}},
+    {"tags", "\1m\x81\xa1g\xa3x,y", 9, {.tags = {"x,y", 3}}},
     {"key until started", "\1m\x81\xa1s\xc3", 6, {.until_started = true}},
     {"context",
      "\1m\x81\xa1"
@@ -69,6 +70,10 @@ static void assert_same(const jobq__header *a, const jobq__header *b)
     assert_int_equal(a->has_##option, b->has_##option); \
     assert_int_equal(a->member, b->member);
     JOBQ__HEADER_INTEGERS(SAME)
+#define SAME_STRING(key, option)                \
+    assert_int_equal(a->option.n, b->option.n); \
+    assert_memory_equal(a->option.p, b->option.p, a->option.n);
+    JOBQ__HEADER_STRINGS(SAME_STRING)
     assert_int_equal(a->has_backoff, b->has_backoff);
     assert_int_equal(a->backoff_exponential, b->backoff_exponential);
     assert_int_equal(a->has_retry_until, b->has_retry_until);
