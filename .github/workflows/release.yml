@@ -11,6 +11,10 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    name: Run the checks of every change
+    uses: ./.github/workflows/ci.yml
+
   check:
     name: Run the slow checks
     uses: ./.github/workflows/nightly.yml
@@ -127,7 +131,7 @@ jobs:
 
   github:
     name: Publish the release on GitHub
-    needs: [check, wheels, debian]
+    needs: [ci, check, wheels, debian]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
