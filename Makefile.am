@@ -189,7 +189,7 @@ STORE_LOG_COMPILER = $(LOG_COMPILER)
 CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(EMBEDDED_ASSETS) $(EMBEDDED_AUDIT) $(GENERATED_HELP)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
-    MANIFEST.in pyproject.toml setup.py \
+    MANIFEST.in pyproject.toml setup.py .clang-format .clang-tidy .npmrc package.json package-lock.json \
     libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA) \
     libjobqueue/embed-constants.sh libjobqueue/embed-assets.sh libjobqueue/hardening-flags.sh \
     libjobqueue/server/openapi.json
