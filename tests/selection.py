@@ -20,7 +20,10 @@ STORES = {
 }
 # The tests in these directories start a whole application, often several times.
 ROOT = Path(__file__).resolve().parent.parent
-SLOW_DIRECTORIES = {ROOT / "integrations", ROOT / "tests/frameworks", ROOT / "tests/compatibility"}
+SLOW_DIRECTORIES = {
+    ROOT / directory
+    for directory in ("integrations", "tests/compatibility", "tests/faults", "tests/frameworks")
+}
 
 
 def stores_of(item: pytest.Item) -> set[str]:
