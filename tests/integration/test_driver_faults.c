@@ -20,6 +20,7 @@
 #include "harness/stores.h"
 #include "util/alloc.h"
 #include "util/buf.h"
+#include "util/clock.h"
 
 /* ---- faults ---------------------------------------------------------------------------------- */
 
@@ -311,6 +312,7 @@ static void expire_lease(void)
         .worker = fixture.queue, .lease_ms = 1, .running = fixture.tokens, .running_count = 2};
 
     assert_ok(jobq__store_renew(store, &renewal));
+    jobq__clock_shift(3, 3); /* for SQLite; the clocks of the servers run */
     wait_until(store_now() > renewal.now_ms + 2);
 }
 
@@ -513,6 +515,8 @@ static void interrupt_all_operations(fault_kind kind)
 
     store = contract_open(dsn);
     observer = contract_open(dsn);
+    /* SQLite postpones rescues after a slow transaction, which a busy machine would cause. */
+    jobq__clock_freeze(store_under_test() == STORE_SQLITE);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(operations); i++)
         count += interrupt_everywhere(&operations[i], kind);
     print_message("%d faults\n", count);
@@ -522,6 +526,7 @@ static void interrupt_all_operations(fault_kind kind)
 static int close_stores(void **state)
 {
     (void)state;
+    jobq__clock_freeze(false);
     jobq__store_free(observer);
     jobq__store_free(store);
     store = observer = NULL;
