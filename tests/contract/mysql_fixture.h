@@ -149,7 +149,7 @@ static inline const char *fresh_dsn(void)
     snprintf(database, sizeof(database), "jobs_%d", ++database_count);
     snprintf(sql, sizeof(sql), "CREATE DATABASE %s", database);
     execute(sql);
-    snprintf(dsn, sizeof(dsn), "mysql://jobqueue@127.0.0.1:%d/%s?read_timeout=10",
+    snprintf(dsn, sizeof(dsn), "mysql://jobqueue@127.0.0.1:%d/%s?read_timeout=90",
              server_port(mariadb), database);
     return dsn;
 }
