@@ -714,22 +714,36 @@ def test_job_failed_and_looping(queue: Queue) -> None:
 # ---- isolation between jobs ----------------------------------------------------------------------
 
 
-def test_context_variables_end_with_their_job(queue: Queue) -> None:
-    """Rule D7: each job runs in its own copy of the context."""
-    user: contextvars.ContextVar[str] = contextvars.ContextVar("user", default="anonymous")
+def test_context_variables_carry_over_to_the_next_job(queue: Queue) -> None:
+    """Rule D7: libraries keep their clients there, as Django does with its caches."""
+    last: contextvars.ContextVar[str] = contextvars.ContextVar("last", default="nobody")
     seen: list[str] = []
 
     def plain(job: Job, payload: Any) -> None:
-        seen.append(user.get())
-        user.set("plain")
+        seen.append(last.get())
+        last.set("plain")
 
     async def async_handler(job: Job, payload: Any) -> None:
-        seen.append(user.get())
-        user.set("async")
+        seen.append(last.get())
+        last.set("async")
 
-    for handler in (plain, async_handler, plain, async_handler):
+    for handler in (plain, async_handler, async_handler, plain, plain):
         run_one(queue, handler)
-    assert seen == ["anonymous"] * 4 and user.get() == "anonymous"
+    assert seen == ["nobody", "plain", "async", "async", "plain"]
+
+
+def test_jobs_see_the_context_variables_of_an_async_listener(queue: Queue) -> None:
+    """Rule D7."""
+    client: contextvars.ContextVar[str] = contextvars.ContextVar("client", default="closed")
+    seen: list[str] = []
+
+    async def connect(event: Any) -> None:
+        client.set("connected")
+
+    worker = Worker(queue).on("child.started", connect)
+    worker.handle("read", lambda job, payload: seen.append(client.get()))
+    queue.push("read")
+    assert worker.run_next() and seen == ["connected"]
 
 
 def test_working_directory_is_restored(queue: Queue, directory: Path) -> None:

@@ -11,7 +11,6 @@ such a call. Attempt._handle_result turns the result of a call into the job's ou
 from __future__ import annotations
 
 import asyncio
-import contextvars
 import inspect
 import signal
 import sys
@@ -345,14 +344,13 @@ class Attempt:
                 return
             if self.job._interrupt:  # a listener swallowed the interrupt
                 return
-        context = contextvars.copy_context()
         if self.worker._middleware:
-            ok, value = self.core.call(context.run, (self._call_middleware, 0, self.job.payload))
+            ok, value = self.core.call(self._call_middleware, (0, self.job.payload))
         else:
-            ok, value = self.core.call(context.run, (self.handler, self.job, self.job.payload))
+            ok, value = self.core.call(self.handler, (self.job, self.job.payload))
         try:
             if value is not None and ok:
-                ok, value = self.runner.complete(value, context)
+                ok, value = self.runner.complete(value)
             if self.job._run is not None and self._has_steps_to_finish():
                 self.runner.call(let_running_steps_finish, self.job)
             self.worker._restore_signal_handlers()  # one could raise in the code that follows
@@ -409,7 +407,7 @@ class Attempt:
         if caller_is_async:
             self.call_next_coroutines += (await_result(result),)
             return self.call_next_coroutines[-1]
-        ok, value = self.runner.wait(result, contextvars.copy_context())
+        ok, value = self.runner.wait(result)
         try:
             if not ok:
                 raise value

@@ -67,16 +67,14 @@ class Runner:
         finally:
             del pair  # avoids a reference cycle through the exception's traceback
 
-    def complete(self, result: Any, context: contextvars.Context | None = None) -> tuple[bool, Any]:
+    def complete(self, result: Any) -> tuple[bool, Any]:
         """Awaits a callback's result if it is awaitable. A generator counts as a failure."""
         if is_awaitable(result):
-            return self.wait(result, context)
+            return self.wait(result)
         error = generator_error(result)
         return (True, result) if error is None else (False, error)
 
-    def wait(
-        self, value: Awaitable[Any], context: contextvars.Context | None = None
-    ) -> tuple[bool, Any]:
+    def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
         """Runs an awaitable as a task and returns (ok, result or exception).
 
         A timeout or hard stop cancels the task. Raising from the signal handler, as for synchronous
@@ -91,6 +89,7 @@ class Runner:
             )
         loop = self.event_loop()
         self.awaited = True
+        context = contextvars.copy_context()
         task = loop.create_task(await_result(value), context=context)
         self._core.set_cancel_callback(lambda: self._cancel(task))
         try:
@@ -101,6 +100,9 @@ class Runner:
             # continue during the next job.
             if task.cancel():
                 self._core.call(loop.run_until_complete, (task,))
+            # Libraries keep their clients in context variables, which must outlive the task.
+            for variable, current in context.items():
+                variable.set(current)
 
     def _cancel(self, task: asyncio.Task[Any]) -> None:
         self.cancelled = True

@@ -236,19 +236,14 @@ class _TestLoopRunner(Runner):
         # Without a callback, a timeout would raise in the main thread, which runs the test.
         core.set_cancel_callback(self.cancel_handler)
 
-    def wait(
-        self, value: Awaitable[Any], context: contextvars.Context | None = None
-    ) -> tuple[bool, Any]:
+    def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
         async def run() -> tuple[bool, Any]:
             try:
                 return True, await await_result(value)
             except BaseException as error:  # SystemExit would stop the test's loop
                 return False, error
 
-        def start() -> Future[tuple[bool, Any]]:
-            return asyncio.run_coroutine_threadsafe(run(), self._test_loop)
-
-        awaited = self._awaited = context.run(start) if context is not None else start()
+        awaited = self._awaited = asyncio.run_coroutine_threadsafe(run(), self._test_loop)
         finished, _ = self._core.call(awaited.result, ())  # timeouts apply only inside call()
         return awaited.result() if finished else (False, asyncio.CancelledError())
 
