@@ -261,7 +261,8 @@ class _TestLoopRunner(Runner):
 
 def _is_django_project() -> bool:
     apps = getattr(sys.modules.get("django.apps"), "apps", None)
-    return bool(apps and apps.ready and apps.is_installed("jobqueue.django"))
+    has_task_api = "jobqueue.django.backend" in sys.modules
+    return bool(has_task_api and apps and apps.ready and apps.is_installed("jobqueue.django"))
 
 
 def _name_of(task: object) -> str | None:

@@ -1,13 +1,22 @@
 # SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
 """The Django application: a backend for django.tasks and the command `manage.py jobqueue`.
 
     INSTALLED_APPS += ["jobqueue.django"]
     TASKS = {"default": {"BACKEND": "jobqueue.django.Backend"}}
 
-Requires Django 6.0 or later. See doc/frameworks/django.md.
+On Django 5.2, the backend requires the package django-tasks. See doc/frameworks/django.md.
 """
-from ._context import TaskContext
-from ._task_options import task
-from .backend import Backend, message
+from django.core.exceptions import ImproperlyConfigured
 
 __all__ = ["Backend", "TaskContext", "message", "task"]
+
+try:
+    from ._context import TaskContext
+    from ._task_options import task
+    from .backend import Backend, message
+except ImproperlyConfigured as error:  # a Celery project needs only the command and the dashboard
+    _reason = str(error)
+
+    def __getattr__(name: str) -> object:
+        raise ImproperlyConfigured(_reason) if name in __all__ else AttributeError(name)

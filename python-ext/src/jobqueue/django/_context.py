@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: MIT
-# mypy: disable-error-code="import", allow-subclassing-any
+# mypy: disable-error-code="name-defined", allow-subclassing-any
 """The first argument of a Django task that has takes_context=True."""
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-from django import tasks
-
 from .._core import Job
+from ._api import packages, tasks
 from ._immediate import job_of
 
 
@@ -19,4 +18,5 @@ class TaskContext(tasks.TaskContext):
 
 
 # Django's immediate backend creates the context itself, and has no setting for its class.
-tasks.TaskContext.job = property(job_of)
+for _package in packages:
+    _package.TaskContext.job = property(job_of)

@@ -15,10 +15,10 @@ from typing import Any
 
 from django.apps import apps
 from django.core.exceptions import ImproperlyConfigured
-from django.tasks import Task as DjangoTask
 from django.utils.module_loading import autodiscover_modules
 
 from ..tasks import Task, find_tasks
+from ._api import packages
 
 declared: dict[str, Any] = {}  # Django tasks by their module_path, which is the job's name
 
@@ -47,8 +47,9 @@ def discover(imports: Iterable[str]) -> list[Task[..., Any]]:
         for name, module in list(sys.modules.items())
         if f"{name}.".startswith(tuple(roots)) and isinstance(module, ModuleType)
     ]
+    classes = tuple(package.base.Task for package in packages)
     for module in modules:
         for value in list(vars(module).values()):
-            if issubclass(type(value), DjangoTask):  # isinstance() would evaluate lazy objects
+            if issubclass(type(value), classes):  # isinstance() would evaluate lazy objects
                 declare(value)
     return find_tasks(modules)

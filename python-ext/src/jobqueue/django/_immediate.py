@@ -7,9 +7,6 @@ import uuid
 from typing import Any
 
 from asgiref.sync import async_to_sync, sync_to_async
-from django.tasks import TaskContext
-from django.tasks.backends.immediate import ImmediateBackend
-from django.utils.json import normalize_json
 from django.utils.module_loading import import_string
 
 from .._callbacks import await_result, is_awaitable
@@ -17,12 +14,15 @@ from .._core import decode, encode
 from .._reporting import describe_error, may_retry
 from ..steps import StepMethods, _Outcome, _Run
 from ..tasks import TaskMessage
+from ._api import normalize_json, packages, tasks
 from ._results import new_result, update
+
+IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
 
 
 def job_of(context: Any) -> ImmediateJob:
     result = context.task_result
-    if not isinstance(result.task.get_backend(), ImmediateBackend):
+    if not isinstance(result.task.get_backend(), IMMEDIATE_BACKENDS):
         raise AttributeError(f'the task backend "{result.backend}" does not provide context.job')
     return ImmediateJob(result.id, result.backend)
 
@@ -80,5 +80,5 @@ class ImmediateJob(StepMethods):
         args, kwargs = payload.get("args", []), payload.get("kwargs", {})
         if task.takes_context:
             result = update(new_result(task, self.id, args, kwargs, self._alias), worker_ids=[""])
-            args = [TaskContext(task_result=result), *args]
+            args = [tasks.TaskContext(task_result=result), *args]
         return normalize_json(task.call(*args, **kwargs))

@@ -14,12 +14,11 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from django.conf import settings
-from django.tasks import TaskResult, TaskResultStatus
-from django.tasks.base import TaskError
 
 from ..errors import PayloadError
 from ..records import JobInfo, State
 from ..tasks import _mismatch
+from ._api import SUCCESSFUL, tasks
 
 # Maps Django's priorities (-100 to 100) to jobqueue's (0 to 9). Each entry is the lowest Django
 # priority that becomes 1, 2, ... 9. Values near zero are the most common, so their ranges are the
@@ -31,7 +30,7 @@ _STATUSES = {
     State.DELAYED: "READY",
     State.BLOCKED: "READY",
     State.RESERVED: "RUNNING",
-    State.DONE: "SUCCESSFUL",
+    State.DONE: SUCCESSFUL,
     State.DEAD: "FAILED",
 }
 
@@ -57,10 +56,10 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
 
 def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
     """Returns a READY TaskResult. Raises TypeError or ValueError if an argument is not JSON."""
-    return TaskResult(
+    return tasks.TaskResult(
         task=task,
         id=id,
-        status=TaskResultStatus.READY,
+        status=tasks.TaskResultStatus.READY,
         enqueued_at=None,
         started_at=None,
         last_attempted_at=None,
@@ -70,6 +69,7 @@ def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
         backend=alias,
         errors=[],
         worker_ids=[],
+        **({"metadata": {}} if hasattr(tasks.TaskContext, "metadata") else {}),  # django-tasks 0.11
     )
 
 
@@ -128,7 +128,7 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
         finished_at = attempts[-1]["ended"]
     return update(
         result,
-        status=TaskResultStatus(_STATUSES[info.state]),
+        status=tasks.TaskResultStatus(_STATUSES[info.state]),
         started_at=_django_time(attempts[0]["started"] if attempts else None),
         last_attempted_at=_django_time(attempts[-1]["started"] if attempts else None),
         finished_at=_django_time(finished_at),
@@ -146,7 +146,10 @@ def _errors(info: JobInfo) -> list[Any]:
         texts[-1] = (info.last_error["class"], info.last_error["trace"])
     if not texts and info.state is State.DEAD:  # for example, cancelled
         texts = [(None, info.reason)]
-    return [TaskError(exception_class_path=_class_path(cls), traceback=text) for cls, text in texts]
+    return [
+        tasks.base.TaskError(exception_class_path=_class_path(cls), traceback=text)
+        for cls, text in texts
+    ]
 
 
 def _class_path(name: str | None) -> str:

@@ -8,11 +8,10 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any, Unpack
 
-from django import tasks
-
 from .. import _core
 from .._task_options import DeclaredPush
 from ..options import SCHEDULE_OPTIONS, CommonTaskOptions
+from ._api import tasks
 
 # Options of native tasks for which Django has its own way.
 _DJANGO_WAY = {

@@ -19,10 +19,7 @@ from typing import TYPE_CHECKING, Any
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.db import Error, close_old_connections, connections
 from django.db.backends.signals import connection_created
-from django.tasks import DEFAULT_TASK_QUEUE_NAME, TaskResultStatus
-from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
-from django.utils.json import normalize_json
 
 from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
@@ -34,6 +31,7 @@ from ..queue import Queue
 from ..records import Event, JobInfo
 from ..tasks import Task
 from ..worker import Worker
+from ._api import SUCCESSFUL, normalize_json, send_robust, tasks
 from ._context import TaskContext
 from ._discovery import declared, discover
 from ._results import result_of_info, result_of_job, update
@@ -66,9 +64,9 @@ class DjangoWorker(Worker):
             super().__init__(queue, **backend.options.get("WORKER", {}))
         native = discover(backend.options.get("IMPORTS", ()))
         named = {task.queue_name for task in declared.values() if task.backend == backend.alias}
-        named |= {task._declared.fixed.get("queue", DEFAULT_TASK_QUEUE_NAME) for task in native}
+        named |= {task._declared.fixed.get("queue", "default") for task in native}
         # An empty QUEUES setting allows any name.
-        self._queues = backend.queue_order or sorted({DEFAULT_TASK_QUEUE_NAME, *named})
+        self._queues = backend.queue_order or sorted({"default", *named})
         served = self._set_pools(backend.options.get("POOLS", {})) or set(self._queues)
         self.unserved_queues = sorted({*backend.queue_order, *named} - served)
         self._limits = backend.options.get("LIMITS", ())
@@ -202,12 +200,12 @@ def _report_success(sender: type, successes: dict[Job, Any], event: Event) -> An
     """Listens to job.processed, because a task that has returned can still fail."""
     if event.job not in successes:
         return None
-    send = partial(task_finished.send_robust, sender, task_result=successes[event.job])
+    send = partial(send_robust, "task_finished", sender, successes[event.job])
     return _with_own_connections(sync_to_async(send))() if is_loop_running() else send()
 
 
 def _unless_logged_by_django(event: dict[str, Any], hint: Any) -> dict[str, Any] | None:
-    return None if event.get("logger") == "django.tasks" else event
+    return None if event.get("logger") in ("django.tasks", "django_tasks") else event
 
 
 class _TaskRunner:
@@ -245,21 +243,21 @@ class _TaskRunner:
             try:
                 raise error
             except RecordedError:  # Django's receiver logs sys.exc_info()
-                task_finished.send_robust(self.sender, task_result=result)
+                send_robust("task_finished", self.sender, result)
 
     def _start(self, job: Job, payload: Any) -> tuple[Any, list[Any]]:
         """Returns the RUNNING TaskResult and the function's positional arguments."""
         now = timezone.now()
         result = update(
             result_of_job(self.task, job, payload, self.alias),
-            status=TaskResultStatus.RUNNING,
+            status=tasks.TaskResultStatus.RUNNING,
             started_at=now,
             last_attempted_at=now,
             # Django takes the number of attempts from the length of this list. The workers of
             # earlier attempts are not known here, so empty strings stand in for them.
             worker_ids=[""] * (job.attempt - 1) + [self.worker_id()],
         )
-        task_started.send_robust(self.sender, task_result=result)
+        send_robust("task_started", self.sender, result)
         context = [TaskContext(task_result=result, job=job)] if self.task.takes_context else []
         return result, [*context, *result.args]
 
@@ -272,7 +270,7 @@ class _TaskRunner:
             return None
         self.successes[job] = update(
             result,
-            status=TaskResultStatus.SUCCESSFUL,
+            status=SUCCESSFUL,
             finished_at=timezone.now(),
             _return_value=value,
         )

@@ -13,12 +13,11 @@ from django.apps import AppConfig
 from django.core.exceptions import ImproperlyConfigured
 from django.db import connections
 from django.db.models.signals import post_migrate
-from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, default_task_backend, task_backends
 from django.utils.connection import ConnectionDoesNotExist
 
 from ..tasks import set_default
 from ._dsn import store_dsn_of
-from .backend import Backend
+from ._lookup import own_backends
 
 
 class JobqueueConfig(AppConfig):
@@ -29,17 +28,15 @@ class JobqueueConfig(AppConfig):
 
     def ready(self) -> None:
         post_migrate.connect(_migrate_stores, sender=self)
-        for backend in task_backends.all():
-            if isinstance(backend, Backend):
-                with suppress(ImproperlyConfigured, ConnectionDoesNotExist):  # see check()
-                    store_dsn_of(connections[backend.database])  # before any tenant is selected
-                _wait_for_sqlite_lock(backend)
-        alias = DEFAULT_TASK_BACKEND_ALIAS
-        if alias in task_backends and isinstance(task_backends[alias], Backend):
+        for backend in own_backends().values():
+            with suppress(ImproperlyConfigured, ConnectionDoesNotExist):  # see check()
+                store_dsn_of(connections[backend.database])  # before any tenant is selected
+            _wait_for_sqlite_lock(backend)
+        if "default" in own_backends():
             set_default(_default_queue)
 
 
-def _wait_for_sqlite_lock(backend: Backend) -> None:
+def _wait_for_sqlite_lock(backend: Any) -> None:
     """A deferred transaction that reads and then writes fails at once if a worker has written."""
     with suppress(ImproperlyConfigured, ValueError):  # the system checks report these
         if backend.database in connections and backend.shares_sqlite_file:
@@ -49,13 +46,15 @@ def _wait_for_sqlite_lock(backend: Backend) -> None:
 
 def _default_queue() -> Any:
     """Called for each delay(), because the test runner switches to another database."""
-    return default_task_backend.queue
+    from ._api import tasks
+
+    return tasks.default_task_backend.queue
 
 
 def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
     """Creates or upgrades the tables that are written through Django's connection."""
-    for backend in task_backends.all():
-        if not isinstance(backend, Backend) or backend.database != using:
+    for backend in own_backends().values():
+        if backend.database != using:
             continue
         if verbosity and backend.queue.driver == "sqlite" and kwargs.get("plan"):
             name = Path(unquote(urlsplit(backend.queue.dsn).path)).name

@@ -12,14 +12,11 @@ from django.apps import apps
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
-from django.tasks import DEFAULT_TASK_QUEUE_NAME
-from django.tasks.backends.base import BaseTaskBackend
-from django.tasks.exceptions import TaskResultDoesNotExist
-from django.tasks.signals import task_enqueued
 
 from .._core import drivers
 from ..queue import Queue
 from ..worker import Worker
+from ._api import BaseTaskBackend, packages, tasks
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of, is_database_of, store_dsn_of, tenant_of
 from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
@@ -61,7 +58,7 @@ class Backend(BaseTaskBackend):
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
         params = checked_entry(alias, params)
         super().__init__(alias, params)
-        self.queue_order: list[str] = list(params.get("QUEUES", [DEFAULT_TASK_QUEUE_NAME]))
+        self.queue_order: list[str] = list(params.get("QUEUES", [tasks.DEFAULT_TASK_QUEUE_NAME]))
         self.database: str = self.options.get("DATABASE", DEFAULT_DB_ALIAS)
         self._mode: str | None = self.options.get("ENQUEUE")
 
@@ -110,6 +107,9 @@ class Backend(BaseTaskBackend):
     def validate_task(self, task: Any) -> None:
         """Raises InvalidTask, or records the task for the worker. Django calls this for @task."""
         super().validate_task(task)
+        # Only version 0.9 of django-tasks has this option.
+        if getattr(task, "enqueue_on_commit", None) is (self._mode == "immediately"):
+            raise ImproperlyConfigured(f"{task.module_path}: enqueue_on_commit contradicts ENQUEUE")
         declare(task)
 
     # ---- enqueueing --------------------------------------------------------------------------
@@ -130,7 +130,8 @@ class Backend(BaseTaskBackend):
 
         def stored(id: str) -> None:
             update(result, id=id, enqueued_at=time_of_ms(enqueued_ms))
-            task_enqueued.send(type(self), task_result=result)
+            for package in packages:
+                package.signals.task_enqueued.send(type(self), task_result=result)
 
         name, payload, options = self._message_of(result)
         options |= {"id": result.id, "track": True, "context": {ENQUEUED_MS: str(enqueued_ms)}}
@@ -184,8 +185,14 @@ class Backend(BaseTaskBackend):
         if info is not None and info.name not in declared:
             discover(self.options.get("IMPORTS", ()))
         if info is None or info.name not in declared:
-            raise TaskResultDoesNotExist(result_id)
+            raise tasks.exceptions.TaskResultDoesNotExist(result_id)
         return result_of_info(declared[info.name], info, self.alias)
+
+    def save_metadata(self, result_id: str, metadata: dict[str, Any]) -> None:
+        """Raises NotImplementedError. Only version 0.11 of django-tasks has metadata."""
+        raise NotImplementedError(
+            "jobqueue does not store task metadata; use context.job.progress()"
+        )
 
     # ---- system checks -----------------------------------------------------------------------
 

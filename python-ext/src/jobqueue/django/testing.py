@@ -12,12 +12,11 @@ from unittest.mock import patch
 from django.conf import settings
 from django.core.signals import setting_changed
 from django.db import connections
-from django.tasks import default_task_backend, task_backends
-from django.utils.json import normalize_json
 
 from ..records import JobInfo
 from ..testing import JobTester
 from ..worker import Worker
+from ._api import normalize_json, tasks
 from .backend import Backend
 
 _SQLITE_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND name GLOB 'jobqueue_*'"
@@ -40,11 +39,11 @@ def job_tester() -> Iterator[JobTester]:
 
 @contextmanager
 def _memory_worker() -> Iterator[Worker]:
-    default = default_task_backend.options
+    default = tasks.default_task_backend.options
     shared = {"DSN": "memory:", **{key: default.get(key) for key in ("DATABASE", "ENQUEUE")}}
     entries = {}
     for alias, entry in settings.TASKS.items():
-        if not isinstance(backend := task_backends[alias], Backend):
+        if not isinstance(backend := tasks.task_backends[alias], Backend):
             entry = {"BACKEND": "jobqueue.django.Backend", "QUEUES": sorted(backend.queues)}
         entries[alias] = {**entry, "OPTIONS": {**entry.get("OPTIONS", {}), **shared}}
 
@@ -56,8 +55,8 @@ def _memory_worker() -> Iterator[Worker]:
         stack.callback(reload_backends, enter=False)
         stack.enter_context(patch.dict(settings.TASKS, entries))
         reload_backends(enter=True)
-        default_task_backend.queue.close()  # deletes what earlier tests have left in memory
-        yield default_task_backend.create_worker()
+        tasks.default_task_backend.queue.close()  # deletes what earlier tests have left in memory
+        yield tasks.default_task_backend.create_worker()
 
 
 def _calls_with(task: Any, jobs: list[JobInfo], arguments: dict[str, Any]) -> list[JobInfo]:
@@ -91,7 +90,7 @@ def empty_stores() -> None:
 
     Call it only in tests. It leaves alone any other store that a backend's DSN names.
     """
-    for backend in task_backends.all():
+    for backend in tasks.task_backends.all():
         if isinstance(backend, Backend):
             queue = backend.queue
             queue.close()  # empties a memory store; an open connection would block DROP DATABASE

@@ -4,7 +4,7 @@
 
     path("jobs/", include("jobqueue.django.urls"))
 
-A third argument to path() can set "backend" (an alias in TASKS) and "hide_payloads".
+A third argument to path() can set "backend" (an alias in TASKS, or "celery") and "hide_payloads".
 """
 from __future__ import annotations
 
@@ -13,16 +13,15 @@ from typing import Any
 from urllib.parse import quote
 
 from django.conf import settings
-from django.core.exceptions import ImproperlyConfigured, PermissionDenied
+from django.core.exceptions import PermissionDenied
 from django.db import transaction
 from django.http import HttpResponse
 from django.middleware.csrf import get_token
-from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 from django.urls import path
 from django.views.decorators.csrf import csrf_protect
 
 from ..dashboard import Dashboard
-from .backend import Backend
+from ._lookup import find_backend
 
 _logger = logging.getLogger("jobqueue.dashboard")
 
@@ -34,7 +33,7 @@ def _may(user: Any, action: str) -> bool:
 def _serve(
     request: Any,
     subpath: str = "",
-    backend: str = DEFAULT_TASK_BACKEND_ALIAS,
+    backend: str | None = None,
     hide_payloads: bool = False,
 ) -> Any:
     user = getattr(request, "user", None)  # missing without AuthenticationMiddleware
@@ -46,14 +45,12 @@ def _serve(
 
             return redirect_to_login(request.get_full_path())
         raise PermissionDenied("the dashboard requires the permission jobqueue.view_dashboard")
-    if not isinstance(task_backends[backend], Backend):
-        raise ImproperlyConfigured(f'TASKS["{backend}"] does not use "jobqueue.django.Backend"')
 
     target = quote(subpath)
     if query := request.META.get("QUERY_STRING"):
         target += "?" + quote(query, safe="%&=+")
     status, headers, body = Dashboard(
-        task_backends[backend].queue, read_only=not may_change, hide_payloads=hide_payloads
+        find_backend(backend).queue, read_only=not may_change, hide_payloads=hide_payloads
     ).handle(
         request.method,
         target,

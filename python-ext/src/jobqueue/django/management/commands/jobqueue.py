@@ -8,11 +8,11 @@ import signal
 import sys
 from typing import Any
 
+from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError
-from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 
 from .... import console
-from ...backend import Backend
+from ..._lookup import find_backend
 
 
 class Command(BaseCommand):
@@ -21,9 +21,7 @@ class Command(BaseCommand):
     help = "Runs a jobqueue command, such as work, stats, dead or retry. `help` lists them all."
 
     def add_arguments(self, parser: Any) -> None:
-        parser.add_argument(
-            "--backend", default=DEFAULT_TASK_BACKEND_ALIAS, help="An alias in the TASKS setting."
-        )
+        parser.add_argument("--backend", help='An alias in the TASKS setting, or "celery".')
         parser.add_argument("arguments", nargs=argparse.REMAINDER, metavar="COMMAND ...")
 
     def run_from_argv(self, argv: list[str]) -> None:
@@ -39,13 +37,9 @@ class Command(BaseCommand):
         parser.add_argument("--settings")
         parser.add_argument("--pythonpath")
         own, arguments = parser.parse_known_args(options["arguments"])
-        aliases = [alias for alias in task_backends if isinstance(task_backends[alias], Backend)]
-        if own.backend not in aliases:
-            raise CommandError(
-                f'TASKS["{own.backend}"] does not use "jobqueue.django.Backend"; aliases for '
-                f"--backend: {', '.join(aliases) or 'none'}",
-                returncode=2,
-            )
-        worker = task_backends[own.backend].create_worker()
-        if code := console.run(["manage.py jobqueue", *arguments], worker):
+        try:
+            backend = find_backend(own.backend)
+        except ImproperlyConfigured as error:
+            raise CommandError(error, returncode=2) from None
+        if code := console.run(["manage.py jobqueue", *arguments], backend.create_worker()):
             sys.exit(code)
