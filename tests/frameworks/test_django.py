@@ -12,6 +12,7 @@ import uuid
 from pathlib import Path
 from urllib.parse import quote, unquote, urlparse
 
+import django
 import psycopg
 import pytest
 
@@ -21,9 +22,9 @@ import datetime, json, subprocess, sys
 import pytest
 from asgiref.sync import async_to_sync
 from django.db import transaction
-from django.tasks import default_task_backend as backend
-from django.tasks.exceptions import *
 from django.utils import timezone
+from django.conf import settings
+from shop.api import SUCCESSFUL, InvalidTask, default_task_backend as backend, exceptions
 from shop.models import notes
 from shop.tasks import *
 
@@ -117,7 +118,7 @@ def test_results_and_signals_match_the_immediate_backend(project):
         def observe(r):
             assert r.enqueued_at and r.started_at <= r.last_attempted_at <= r.finished_at, r
             errors = [(e.exception_class, e.traceback.splitlines()[-1]) for e in r.errors]
-            value = r.return_value if r.status == "SUCCESSFUL" else None
+            value = r.return_value if r.status == SUCCESSFUL else None
             task = r.task.func, r.task.priority, r.task.queue_name
             return task, r.status, r.args, r.kwargs, r.attempts, value, errors, signals_of(r)
 
@@ -130,9 +131,9 @@ def test_results_and_signals_match_the_immediate_backend(project):
                 assert actual == expected, (actual, expected)
 
         assert async_to_sync(echo.aget_result)(results[0].id).is_finished
-        pytest.raises(TaskResultMismatch, note.get_result, results[0].id)
+        pytest.raises(exceptions.TaskResultMismatch, note.get_result, results[0].id)
         for id in ("unknown", "not an id", "", native_note.delay(text="native")):
-            pytest.raises(TaskResultDoesNotExist, backend.get_result, id)
+            pytest.raises(exceptions.TaskResultDoesNotExist, backend.get_result, id)
         for alias in ("default", "reference"):
             pytest.raises(TypeError, note.using(backend=alias).enqueue, timezone.now())
             pytest.raises(InvalidTask, note.using, backend=alias, queue_name="unknown")
@@ -386,7 +387,7 @@ def test_retries_crashes_and_timeouts(project):
         assert refreshed(retried).return_value == retried.attempts == 2
         assert [error.exception_class for error in retried.errors] == [ValueError]
         assert [status for _, status in signals_of(retried)][1:] == [
-            "RUNNING", "RUNNING", "SUCCESSFUL"]
+            "RUNNING", "RUNNING", SUCCESSFUL]
         for result in [*dead, cancelled]:
             assert refreshed(result).status == "FAILED" and result.finished_at
             assert signals_of(result)[-1] == ["task_finished", "FAILED"]
@@ -411,7 +412,7 @@ def test_a_message_runs_only_declared_tasks(project):
         assert notes() == ["from another language"]
         for id in unknown:
             assert queue.find(id).state == "dead" and queue.find(id).crashes == 0
-            pytest.raises(TaskResultDoesNotExist, backend.get_result, id)
+            pytest.raises(exceptions.TaskResultDoesNotExist, backend.get_result, id)
         for id in malformed:
             assert queue.find(id).reason == "undecodable"
             assert backend.get_result(id).status == "FAILED"
@@ -541,7 +542,7 @@ def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
         assert len(errors) == 4 and all("transaction open on the Django" in e for e in errors), errors
         for result in results:
             assert [status for _, status in signals_of(result)] == ["READY", "RUNNING", "FAILED"]
-        assert notes() == ["commit=True"] and refreshed(implicit).status == "SUCCESSFUL"
+        assert notes() == ["commit=True"] and refreshed(implicit).status == SUCCESSFUL
         """
     )
 
@@ -605,7 +606,7 @@ def test_without_a_list_of_queues_all_declared_ones_are_served(project):
         backend = jobqueue.django.Backend("default", {"QUEUES": []})
         result = echo.enqueue()
         backend.create_worker().run(stop_when_empty=True, processes=0)
-        assert refreshed(result).status == "SUCCESSFUL"
+        assert refreshed(result).status == SUCCESSFUL
         """
     )
 
@@ -618,7 +619,7 @@ def test_a_middleware_may_wrap_tasks_in_a_transaction(project):
         worker = backend.create_worker()
         worker.middleware(transaction.atomic(lambda job, payload, call_next: call_next()))
         worker.run_next()
-        assert notes() == ["a"] and signals_of(result)[-1] == ["task_finished", "SUCCESSFUL"]
+        assert notes() == ["a"] and signals_of(result)[-1] == ["task_finished", SUCCESSFUL]
         """
     )
 
@@ -650,7 +651,7 @@ def test_command_line(project):
     assert "mail" in project.manage("jobqueue", "stats", "--json", "--backend", "default")
     assert "manage.py jobqueue" in project.manage("jobqueue", "help")
     assert "stats" in project.manage("jobqueue", "stast", code=2)
-    assert "--backend: default" in project.manage("jobqueue", "--backend=reference", "top", code=2)
+    assert "available: default" in project.manage("jobqueue", "--backend=reference", "top", code=2)
 
 
 @on_sqlite
@@ -692,7 +693,6 @@ def test_sqlite_defaults_do_not_depend_on_the_process(project):
     project.database["OPTIONS"] = {}
     project.run(
         """
-        from django.conf import settings
         assert connection.transaction_mode == "IMMEDIATE"
         settings.BASE_DIR = "/srv/shop"
         other = jobqueue.django.Backend("default", {"OPTIONS": {"DSN": "sqlite:queue.db"}})
@@ -733,7 +733,7 @@ def test_a_long_wait_sends_a_signal(project):
         waiting = wait_for_note.enqueue("long wait in default/default")
         note.enqueue("behind")
         work()
-        assert refreshed(waiting).status == "SUCCESSFUL"
+        assert refreshed(waiting).status == SUCCESSFUL
         """
     )
 
@@ -750,6 +750,7 @@ def test_importing_jobqueue_does_not_import_django():
     subprocess.run([sys.executable, "-c", script], check=True)
 
 
+@pytest.mark.skipif(django.VERSION < (6, 0), reason="the guide imports django.tasks")
 def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
     environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     command = [sys.executable, HERE.parent / "package/follow-page", "django"]
@@ -808,7 +809,7 @@ def test_groups_schedules_and_flows(project):
         misplaced = queue.push("shop.tasks.sync_shop", {"shop": 5})
         work()
         statuses = [refreshed(r).status for r in (first, second, other)]
-        assert statuses == ["SUCCESSFUL", "READY", "SUCCESSFUL"]
+        assert statuses == [SUCCESSFUL, "READY", SUCCESSFUL]
         assert queue.flow_result(flow) == 3
         assert 'unknown key "shop"' in queue.find(misplaced).last_error["message"]
         assert {s["name"] for s in queue.schedules()} == {"four", "shop.tasks.sync_shop"}
@@ -870,7 +871,7 @@ def test_a_saga_compensates_only_for_a_permanent_failure(project):
             (order,) = result.args
             done = [text.split()[-1] for text in notes() if text.startswith(order)]
             assert done == undone.get(order, actions), (order, done)
-            assert result.status == ("FAILED" if order in undone else "SUCCESSFUL"), result
+            assert result.status == ("FAILED" if order in undone else SUCCESSFUL), result
             if order in undone:
                 assert [e.exception_class for e in result.errors] == [ConnectionError], result
         """
@@ -972,7 +973,7 @@ def test_a_failure_is_logged_with_its_cause_and_reaches_sentry_once(project):
 
         events = []
         sentry_sdk.init("http://key@127.0.0.1:9/1", before_send=lambda e, _: events.append(e))
-        logging.getLogger("django.tasks").addHandler(logging.FileHandler("tasks.log"))
+        logging.getLogger(settings.TASK_API).addHandler(logging.FileHandler("tasks.log"))
         result = fail.enqueue()
         backend.create_worker().run(stop_when_empty=True, processes=0, tries=2, backoff=0)
         assert [event["tags"]["job.name"] for event in events] == ["shop.tasks.fail"] * 2, events

@@ -122,3 +122,6 @@ conda_environment() {
 install_linters() { conda_environment "$BUILD/linters" actionlint ruff; }
 install_frameworks() { conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"; }
 install_frameworks_php() { conda_environment "$BUILD/frameworks-php" php=8.5; }
+install_frameworks_django52() {
+    conda_environment "$ROOT/build/frameworks-django52" --file="$ROOT/tests/frameworks/environment-django52.yml"
+}

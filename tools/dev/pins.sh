@@ -8,6 +8,7 @@ update_pins() {
     install_linters
     install_frameworks
     install_frameworks_php
+    install_frameworks_django52
     "$ROOT/integrations/laravel/tests/install-app" "$BUILD"
     LARAVEL_VERSION=13 TEST_PHP_EXECUTABLE=$BUILD/frameworks-php/bin/php "$ROOT/integrations/laravel/tests/install-app" "$BUILD"
     "$ROOT/integrations/symfony/tests/install-app" "$BUILD"

@@ -3,11 +3,14 @@
 import json
 import os
 
+import django
+
 _test = json.loads(os.environ["TEST_SETTINGS"])
 
 SECRET_KEY = "test"
 USE_TZ = _test["use_tz"]
 INSTALLED_APPS = ["jobqueue.django", "shop"]
+TASK_API = "django.tasks" if django.VERSION >= (6, 0) else "django_tasks"
 DATABASES = {"default": _test["database"]}
 QUEUES = ["default", "mail"]
 TASKS = {
@@ -16,5 +19,5 @@ TASKS = {
         "QUEUES": QUEUES,
         "OPTIONS": _test["options"],
     },
-    "reference": {"BACKEND": "django.tasks.backends.immediate.ImmediateBackend", "QUEUES": QUEUES},
+    "reference": {"BACKEND": f"{TASK_API}.backends.immediate.ImmediateBackend", "QUEUES": QUEUES},
 }

@@ -2,7 +2,7 @@
 """A module that the worker must not import merely because a message names it."""
 from pathlib import Path
 
-from django.tasks import task
+from .api import task
 
 Path("imported").touch()
 

@@ -6,6 +6,7 @@ from django.test import TestCase
 
 from jobqueue.django import testing
 
+from .api import SUCCESSFUL
 from .models import notes
 from .tasks import native_note, note, ship
 
@@ -36,7 +37,7 @@ def test_a_child_counts_as_pushed(db, job_tester):
 
 
 def test_an_assertion_about_a_replaced_backend_raises(settings, job_tester):
-    settings.TASKS = {"default": {"BACKEND": "django.tasks.backends.dummy.DummyBackend"}}
+    settings.TASKS = {"default": {"BACKEND": f"{settings.TASK_API}.backends.dummy.DummyBackend"}}
     pytest.raises(RuntimeError, job_tester.assert_not_pushed)
 
 
@@ -47,4 +48,4 @@ class CallbackTest(TestCase):
             result = note.enqueue("once")
         self.assertEqual(jobs.run_pending(), 1)
         result.refresh()
-        self.assertEqual(result.status, "SUCCESSFUL")
+        self.assertEqual(result.status, SUCCESSFUL)

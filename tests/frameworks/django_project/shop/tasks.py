@@ -9,9 +9,9 @@ import jobqueue.django
 from asgiref.sync import sync_to_async
 from django.db import connection, transaction
 from django.dispatch import receiver
-from django.tasks import signals, task
 from jobqueue.django.signals import long_wait
 
+from .api import signals, task
 from .models import Note
 
 

@@ -1,9 +1,9 @@
 """Run by `manage.py test`, to show that each test starts with an empty store of its own."""
-from django.tasks import default_task_backend as backend
 from django.test import TestCase, TransactionTestCase, tag
 
 from jobqueue.django.testing import EmptyStoreMixin
 
+from .api import default_task_backend as backend
 from .models import notes
 from .tasks import native_note, note, ship
 
