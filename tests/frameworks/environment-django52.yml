@@ -1,5 +1,5 @@
-# The conda environment of test_django_52.py: Django's long-term support release on the oldest
-# supported Python. ./dev test creates it in build/frameworks-django52 with micromamba.
+# The conda environment of test_django_52.py and the Celery tests: Django's long-term support release
+# on the oldest supported Python. ./dev test creates it in build/frameworks-django52 with micromamba.
 channels:
   - conda-forge
 dependencies:
