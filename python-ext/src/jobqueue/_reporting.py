@@ -81,10 +81,10 @@ def _skip_internal_frames(trace: TracebackType | None) -> TracebackType | None:
 
 
 def _location(error: BaseException) -> str:
-    trace = error.__traceback__
-    while trace and trace.tb_next:
-        trace = trace.tb_next
-    return f"{trace.tb_frame.f_code.co_filename}:{trace.tb_lineno}" if trace else ""
+    """Returns the innermost file:line, outside this package if possible."""
+    frames = traceback.walk_tb(error.__traceback__)
+    places = [f"{frame.f_code.co_filename}:{line}" for frame, line in frames] or [""]
+    return next((p for p in reversed(places) if not p.startswith(_PACKAGE_DIRECTORY)), places[-1])
 
 
 def _format_stack(trace: TracebackType) -> str:
