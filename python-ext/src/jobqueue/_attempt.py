@@ -23,7 +23,6 @@ from ._core import Job
 from ._reporting import (
     exception_chain,
     log,
-    log_dead_job,
     log_exception,
     log_failed_attempt,
     log_open_transaction,
@@ -501,7 +500,7 @@ class FailureHookAttempt(Attempt):
             self._handle_result(*self.runner.call(self.failure_hook, self.info, error))
 
     def _report_failure(self, info: JobInfo, error: RecordedError | None) -> bool:
-        log_dead_job(info, str(error or "") or info.reason or "")
+        self.worker._log_dead_job(info, str(error or "") or info.reason or "")
         listeners = self.worker._listeners.get("job.failed", ())
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
         event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)

@@ -23,7 +23,7 @@ def _usage_error(message: str) -> int:
 
 
 def _import_worker(source: str) -> Worker | int:
-    """Imports the Worker at MODULE:ATTR. Returns an exit code after a usage error."""
+    """Imports the Worker or Celery application at MODULE:ATTR, or returns an exit code."""
     name, colon, attribute = source.partition(":")
     if not name or not colon or not attribute:
         return _usage_error(f'--app: expected MODULE:ATTR, got "{source}"')
@@ -39,8 +39,15 @@ def _import_worker(source: str) -> Worker | int:
         worker = operator.attrgetter(attribute)(module)
     except AttributeError:
         return _usage_error(f'--app: the module "{name}" has no attribute "{attribute}"')
+    if (adapter := sys.modules.get("jobqueue.celery")) and isinstance(worker, adapter.Celery):
+        try:
+            worker = worker.create_worker()
+        except sys.modules["celery.exceptions"].ImproperlyConfigured as error:
+            return _usage_error(str(error))
     if not isinstance(worker, Worker):
-        return _usage_error(f'--app: "{source}" is not a jobqueue.Worker')
+        return _usage_error(
+            f'--app: "{source}" is not a jobqueue.Worker or a jobqueue.celery.Celery'
+        )
     return worker
 
 

@@ -25,13 +25,13 @@ from ._callbacks import check_listener, is_async, is_loop_running, reject_genera
 from ._concurrent import ConcurrentLoop
 from ._core import Job
 from ._reload import watch_loaded_modules
-from ._reporting import log_exception, log_open_transaction
+from ._reporting import log_dead_job, log_exception, log_open_transaction
 from ._runner import Runner
 from ._transactions import Rollback, Transactions
 from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
-from .records import Event
+from .records import Event, JobInfo
 from .tasks import Task, as_handler, find_tasks, split_options
 
 Handler = Callable[..., Any]
@@ -341,6 +341,9 @@ class Worker:
         return self._runner.fire(
             listeners, Event(name, connection=self.queue.connection, data=data or {})
         )
+
+    def _log_dead_job(self, info: JobInfo, cause: str) -> None:
+        log_dead_job(info, cause)
 
     def _end_listener_transactions(self) -> None:
         """Rolls back the transactions that listeners leave open between jobs."""

@@ -79,7 +79,7 @@ PyObject *core_console(PyObject *module, PyObject *args)
     } else {
         console.source_option = "app";
         console.source_help =
-            "MODULE:ATTR: the jobqueue.Worker to run, for example shop.jobs:worker";
+            "MODULE:ATTR: the Worker or Celery application to run, for example shop.jobs:worker";
     }
     console.limits_per_child = limits_per_child;
     console.program = argv.count > 0 && *argv.names[0] ? argv.names[0] : "jobqueue";

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: MIT
+"""Runs an existing Celery application on jobqueue.
+
+    from jobqueue.celery import Celery      # instead of: from celery import Celery
+
+jobqueue replaces the broker, the worker and beat. Tasks, routing, serialization, canvas and the
+result backend remain Celery's own code. Requires Celery 5.2 or later. See doc/switching/celery.md.
+"""
+from .app import Celery
+
+__all__ = ["Celery"]

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""Runs beat_schedule without a beat process.
+
+Each entry becomes a schedule whose job publishes the task as beat does. The task's apply_async(),
+the publishing signals and lazy arguments therefore run for every tick.
+"""
+from __future__ import annotations
+
+import hashlib
+from datetime import datetime
+from typing import Any
+
+from celery import beat, schedules
+
+from .._core import Job
+
+_MAX_NAME_BYTES = 128
+
+
+class Scheduler(beat.Scheduler):
+    """The entries of beat_schedule and Celery's own. The store decides when they are due."""
+
+    def setup_schedule(self) -> None:
+        self.merge_inplace(self.app.conf.beat_schedule)
+        if self.app.conf.result_backend:
+            self.install_default_entries(self.schedule)
+
+    def options_of(self, entry: Any) -> dict[str, Any]:
+        """Returns the options of the entry's schedule. Raises ValueError if it cannot have one."""
+        task = self.app.tasks.get(entry.task)
+        options = {"queue": getattr(task, "queue", None), **entry.options}
+        route = self.app.amqp.router.route(options, entry.task, entry.args, entry.kwargs, task)
+        # Some worker must serve the task's queue, which is not true of any other queue.
+        queue = route.get("queue", self.app.amqp.default_queue).name
+        result = {"queue": queue, "priority": 9, **self._timing(entry.schedule)}
+        expires = entry.options.get("expires", getattr(task, "expires", None))
+        if expires and isinstance(expires, (int, float)):
+            result |= {"expires": expires, "on_expire": "drop"}
+        return result
+
+    def _timing(self, schedule: Any) -> dict[str, Any]:
+        if type(schedule) is schedules.schedule and not schedule.relative:
+            return {"every": schedule.seconds}
+        if type(schedule) is not schedules.crontab or schedule.nowfun:
+            raise ValueError(
+                f"workers cannot run the schedule {schedule!r}, only a plain interval or crontab"
+            )
+        fields = (
+            _cron_field(schedule.minute, 60),
+            _cron_field(schedule.hour, 24),
+            _cron_field(schedule.day_of_month, 31),
+            _cron_field(schedule.month_of_year, 12),
+            "*" if _restricts_both_days(schedule) else _cron_field(schedule.day_of_week, 7),
+        )
+        return {"cron": " ".join(fields), "timezone": str(self.app.timezone)}
+
+    def run_entry(self, entry: Any, job: Job, payload: Any) -> None:
+        """The handler of the job that the entry's schedule pushes."""
+        if _restricts_both_days(entry.schedule):
+            due = datetime.fromisoformat(job.context["scheduled_at"]).astimezone(self.app.timezone)
+            if due.isoweekday() % 7 not in entry.schedule.day_of_week:
+                return
+        self._job = job
+        self.apply_entry(entry)
+
+    def apply_async(self, *args: Any, **options: Any) -> Any:
+        """apply_entry() only logs an error, which would lose the tick."""
+        try:
+            return super().apply_async(*args, **options)
+        except beat.SchedulingError as error:
+            self._job.release(10, error=error)
+            raise
+
+
+def job_name(entry: Any) -> str:
+    """Also names the schedule. add_periodic_task() names an entry after all of its arguments."""
+    name = f"beat:{entry.name}"
+    if len(name.encode()) <= _MAX_NAME_BYTES and name.isprintable():
+        return name
+    return f"beat:{entry.task[-100:]}:{hashlib.sha256(name.encode()).hexdigest()[:16]}"
+
+
+def _cron_field(values: set[int], count: int) -> str:
+    return "*" if len(values) == count else ",".join(map(str, sorted(values)))
+
+
+def _restricts_both_days(schedule: Any) -> bool:
+    """Celery requires both days to match, whereas a cron expression requires either."""
+    is_crontab = isinstance(schedule, schedules.crontab)
+    return is_crontab and len(schedule.day_of_month) < 31 and len(schedule.day_of_week) < 7

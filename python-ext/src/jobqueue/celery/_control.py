@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""revoke(), the only remote control command that is supported.
+
+It cancels the task's jobs. A retry or a later task of a chain has no job yet, so it also leaves a
+marker: a completed job whose id is derived from the task's, which the store retains for a while.
+"""
+from __future__ import annotations
+
+import hashlib
+import re
+from signal import SIGKILL, SIGTERM
+from typing import Any
+
+from celery import VERSION, platforms
+from celery.app import control
+from kombu.utils.functional import maybe_list
+
+from ..queue import Queue
+
+_MARKERS = "celery.revoked"  # their name and their queue
+_MARKER_SECONDS = 3 * 3600  # as long as Celery's workers remember a revocation
+_USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
+
+
+def job_ids(task_id: Any) -> tuple[str, str]:
+    """A task has two job ids, because it publishes its retry while its own job still exists."""
+    id = str(task_id)
+    if not _USABLE_ID.fullmatch(id):
+        id = hashlib.sha256(id.encode()).hexdigest()
+    return id, f"{id}:retry"
+
+
+def _marker_id(task_id: Any) -> str:
+    return f"{job_ids(task_id)[0]}:revoked"
+
+
+def is_revoked(queue: Queue, task_id: Any) -> bool:
+    return queue.find(_marker_id(task_id)) is not None
+
+
+def _add_marker(queue: Queue, task_id: Any) -> None:
+    id = _marker_id(task_id)
+    queue.push(
+        _MARKERS, queue=_MARKERS, id=id, idempotent=True, idempotent_for=_MARKER_SECONDS, track=True
+    )
+    while marker := queue.reserve(_MARKERS):
+        marker.done()
+
+
+class Control(control.Control):
+    """app.control. Besides revoke() and terminate(), purge() works, because it uses the broker."""
+
+    def revoke(
+        self,
+        task_id: Any,
+        destination: Any = None,
+        terminate: bool = False,
+        signal: Any = None,
+        **options: Any,
+    ) -> None:
+        """Revokes one task or a list of tasks, on all workers, even if none is running."""
+        if terminate and platforms.signals.signum(signal or SIGTERM) not in (SIGTERM, SIGKILL):
+            raise NotImplementedError(
+                f"revoke(): jobqueue cannot send {signal} to a task; use SIGTERM or SIGKILL"
+            )
+        for id in maybe_list(task_id) or ():
+            _add_marker(self.app.queue, id)
+            if VERSION >= (5, 6, 2):  # before, the state changed only when the task was discarded
+                self.app.backend.mark_as_revoked(str(id), "revoked")
+            for job_id in job_ids(id):
+                self.app.queue.cancel(job_id, hard=bool(terminate))
+
+    def broadcast(self, command: str, *args: Any, **options: Any) -> None:
+        """Raises NotImplementedError. Every other command, and inspect(), calls this method."""
+        raise NotImplementedError(
+            f'jobqueue does not support Celery\'s remote control command "{command}"; use the '
+            "jobqueue commands, or methods of app.queue such as workers(), jobs() and stats()"
+        )

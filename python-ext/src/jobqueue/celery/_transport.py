@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""The kombu transport, which stores each task message as a job that has the task's name.
+
+The job's payload is a map:
+
+    args, kwargs    Celery's representation of the arguments, for people to read
+    body            the serialized arguments and canvas
+    envelope        the other arguments of kombu.Message, as JSON
+    id_was_known    the caller chose the task's id, so it may have been revoked before the push
+    rate_limited    the job is in the group that enforces the task's rate_limit
+
+See https://docs.celeryq.dev/en/stable/internals/protocol.html for the message (version 2).
+"""
+from __future__ import annotations
+
+import warnings
+from contextlib import suppress
+from datetime import datetime
+from queue import Empty
+from typing import Any
+
+import kombu
+from celery.exceptions import ImproperlyConfigured
+from celery.utils.time import maybe_make_aware
+from kombu.common import maybe_declare
+from kombu.transport import virtual
+from kombu.utils import json
+
+from .._core import Job
+from ..errors import DuplicateJob, OutcomeUnknown, StoreError
+from ..records import JobInfo
+from ._control import is_revoked, job_ids
+from ._settings import EVENTS, PICKLE, RPC, job_priority, starts_per_second
+
+ID_WAS_KNOWN = "jobqueue_id_was_known"  # a message property that send_task() adds
+_LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
+
+
+def rate_limit_group(task_name: str) -> str:
+    return f"task:{task_name}"
+
+
+def push(app: Any, queue: str, body: Any, envelope: dict[str, Any], id_was_known: bool) -> None:
+    """Stores a task message. As in Celery, it runs even if another message has its task id."""
+    headers = envelope["headers"]
+    name, group = headers["task"], headers.get("jobqueue_group")
+    if rate_limited := bool(app.finalized and starts_per_second(app.tasks.get(name))):
+        if group:
+            raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
+        group = rate_limit_group(name)
+    payload = {
+        "args": headers.get("argsrepr"),
+        "kwargs": headers.get("kwargsrepr"),
+        "body": body,
+        "envelope": json.dumps(envelope),
+        "id_was_known": id_was_known,
+        "rate_limited": rate_limited,
+    }
+    priority = job_priority(app, queue, envelope["properties"]["priority"])
+    options = {"queue": queue, "group": group, "priority": priority}
+    if hard_limit := (headers.get("timelimit") or [None])[0]:
+        options["timeout"] = float(hard_limit)
+    # A revoked task is due at once, so that a worker discards it while the revocation is known.
+    if headers.get("eta") and not (id_was_known and is_revoked(app.queue, headers["id"])):
+        options["at"] = maybe_make_aware(datetime.fromisoformat(headers["eta"]), app.conf.timezone)
+    for id in job_ids(headers["id"]):
+        with suppress(DuplicateJob):
+            app.queue.push(name, payload, id=id, **options)
+            return
+    app.queue.push(name, payload, **options)
+
+
+class Message(kombu.Message):
+    """The task message in a job. The job is its delivery tag."""
+
+    def __init__(self, job: Job | JobInfo, **options: Any) -> None:
+        payload = job.payload
+        super().__init__(payload["body"], job, **json.loads(payload["envelope"]), **options)
+        self.delivery_info["redelivered"] = job.attempt > 1 or job.releases > 0
+
+
+class Channel(virtual.Channel):
+    """Publishes tasks. It also consumes them, for the worker of celery.contrib.testing."""
+
+    Message = Message
+    do_restore = False  # a job returns to its queue when its lease expires
+
+    def __init__(self, connection: Any, **options: Any) -> None:
+        super().__init__(connection, **options)
+        self.app = connection.app
+
+    def basic_publish(self, message: Any, exchange: str, routing_key: str, **options: Any) -> None:
+        if "task" not in message["headers"]:
+            if exchange == self.app.conf.event_exchange:
+                return warnings.warn(EVENTS, stacklevel=1)
+            raise ImproperlyConfigured(
+                f'cannot publish to "{routing_key}": jobqueue stores only Celery tasks with '
+                "task_protocol 2; use a kombu.Connection of your own for other messages"
+            )
+        if message["content-type"] == "application/x-python-serialize":
+            raise ImproperlyConfigured(f'cannot publish "{message["headers"]["task"]}": {PICKLE}')
+        id_was_known = message["properties"].get(ID_WAS_KNOWN, False)
+        envelope = {
+            "content_type": message["content-type"],
+            "content_encoding": message["content-encoding"],
+            "headers": message["headers"],
+            "properties": {k: v for k, v in message["properties"].items() if k != ID_WAS_KNOWN},
+            "delivery_info": {"exchange": exchange, "routing_key": routing_key},
+        }
+        for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
+            push(self.app, queue, message["body"], envelope, id_was_known)
+
+    def _bound_queues(self, exchange: str, routing_key: str) -> Any:
+        """The store keeps no bindings, so they come from the application's task_queues."""
+        for queue in list(self.app.amqp.queues.values()):
+            maybe_declare(queue, self)
+        kind = self.typeof(exchange)
+        if kind.type == "fanout":
+            raise ImproperlyConfigured(f'the broadcast exchange "{exchange}" is not supported')
+        table = self.get_table(exchange) if exchange in self.get_exchanges() else []
+        if queues := kind.lookup(table, exchange, routing_key, None):
+            return queues
+        raise ImproperlyConfigured(
+            f'no queue in task_queues is bound to the exchange "{exchange}" with the routing key '
+            f'"{routing_key}"'
+        )
+
+    def _size(self, queue: str) -> int:
+        stats = self.app.queue.stats(queue, minutes=0)
+        return int(stats.ready + stats.blocked)
+
+    def _purge(self, queue: str) -> int:
+        return int(self.app.queue.clear(queue))
+
+    def _get(self, queue: str, timeout: float | None = None) -> Job:
+        job: Job | None = self.app.queue.reserve(queue, lease=_LEASE_SECONDS)
+        if job is None:
+            raise Empty
+        return job
+
+    def basic_ack(self, job: Job, multiple: bool = False) -> None:
+        super().basic_ack(job)
+        job.done()
+
+    def basic_reject(self, job: Job, requeue: bool = False) -> None:
+        super().basic_reject(job)
+        return job.release() if requeue else job.fail("a consumer rejected the message")
+
+
+class Transport(virtual.Transport):
+    """Each application has a subclass that sets `app`."""
+
+    app: Any
+    Channel = Channel
+    driver_type = driver_name = "jobqueue"
+    can_parse_url = True
+    polling_interval = 0.05
+    # kombu retries after these errors, and then raises OperationalError.
+    connection_errors = (*virtual.Transport.connection_errors, StoreError, OutcomeUnknown)
+
+    def establish_connection(self) -> Any:
+        if str(self.app.conf.result_backend).startswith("rpc"):
+            raise ImproperlyConfigured(RPC)
+        self.app.queue.ping()
+        return super().establish_connection()
