@@ -37,7 +37,8 @@ class Celery(celery.Celery):
     control_cls = Control
     task_cls: Any
 
-    def on_init(self) -> None:
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
         self._transport = type("Transport", (Transport,), {"app": self})
         # Celery selects the class that has delay_on_commit() only if it has not been subclassed.
         uses_django = os.environ.get("DJANGO_SETTINGS_MODULE") and "django" in sys.modules
