@@ -55,8 +55,8 @@ final class Peers extends ApplicationBenchmark
     {
         $celery = ['C_FORCE_ROOT=1', 'PYTHONWARNINGS=ignore', ...$this->python('applications/celery_app.py')];
         return [
-            $this->scriptRate($this->python('applications/python_app.py')),
-            $this->scriptRate($celery, workers: self::PROCESSES),
+            $this->scriptRate([...$celery, 'jobqueue']),
+            $this->scriptRate([...$celery, 'celery'], workers: self::PROCESSES),
         ];
     }
 

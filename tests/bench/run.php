@@ -65,7 +65,7 @@ const TARGETS = [
         [null, 2.2, 4, 4],
     ],
     'against_messenger' => ['Symfony, 5 ms jobs, against messenger:consume', '/s', 'peer_messenger', null, null],
-    'against_celery' => ['Python, 5 ms jobs, against solo Celery workers', '/s', 'peer_celery', null, null],
+    'against_celery' => ['Celery, 5 ms tasks, against solo workers', '/s', 'peer_celery', '>= ratio', 1.7],
     'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
     'against_graphile' => ['empty jobs, against graphile-worker', '/s', 'peer_graphile', '>= ratio', 1.5],
     'against_dbos' => ['steps of eight jobs at a time, against DBOS', '/s', 'peer_dbos', '>= ratio', 2],
