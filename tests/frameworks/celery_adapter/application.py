@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: MIT
+"""The application of test_celery_adapter.py. $SETTINGS holds its settings as JSON."""
+import json
+import os
+import signal
+import time
+from pathlib import Path
+
+from jobqueue.celery import Celery
+
+app = Celery("application", **json.loads(os.environ["SETTINGS"]))
+
+
+def record(text):
+    with open("ledger", "a", encoding="utf-8") as ledger:
+        print(text, file=ledger)
+
+
+note = app.task(record, name="note")
+hourly = app.task(record, name="hourly", rate_limit="1/h")
+
+
+@app.task(name="crash", bind=True)
+def crash(self):
+    record(f"redelivered={self.request.delivery_info['redelivered']}")
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@app.task(name="read")
+def read(path):
+    return Path(path).read_text()
+
+
+@app.task(name="hang")
+def hang():
+    record("started")
+    while True:
+        try:
+            time.sleep(1)
+        except Exception:
+            record("caught")
+
+
+@app.task(name="revoke_and_retry", bind=True)
+def revoke_and_retry(self, countdown):
+    record("started")
+    app.control.revoke(self.request.id)
+    raise self.retry(countdown=countdown)

@@ -1,0 +1,390 @@
+# SPDX-License-Identifier: MIT
+"""What the Celery adapter refuses, and where it differs from Celery on purpose.
+
+test_celery.py compares everything else with Celery's own worker.
+"""
+import json
+import os
+import subprocess
+import sys
+import time
+from datetime import datetime, timedelta
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import celery
+import kombu
+import pytest
+from celery import bootsteps
+from celery.contrib.testing.worker import start_worker
+from celery.exceptions import ImproperlyConfigured, WorkerLostError
+from celery.schedules import crontab, schedule
+from jobqueue.celery import Celery
+from kombu.common import Broadcast
+from kombu.exceptions import OperationalError
+
+FIXTURES = Path(__file__).resolve().parent / "celery_adapter"
+WORK = "jobqueue", "work", "--app=application:app", "--processes=1", "--backoff=0"
+
+
+class Project:
+    """Runs commands for celery_adapter/application.py. `app` is a producer that lacks its tasks."""
+
+    def __init__(self, directory):
+        self.directory = directory
+        self.settings = {"broker": f"sqlite:{directory}/queue.db", "backend": f"file://{directory}"}
+        self.app = Celery(**self.settings)
+        self.queue = self.app.queue
+
+    def start(self, *command):
+        path = f"{FIXTURES}:{os.environ['PYTHONPATH']}"
+        return subprocess.Popen(
+            [sys.executable, "-m", *command],
+            cwd=self.directory,
+            env={**os.environ, "SETTINGS": json.dumps(self.settings), "PYTHONPATH": path},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+
+    def run(self, *command, code=0):
+        process = self.start(*command)
+        try:
+            output = process.communicate(timeout=90)[0]
+        finally:
+            process.kill()
+        assert process.returncode == code, output
+        return output
+
+    def run_until(self, condition, *command):
+        process, deadline = self.start(*command), time.monotonic() + 90
+        while not condition() and process.poll() is None and time.monotonic() < deadline:
+            time.sleep(0.02)
+        process.terminate()
+        output = process.communicate(timeout=90)[0]
+        assert condition(), output
+
+    def work(self, *options, code=0):
+        return self.run(*WORK, "--stop-when-empty", *options, code=code)
+
+    def ledger(self):
+        path = self.directory / "ledger"
+        return path.read_text().split() if path.exists() else []
+
+
+def twice(n):
+    return 2 * n
+
+
+@pytest.fixture(autouse=True)
+def without_default_store(monkeypatch):
+    monkeypatch.delenv("JOBQUEUE_DSN", raising=False)
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project(tmp_path)
+
+
+@pytest.fixture
+def app():
+    return Celery(broker="memory://")
+
+
+# ---- the store ---------------------------------------------------------------------------------
+
+
+def test_the_setting_overrides_the_environment_which_overrides_the_broker(monkeypatch):
+    assert Celery(broker="redis://broker").queue.dsn.startswith("redis://broker")
+    monkeypatch.setenv("JOBQUEUE_DSN", "redis://environment")
+    assert Celery(broker="amqp://").queue.dsn.startswith("redis://environment")
+    assert Celery(jobqueue_dsn="redis://setting").queue.dsn.startswith("redis://setting")
+
+
+def test_a_memory_broker_never_reaches_the_real_store():
+    assert Celery(broker="memory://", jobqueue_dsn="redis://real").queue.driver == "memory"
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {},
+        {"broker": "amqp://guest:secret@rabbit"},
+        {"broker": "redis://host", "broker_use_ssl": {"ssl_cert_reqs": 0}},
+        {"broker": "redis://host", "broker_transport_options": {"global_keyprefix": "shop"}},
+    ],
+)
+def test_publishing_without_a_usable_store_names_the_setting(settings):
+    with pytest.raises(ImproperlyConfigured, match="set jobqueue_dsn") as error:
+        Celery(**settings).send_task("note")
+    assert "secret" not in str(error.value)
+
+
+def test_eager_mode_needs_no_store():
+    app = Celery(broker="amqp://", task_always_eager=True)
+    assert app.task(twice, shared=False).delay(3).get() == 6
+
+
+def test_an_unavailable_store_raises_the_error_of_an_unavailable_broker():
+    app = Celery(broker="redis://127.0.0.1:1", task_publish_retry_policy={"max_retries": 0})
+    with pytest.raises(OperationalError):
+        app.send_task("note")
+
+
+def test_a_job_shows_the_name_id_and_arguments_of_its_task(app):
+    job = app.queue.find(app.send_task("mail.send", [7], {"to": "é"}).id)
+    assert (job.name, job.queue) == ("mail.send", "celery")
+    assert (job.payload["args"], job.payload["kwargs"]) == ("[7]", "{'to': 'é'}")
+
+
+def test_a_queue_can_be_counted_and_purged_through_kombu(app):
+    app.send_task("note")
+    with app.connection() as connection:
+        assert connection.default_channel.queue_declare("celery").message_count == 1
+    assert app.control.purge() == 1
+
+
+@pytest.mark.parametrize(
+    "settings, order",
+    [
+        ({"broker": "redis://host", "task_queue_max_priority": 10}, "159"),
+        ({"broker": "amqp://"}, "951"),
+        ({"task_queue_max_priority": 10}, "951"),
+        ({}, "159"),
+    ],
+)
+def test_priorities_keep_the_order_of_the_former_broker(settings, order):
+    app = Celery(jobqueue_dsn="memory:", **settings)
+    for priority in 5, 9, 1:
+        app.send_task(str(priority), priority=priority)
+    assert "".join(app.queue.reserve().name for _ in order) == order
+
+
+def test_the_worker_of_celerys_test_helpers_runs_the_jobs():
+    app = Celery(broker="memory://", backend="cache+memory://", worker_hijack_root_logger=False)
+    double = app.task(twice, shared=False)
+    with start_worker(app, perform_ping_check=False, shutdown_timeout=90):
+        assert (double.s(1) | double.s()).delay().get(90, interval=0.02) == 4
+    assert app.queue.stats("celery").backlog == 0
+
+
+def test_manage_py_finds_the_store_and_the_tasks(project):
+    project.app.send_task("note", ["ran"])
+    project.run("django", "jobqueue", "work", "--stop-when-empty", "--settings=django_settings")
+    assert project.ledger() == ["ran"]
+
+
+# ---- guarantees --------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("requeues", [False, True])
+def test_a_task_that_crashes_runs_three_times_and_then_fails(project, requeues):
+    project.settings |= {"task_acks_late": requeues, "task_reject_on_worker_lost": requeues}
+    result = project.app.send_task("crash")
+    project.run_until(lambda: project.queue.dead() and result.ready(), *WORK)
+    assert project.ledger() == ["redelivered=False", "redelivered=True", "redelivered=True"]
+    assert isinstance(result.result, WorkerLostError)
+
+
+def test_a_forced_shutdown_requeues_a_task_that_catches_every_exception(project):
+    result = project.app.send_task("hang")
+    project.run_until(project.ledger, *WORK, "--drain=0.1")
+    assert project.ledger() == ["started"]
+    assert (project.queue.find(result.id).state, result.state) == ("ready", "PENDING")
+
+
+def test_a_hard_time_limit_is_located_in_the_task(project):
+    result = project.app.send_task("hang", time_limit=2)
+    project.work()
+    assert "application.py" in project.queue.find(result.id).last_error["location"]
+
+
+def test_retrying_a_dead_task_continues_its_chain(project):
+    (project.app.signature("read", ["file"]) | project.app.signature("note")).delay()
+    project.work()
+    (project.directory / "file").write_text("repaired")
+    assert project.queue.retry(name="read") == 1
+    project.work()
+    assert project.ledger() == ["repaired"]
+
+
+def test_an_unknown_task_waits_for_a_deployment(project):
+    result = project.app.send_task("new")
+    project.work()
+    assert project.queue.find(result.id).state in ("delayed", "ready")
+
+
+def test_a_job_that_is_no_celery_message_is_dead_with_the_cause(project):
+    id = project.queue.push("note", {"text": "native"})
+    project.work()
+    assert "as a Celery message" in project.queue.find(id).last_error["message"]
+
+
+def test_a_revocation_needs_no_running_worker(project):
+    project.app.send_task("note", ["waiting"]).revoke()
+    project.app.control.revoke("unpublished")
+    project.app.send_task("note", ["unpublished"], task_id="unpublished")
+    project.run_until(lambda: len(project.queue.dead(reason="cancelled")) == 2, *WORK)
+    assert project.ledger() == []
+
+
+@pytest.mark.parametrize("countdown", [0, 86400])
+def test_revoking_a_running_task_stops_its_retry(project, countdown):
+    project.app.send_task("revoke_and_retry", [countdown])
+    project.run_until(lambda: project.queue.dead(reason="cancelled"), *WORK)
+    assert project.ledger() == ["started"]
+
+
+def test_a_rate_limit_covers_all_workers_and_producers_that_lack_the_task(project):
+    for text in "first", "second":
+        project.app.send_task("hourly", [text])
+        project.work()
+    assert project.ledger() == ["first"]
+    assert [job.blocked_by for job in project.queue.jobs("celery", "blocked")] == ["group_rate"]
+
+
+def test_a_task_obeys_the_limit_of_its_group(project):
+    project.queue.limit("celery", "shop:*", rate=1, per=3600)
+    for group in "shop:1", "shop:1", "shop:2":
+        project.app.send_task("note", [group], headers={"jobqueue_group": group})
+    project.work()
+    assert sorted(project.ledger()) == ["shop:1", "shop:2"]
+
+
+def test_a_busy_queue_does_not_starve_the_next(project):
+    for queue in ["busy"] * 50 + ["next"]:
+        project.app.send_task("note", [queue], queue=queue)
+    project.work("--queue=busy,next", "--prefetch=0")
+    assert project.ledger().index("next") < 50
+
+
+# ---- schedules ---------------------------------------------------------------------------------
+
+
+def start_schedule(app, timing):
+    """Returns the worker, and a list to which each run adds an item."""
+    runs = []
+
+    @app.task(shared=False)
+    def run():
+        runs.append(1)
+
+    app.add_periodic_task(timing, run.s(), name="entry")
+    worker = app.create_worker()
+    worker.run_next()
+    worker.store_schedules()
+    return worker, runs
+
+
+def test_a_crontab_uses_the_time_zone_of_the_application(app):
+    app.conf.timezone = "Asia/Kolkata"
+    start_schedule(app, crontab(minute=30, hour=7, day_of_week="sun"))
+    due = app.queue.next_runs("beat:entry")[0].astimezone(ZoneInfo("Asia/Kolkata"))
+    assert f"{due:%w %H:%M}" == "0 07:30"
+
+
+def test_a_crontab_needs_both_of_its_days_to_match(app):
+    worker, runs = start_schedule(app, crontab(0, 0, day_of_week="mon", day_of_month="1-7"))
+    for day in range(1, 8):
+        app.queue.push("beat:entry", context={"scheduled_at": f"2027-06-0{day}T00:00:00Z"})
+        while worker.run_next():
+            pass
+        assert len(runs) == (datetime(2027, 6, day).weekday() == 0)
+
+
+def test_a_tick_whose_task_cannot_be_published_is_retried(app):
+    worker, _ = start_schedule(app, 3600)
+    app.queue.set_capacity("celery", 1)
+    id = app.queue.run_schedule("beat:entry")
+    worker.run_next()
+    assert (app.queue.find(id).state, app.queue.find(id).failures) == ("delayed", 1)
+
+
+def test_celery_beat_publishes_to_the_store_if_the_workers_leave_it_the_schedules(project):
+    entry = {"task": "note", "schedule": 0.1, "args": ["tick"]}
+    project.settings |= {"jobqueue_beat": False, "beat_schedule": {"entry": entry}}
+    project.run_until(
+        lambda: project.queue.stats("celery").ready, "celery", "-Aapplication", "beat"
+    )
+    project.work()
+    assert "tick" in project.ledger()
+    assert project.queue.schedules() == []
+
+
+# ---- what is not supported ---------------------------------------------------------------------
+
+
+def entry_with(timing):
+    return {"beat_schedule": {"entry": {"task": "note", "schedule": timing}}}
+
+
+@pytest.mark.parametrize(
+    "settings, message",
+    [
+        ({"task_serializer": "pickle"}, "pickle"),
+        ({"task_annotations": {"*": {"serializer": "pickle"}}}, "pickle"),
+        ({"task_annotations": {"*": {"Strategy": "batches:strategy"}}}, "Strategy"),
+        ({"worker_pool": "gevent"}, "gevent"),
+        ({"result_backend": "rpc://"}, "rpc"),
+        ({"task_protocol": 1}, "task_protocol"),
+        ({"worker_direct": True}, "worker_direct"),
+        ({"task_queues": [Broadcast("all")]}, 'broadcast queue "all"'),
+        ({"beat_scheduler": "redbeat.RedBeatScheduler"}, "RedBeat.*jobqueue_beat=False"),
+        (entry_with(0.1), "entry.*every.*jobqueue_beat=False"),
+        (entry_with(schedule(timedelta(hours=1), relative=True)), "entry.*plain interval"),
+    ],
+)
+def test_the_worker_names_an_unsupported_setting(app, settings, message):
+    app.conf.update(settings)
+    with pytest.raises(ValueError, match=message):
+        app.create_worker().run_next()
+
+
+def test_the_worker_names_a_bootstep(app):
+    app.steps["worker"].add(type("Probe", (bootsteps.Step,), {"__module__": __name__}))
+    with pytest.raises(ValueError, match="bootstep.*Probe"):
+        app.create_worker().run_next()
+
+
+def test_the_worker_names_an_application_that_was_not_switched():
+    with celery.Celery("producer", broker="redis://shared"):
+        with pytest.raises(ValueError, match='"producer" would publish where no worker reads'):
+            Celery(broker="redis://shared", jobqueue_dsn="memory:").create_worker().run_next()
+
+
+def test_the_command_lists_all_errors_and_runs_nothing(project):
+    project.app.send_task("note", ["ran"])
+    project.settings |= {"worker_pool": "gevent", "task_serializer": "pickle"}
+    output = project.work(code=2)
+    assert "gevent" in output and "pickle" in output and "Traceback" not in output
+    assert project.ledger() == []
+
+
+def test_the_worker_warns_that_it_sends_no_events(project):
+    project.settings["worker_send_task_events"] = True
+    assert "events are not sent" in project.work()
+
+
+@pytest.mark.parametrize(
+    "command, remedy", [("worker", "jobqueue work"), ("beat", "jobqueue_beat")]
+)
+def test_celerys_own_processes_name_their_replacement(project, command, remedy):
+    assert remedy in project.run("celery", "-Aapplication", command, code=1)
+
+
+@pytest.mark.parametrize(
+    "options, message",
+    [
+        ({"serializer": "pickle"}, "pickle"),
+        ({"exchange": "media", "routing_key": "video"}, "no queue"),
+        ({"queue": kombu.Queue("all", kombu.Exchange("all", "fanout"))}, "broadcast"),
+    ],
+)
+def test_a_task_that_no_worker_would_run_is_not_published(app, options, message):
+    with pytest.raises(ImproperlyConfigured, match=message):
+        app.send_task("note", **options)
+
+
+def test_remote_control_names_the_command(app):
+    with pytest.raises(NotImplementedError, match='remote control command "active"'):
+        app.control.inspect().active()
