@@ -7,9 +7,11 @@ from __future__ import annotations
 import copy
 import functools
 import inspect
+import os
 import sys
 import typing
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from inspect import Parameter
 from pathlib import Path
@@ -40,12 +42,14 @@ _CELERY_METHODS = {
     **dict.fromkeys(("s", "si", "signature", "subtask"), "message(...)"),
 }
 _default: Queue | Callable[[], Queue] | None = None
+_worker_queue: Queue | None = None  # not a context variable, which a job's threads would not see
 
 
 def set_default(queue: Queue | Callable[[], Queue] | None) -> None:
     """Sets the Queue that delay() pushes to, or a function that returns it for each push.
 
-    By default, Queue() is created on first use.
+    A worker that runs in this process replaces a Queue by its own, but not a function. With neither
+    a default nor a worker, delay() uses $JOBQUEUE_DSN, or raises RuntimeError if that is not set.
     """
     global _default
     _default = queue
@@ -54,9 +58,29 @@ def set_default(queue: Queue | Callable[[], Queue] | None) -> None:
 def default() -> Queue:
     """Returns the Queue that delay() pushes to."""
     global _default
+    if callable(_default):  # it may choose by tenant, or join a transaction
+        return _default()
+    if _worker_queue is not None:
+        return _worker_queue
     if _default is None:
+        if not os.environ.get("JOBQUEUE_DSN"):
+            raise RuntimeError(
+                "delay() and get_handle() have no default queue; call jobqueue.set_default(queue), "
+                "set JOBQUEUE_DSN, or pass the queue, as in task.push(queue, ...)"
+            )
         _default = Queue()
-    return _default() if callable(_default) else _default
+    return _default
+
+
+@contextmanager
+def worker_default(queue: Queue) -> Iterator[None]:
+    """Makes delay() use the queue of a running worker."""
+    global _worker_queue
+    previous, _worker_queue = _worker_queue, queue
+    try:
+        yield
+    finally:
+        _worker_queue = previous
 
 
 def _wants_job(function: Callable[..., Any], first: Parameter) -> bool:

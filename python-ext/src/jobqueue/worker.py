@@ -32,7 +32,7 @@ from .options import HandlerOptions, WorkerOptions
 from .pools import Pools, check_pools, run_pools
 from .queue import Listener, Message, Queue
 from .records import Event, JobInfo
-from .tasks import Task, as_handler, find_tasks, split_options
+from .tasks import Task, as_handler, find_tasks, split_options, worker_default
 
 Handler = Callable[..., Any]
 
@@ -280,7 +280,8 @@ class Worker:
     def _run_one(self, queues: str | Iterable[str]) -> bool:
         self._stopped = False
         self._core.start(queues, {}, True)  # no option overrides, a single job
-        _, jobs, exit_status = self._run_inline(single_job=True)
+        with worker_default(self.queue):
+            _, jobs, exit_status = self._run_inline(single_job=True)
         if exit_status is not None:
             sys.exit(exit_status or _core.EXIT_INTERRUPTED)
         if self._core.stop_summary()[0] == "shutdown requested" and not self._stopped:
@@ -292,9 +293,10 @@ class Worker:
             self._core.configure(options)
             return self._run_worker(queues, overrides, output)
 
-        if self._pools and not queues:
-            return run_pools(self._pools, run_pool)
-        return self._run_worker(queues, overrides, output)
+        with worker_default(self.queue):
+            if self._pools and not queues:
+                return run_pools(self._pools, run_pool)
+            return self._run_worker(queues, overrides, output)
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
         if self._has_concurrent_handlers() and not all(map(is_async, self._middleware)):
