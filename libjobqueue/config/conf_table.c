@@ -155,7 +155,8 @@ const jobq__option jobq__options[] = {
      "stop after running for this long, including idle time"},
     {"memory", JOBQ__TYPE_MEGABYTES, W, COMMON, FIELD(memory_mb), RANGE_0(0, 1048576, "no limit"),
      "128", NULL, NULL,
-     "replace a child after its current job if its private memory exceeds this limit"},
+     "replace a child after its current job if its private memory has grown by more than this "
+     "since the application loaded; in Python the default is 0"},
     {"recycle_jobs", JOBQ__TYPE_INT, W, ADVANCED, FIELD(recycle_jobs),
      RANGE_0(0, 1000000000000, "never"), "0", NULL, NULL, "replace a child after this many jobs"},
     {"recycle_time", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(recycle_time_ms),

@@ -53,7 +53,7 @@ def join(threads: list[threading.Thread]) -> None:
 def test_threads_and_handlers_push_while_the_worker_runs(dsn: str) -> None:
     """Rules B1, G8: every job runs once, whichever thread pushed it through the shared Queue."""
     queue, ran, failed = Queue(dsn), Counter[str](), list[BaseException]()
-    worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.01)
+    worker = Worker(queue, processes=0, output="quiet", sleep=0.01)
 
     def first(job: Job, payload: Any) -> None:
         job.extend()
@@ -96,7 +96,7 @@ def test_a_push_by_a_thread_wakes_an_idle_worker(dsn: str) -> None:
     """Rules C7, C9: a push from a thread is not blocked while the worker waits for jobs, and the
     worker runs the job."""
     queue, ran = Queue(dsn), list[int]()
-    worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.2, lease=3600)
+    worker = Worker(queue, processes=0, output="quiet", sleep=0.2, lease=3600)
     worker.handle("a", lambda job, n: ran.append(n))
 
     def push(_: int) -> None:
@@ -114,7 +114,7 @@ def test_a_push_by_a_thread_wakes_an_idle_worker(dsn: str) -> None:
 def test_a_thread_stops_an_idle_worker(dsn: str) -> None:
     """Rule H1: an idle worker stops without waiting for a heartbeat."""
     queue = Queue(dsn)
-    worker = Worker(queue, processes=0, memory=0, output="quiet", lease=3600)
+    worker = Worker(queue, processes=0, output="quiet", lease=3600)
 
     def stop(_: int) -> None:
         wait_for(worker.ready, "the worker")
@@ -154,7 +154,7 @@ def test_a_thread_stops_a_worker_that_is_just_starting(directory: Path, processe
 
 def test_stop_from_a_thread_starts_the_drain(queue: Queue) -> None:
     """Rule H1: the handler is interrupted `drain` seconds after the stop request."""
-    worker = Worker(queue, processes=0, memory=0, output="quiet", drain=0.2, timeout=0)
+    worker = Worker(queue, processes=0, output="quiet", drain=0.2, timeout=0)
     job_started = threading.Event()
 
     def sleeps(job: Job, payload: Any) -> None:
@@ -184,7 +184,7 @@ def test_output_callable_can_push(dsn: str) -> None:
         if len(lines) < 5:
             queue.push("logged", len(lines))
 
-    worker = Worker(queue, processes=0, memory=0, output=output)
+    worker = Worker(queue, processes=0, output=output)
     worker.handle("logged", lambda job, payload: ran.append(payload))
     assert worker.run(stop_when_empty=True, max_time=HANG_SECONDS) == 0
     assert worker.run(stop_when_empty=True, max_time=HANG_SECONDS) == 0
@@ -194,7 +194,7 @@ def test_output_callable_can_push(dsn: str) -> None:
 def test_a_thread_outlives_its_handler(dsn: str) -> None:
     """Rules C11, D3: using a finished job raises an error only in the calling thread."""
     queue, errors, ran = Queue(dsn), list[BaseException](), list[Any]()
-    worker = Worker(queue, processes=0, memory=0, output="quiet")
+    worker = Worker(queue, processes=0, output="quiet")
     threads: list[threading.Thread] = []
 
     def starts_thread(job: Job, payload: Any) -> None:
@@ -229,7 +229,7 @@ def test_process_forked_by_a_handler_can_push(store: str, directory: Path) -> No
 
 
 def fork_while_threads_push(queue: Queue) -> None:
-    worker = Worker(queue, processes=0, memory=0, output="quiet")
+    worker = Worker(queue, processes=0, output="quiet")
     finished = threading.Event()
     statuses: list[int] = []
 
@@ -274,7 +274,7 @@ def test_worker_uses_the_store_that_its_queue_resolved(
     monkeypatch.chdir(directory / "sub")
     monkeypatch.setenv("JOBQUEUE_DSN_MAIL", "sqlite:two.db")
     connections: list[str] = []
-    worker = Worker(queue, processes=0, memory=0, output="quiet")
+    worker = Worker(queue, processes=0, output="quiet")
     worker.handle("add", lambda job, payload: payload + 1)
     worker.on("job.processed", lambda event: connections.append(event.connection))
     id = queue.push("add", 1, track=True)

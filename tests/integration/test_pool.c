@@ -292,15 +292,16 @@ static void test_crash_loop_backs_off(void **state)
     assert_true(pool_output_contains(p, "Ran 1 job"));
 }
 
-/* Rule G1: exceeding the memory limit before the first job is a startup failure. */
-static void test_memory_limit_at_startup_stops_worker(void **state)
+/* Rule G7: what a child allocates before its first job does not count against the limit. */
+static void test_memory_limit_excludes_startup(void **state)
 {
     pool *p = *state;
 
     p->mode = POOL_ALLOCATE_AT_START;
-    assert_int_equal(pool_run(p, "memory=10"), 1);
-    assert_true(pool_output_contains(
-        p, "MB of private memory before its first job; the memory limit is 10 MB"));
+    pool_push_many(p, "noop", 0, NULL, 3);
+    assert_int_equal(pool_run(p, "processes=1 memory=20 stop_when_empty=1"), 0);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 3);
+    assert_int_equal(pool_ledger_pid_count(p, "begin"), 1);
 }
 
 /* Rule G5: when a handler stops the worker, running jobs finish and no more start. */
@@ -432,7 +433,7 @@ int main(void)
                                         pool_tear_down),
         cmocka_unit_test_setup_teardown(test_retire_at_startup_stops_worker, pool_set_up,
                                         pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_memory_limit_at_startup_stops_worker, pool_set_up,
+        cmocka_unit_test_setup_teardown(test_memory_limit_excludes_startup, pool_set_up,
                                         pool_tear_down),
         cmocka_unit_test_setup_teardown(test_crash_loop_backs_off, pool_set_up, pool_tear_down),
     };

@@ -19,7 +19,7 @@ use Symfony\Component\Console\Attribute\AsCommand;
 final class WorkCommand extends Base
 {
     private const POOL_OPTIONS = '
-        {--processes=1 : The number of child processes (0 runs jobs in this process, exactly like queue:work)}
+        {--processes=1 : The number of child processes (0 runs jobs in this process, like queue:work)}
         {--max-processes=0 : Add child processes up to this number while jobs are waiting (0 keeps the number fixed)}
         {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
         {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
@@ -118,6 +118,20 @@ final class WorkCommand extends Base
 
             return self::INVALID;
         }
+    }
+
+    /** Laravel compares --memory with all memory in use, but the booted application must not count. */
+    protected function gatherWorkerOptions()
+    {
+        $options = parent::gatherWorkerOptions();
+        $total = (int) $options->memory + (memory_get_usage(true) >> 20);
+        $fatal = ini_parse_quantity(ini_get('memory_limit')) >> 20;
+        // A limit that was chosen to act before PHP's own must still do so.
+        if ((int) $options->memory > 0 && ($fatal < 0 || $total < $fatal)) {
+            $options->memory = $total;
+        }
+
+        return $options;
     }
 
     /** Laravel needs the answer only with --once. Asking may connect to the cache, which would prevent preloading. */

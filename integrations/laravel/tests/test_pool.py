@@ -182,7 +182,7 @@ def test_a_child_that_is_replaced_passes_on_the_restart_flag(pool):
 @pytest.mark.parametrize(
     "option, body, reason",
     [
-        ("--memory=1", "null", "memory"),
+        ("--memory=1", "$GLOBALS['leak'] = str_repeat('x', 8 << 20)", "memory"),
         ("--max-jobs=1", "null", "max_jobs"),
         ("--max-time=1", "sleep(1)", "max_time"),
         ("--tries=1", "throw new PDOException('Lost connection')", "lost_connection"),
@@ -198,6 +198,21 @@ def test_a_limit_or_lost_connection_replaces_one_child(pool, option, body, reaso
     wait_until(lambda: len(set(pool.entries())) == 3, "three children to run the short jobs")
     assert worker.poll() is None
     assert VERSION < 12 or reason in pool.notes()
+
+
+@pytest.mark.parametrize("mode", ["--preload=true", "--preload=false", "--processes=0"])
+def test_booting_does_not_count_against_the_memory_limit(pool, mode):
+    pool.on_boot("$GLOBALS['large'] = str_repeat('x', 40 << 20);")
+    pool.php("Queue::bulk(array_fill(0, 2, job('a', fn () => record(getmypid()))));")
+    pool.work("--memory=30", mode)
+    first, second = pool.notes()[1::2]
+    assert first == second
+
+
+def test_the_memory_limit_stays_below_that_of_php(pool):
+    pool.on_boot("ini_set('memory_limit', '128M'); $GLOBALS['large'] = str_repeat('x', 40 << 20);")
+    pool.php("dispatch(job('a', fn () => strlen($GLOBALS['leak'] = str_repeat('x', 50 << 20))));")
+    assert pool.start_worker("--processes=0", "--memory=90").status() == 12
 
 
 def test_an_error_between_jobs_only_delays_the_next_job(pool):

@@ -79,7 +79,7 @@ final class WorkCommand
         #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')]
         ?int $failureLimit = null,
         #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')] ?float $timeLimit = null,
-        #[Option('Replace a child that uses more memory than this (128M if omitted); 0 is unlimited', shortcut: 'm')]
+        #[Option('Replace a child whose memory grows by this much (128M if omitted); 0 is unlimited', shortcut: 'm')]
         ?string $memoryLimit = null,
         #[Option('Stop when no message is ready, without waiting for delayed ones')] bool $stopWhenEmpty = false,
         #[Option(

@@ -103,7 +103,7 @@ static void set_recycle_due(const jobq_worker *worker)
         jobq__child_wake_master(worker);
 }
 
-/* Returns the private memory in MB if it exceeds the limit, otherwise 0. Requests a replacement at
+/* Returns the memory growth in MB if it exceeds the limit, otherwise 0. Requests a replacement at
  * 95% of the limit. */
 static int64_t measure_memory(const jobq_worker *worker)
 {
@@ -153,7 +153,7 @@ void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
     const int64_t used_mb = measure_memory(worker);
 
     if (used_mb > 0)
-        jobq__child_recycle(worker, "it uses %lld MB, above the memory limit of %lld MB",
+        jobq__child_recycle(worker, "it has grown by %lld MB, above the memory limit of %lld MB",
                             (long long)used_mb, (long long)limits->memory_mb);
     else if (limits->recycle_jobs &&
              atomic_load(&worker->child->slot->jobs_run) >= limits->recycle_jobs)
@@ -163,29 +163,17 @@ void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
         retire_if_old(worker, now_ms);
 }
 
-/* Runs on the first step, after the child.started listeners. Returns false if the child already
- * exceeds the memory limit. */
-static bool complete_startup(jobq_worker *worker)
+/* Runs on the first step, after the child.started listeners. */
+static void complete_startup(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     uint32_t starting = JOBQ__SLOT_STARTING;
-    const int64_t mb = measure_memory(worker);
-    char text[160];
 
-    if (mb > 0) {
-        int n = snprintf(text, sizeof(text),
-                         "the child has %lld MB of private memory before its first job; "
-                         "the memory limit is %lld MB",
-                         (long long)mb, (long long)worker->run_conf->s.memory_mb);
-
-        jobq__child_retire(worker, text, (size_t)n);
-        return false;
-    }
+    jobq__memory_start(&child->memory, worker->run_conf->s.memory_mb * 1024);
     jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1);
     atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
     jobq__child_wake_dispatcher(worker);
-    return true;
 }
 
 /* ---- the step API ---------------------------------------------------------------------------- */
@@ -363,8 +351,11 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     if ((rc = end_step(worker)) < 0)
         return rc;
     end_poll(worker);
-    if (!atomic_load(&slot->started) && (atomic_load(&slot->retiring) || !complete_startup(worker)))
-        return JOBQ_STEP_STOP;
+    if (!atomic_load(&slot->started)) {
+        if (atomic_load(&slot->retiring))
+            return JOBQ_STEP_STOP;
+        complete_startup(worker);
+    }
     publish_veto(worker);
     for (;;) {
         seen = atomic_load(&slot->wakeup);

@@ -35,6 +35,14 @@ static int64_t max_growth_kb(const jobq__memory_gauge *gauge, int64_t faults)
     return pages_to_kb(faults - gauge->page_faults) + (mapped_kb > 0 ? mapped_kb : 0);
 }
 
+void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)
+{
+    if (!limit_kb || gauge->measured_us)
+        return;
+    gauge->measured_us = jobq__clock_mono_us();
+    gauge->initial_kb = jobq__os_private_kb();
+}
+
 int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
 {
     const int64_t now_us = jobq__clock_mono_us();
@@ -42,24 +50,24 @@ int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
     int64_t faults;
 
     if (now_us - gauge->checked_us < CHECK_INTERVAL_US)
-        return gauge->private_kb;
+        return gauge->growth_kb;
     getrusage(RUSAGE_SELF, &usage);
     faults = usage.ru_minflt + usage.ru_majflt;
     if (!gauge->checked_us) /* the zeroed figures are a valid basis for max_growth_kb */
         gauge->measured_us = now_us;
     if (is_small(&usage, limit_kb) && now_us - gauge->measured_us < SMALL_MAX_AGE_US) {
         gauge->checked_us = now_us;
-        return gauge->private_kb;
+        return gauge->growth_kb;
     }
     if (!gauge->checked_us || now_us - gauge->measured_us >= MEASUREMENT_MAX_AGE_US ||
         (faults != gauge->checked_faults &&
-         gauge->private_kb + max_growth_kb(gauge, faults) > limit_kb)) {
+         gauge->growth_kb + max_growth_kb(gauge, faults) > limit_kb)) {
         gauge->measured_us = now_us;
         gauge->page_faults = faults;
         gauge->resident_kb = jobq__os_resident_kb();
-        gauge->private_kb = jobq__os_private_kb();
+        gauge->growth_kb = jobq__os_private_kb() - gauge->initial_kb;
     }
     gauge->checked_faults = faults;
     gauge->checked_us = jobq__clock_mono_us();
-    return gauge->private_kb;
+    return gauge->growth_kb;
 }

@@ -7,14 +7,19 @@
 
 #include <stdint.h>
 
-/* The last measurement and the resident size and page faults at that time. Zero-initialise. */
+/* The last measurement and the resident size and page faults at that time. */
 typedef struct {
-    int64_t measured_us, private_kb, resident_kb, page_faults;
+    int64_t initial_kb; /* the private memory of the loaded application */
+    int64_t measured_us, growth_kb, resident_kb, page_faults;
     int64_t checked_us, checked_faults; /* at the last check, which may not have measured */
 } jobq__memory_gauge;
 
-/* Returns the private memory of this process in KB, or 0 if the system does not report it. Pages
- * still shared with the parent process do not count.
+/* Call once the application has loaded. Does nothing if `limit_kb` is 0, or on a repeated call. The
+ * gauge must be zero-initialised. */
+void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb);
+
+/* Returns the growth of this process's private memory since jobq__memory_start in KB, or 0 if the
+ * system does not report it. Pages still shared with the parent process do not count.
  *
  * Cheap enough to call after every job: a measurement is reused for up to 250 ms while the process
  * cannot have grown past `limit_kb`. While its peak resident size is below half of the limit, it is

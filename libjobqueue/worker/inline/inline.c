@@ -90,7 +90,10 @@ static void check_memory(struct jobq__inline *state)
     jobq__scheduler *scheduler = state->scheduler;
     int64_t limit_mb = scheduler->settings->memory_mb, kb;
 
-    if (limit_mb == 0 || scheduler->jobs->ended.count == 0)
+    if (limit_mb == 0 || scheduler->control->single_job)
+        return;
+    jobq__memory_start(&state->memory, limit_mb * 1024); /* the first round precedes all jobs */
+    if (scheduler->jobs->ended.count == 0)
         return;
     kb = jobq__memory_check(&state->memory, limit_mb * 1024);
     if (kb <= limit_mb * 1024 ||

@@ -25,7 +25,7 @@ enum {
     X(RESTART, "restart requested")                                            \
     X(MAX_JOBS, "ran %lld job%s")                                              \
     X(MAX_TIME, "max_time reached after %lld s")                               \
-    X(MEMORY, "memory limit exceeded (%lld MB in use)")                        \
+    X(MEMORY, "memory limit exceeded (grew by %lld MB)")                       \
     X(EMPTY, "the queues are empty")                                           \
     X(ONCE, "ran one job")                                                     \
     X(STORE_FAILURES, "%lld consecutive store failure%s")                      \
