@@ -62,3 +62,22 @@ def test_loading_does_not_count_against_the_memory_limit(work: Work, mode: str) 
 def test_inline_worker_exits_when_jobs_exceed_the_memory_limit(work: Work) -> None:
     """Rule G8."""
     assert work("--processes=0", "--memory=30", at_load="allocate", leak=40).returncode == 12
+
+
+def test_application_that_listens_is_loaded_once(work: Work) -> None:
+    """Rule K6."""
+    run = work(at_load="connect listen")
+    assert_one_process_ran_both(run)
+    assert "are closed in each child" in run.stderr
+
+
+def test_inherited_listening_socket_does_not_prevent_loading_again(work: Work) -> None:
+    """Rule K6."""
+    assert "Loading the application in each child" in work(at_load="connect", inherit=True).stderr
+
+
+def test_failure_to_load_again_names_the_cause_and_the_remedy(work: Work) -> None:
+    """Rule K6."""
+    run = work(at_load="query listen")
+    assert run.returncode == 1
+    assert re.search(r"error: .*SQLite connection.*app\.db.*--preload=true", run.stderr)

@@ -340,7 +340,9 @@ static int prepare(jobq__master *master)
     if ((rc = jobq__capture_new(master->shared, master->logger, &master->capture)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);
-    if ((rc = jobq__preflight_check(worker, master->logger)) < 0)
+    rc = jobq__preflight_check(worker, master->logger, master->spawn_reason,
+                               sizeof(master->spawn_reason));
+    if (rc < 0)
         return rc;
     worker->master_pid = getpid();
     if (!worker->run_conf->s.preload && (master->spawn_fd = jobq__spawn_prepare(worker)) < 0)

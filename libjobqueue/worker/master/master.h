@@ -29,7 +29,8 @@ typedef struct {
     jobq__child_process *children; /* one per slot */
     int64_t now_ms;                /* of this round */
     int64_t wake_ms;               /* latest start of the next round */
-    int spawn_fd; /* the shared memory file with preload=false, otherwise negative */
+    int spawn_fd;           /* the shared memory file with preload=false, otherwise negative */
+    char spawn_reason[256]; /* why preload=auto turned preloading off, or empty */
     /* Counted apart, because a service manager may signal the supervisor and every master. */
     int stop_signals, passed_stop_signals;
     int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */

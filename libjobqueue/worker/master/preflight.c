@@ -9,6 +9,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -97,15 +98,28 @@ static bool describe_subprocess(jobq__buf *out)
     return found;
 }
 
+/* A socket without FD_CLOEXEC may come from the process that started the worker. */
+static int is_own_listener(void *user_data, int fd)
+{
+    int listens = 0;
+    socklen_t size = sizeof(listens);
+
+    (void)user_data;
+    return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) == 0 && listens &&
+           (fcntl(fd, F_GETFD) & FD_CLOEXEC);
+}
+
 /* `client` is the database client that the binding has found connected, or empty. Other sockets
- * count only with preload=auto, because many of their clients reconnect by themselves. */
+ * count only with preload=auto, because many of their clients reconnect by themselves. They do not
+ * count if the application listens, because loading it again would find the address in use. */
 static bool describe_socket(const jobq_worker *worker, const char *client, jobq__buf *out)
 {
     jobq__buf addresses = {0};
     bool found;
 
     jobq__connections_list(worker, &addresses);
-    found = client[0] || (addresses.n && worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO);
+    found = client[0] || (addresses.n && worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO &&
+                          !jobq__process_each_fd(is_own_listener, NULL));
     if (found)
         jobq__buf_addf(out, "a %s connection is open (%s)", client[0] ? client : "network",
                        addresses.n ? jobq__buf_text(&addresses) : "address unknown");
@@ -113,7 +127,7 @@ static bool describe_socket(const jobq_worker *worker, const char *client, jobq_
     return found;
 }
 
-int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger)
+int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size)
 {
     jobq__settings *settings = &worker->run_conf->s;
     char client[128] = "", option[JOBQ__OPTION_NAME_SIZE];
@@ -139,6 +153,8 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger)
             "false to load the application in each child",
             jobq__buf_text(&found),
             jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
+    if (rc == 0)
+        jobq__format(reason_out, size, "%s", jobq__buf_text(&found));
     settings->preload = (int8_t)(settings->preload && !is_connected);
     jobq__buf_free(&found);
     return rc;

@@ -8,9 +8,10 @@
 #include "worker/log/logger.h"
 
 /* Before the first fork: looks for connections that the application has open. With preload=auto,
- * any connection turns preloading off for this run, and that is logged. With preload=true, a
- * database or subprocess connection gives JOBQ_EUNSUPPORTED. */
-int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger);
+ * they turn preloading off for this run (rule K6). The reason is logged and written to
+ * `reason_out`, which is otherwise empty. With preload=true, a database or subprocess connection
+ * gives JOBQ_EUNSUPPORTED. */
+int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size);
 /* Warns about the threads and connections that children will not have. */
 void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger);
 /* Waits until every other thread is blocked, for at most 250 ms. A running thread may hold a lock

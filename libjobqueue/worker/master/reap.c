@@ -56,6 +56,12 @@ void jobq__master_record_failed_start(jobq__master *master)
         atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
     jobq__logger_error(master->logger, "children keep failing at startup: %s", master->last_death);
+    if (master->spawn_reason[0])
+        jobq__logger_error(master->logger,
+                           "each child loaded the application again, because %s. If it can be "
+                           "loaded only once, connect on first use, or pass --preload=true, which "
+                           "allows connections other than to databases and subprocesses",
+                           master->spawn_reason);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NO_CHILD);
 }
