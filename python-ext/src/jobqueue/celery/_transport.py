@@ -41,6 +41,11 @@ def rate_limit_group(task_name: str) -> str:
     return f"task:{task_name}"
 
 
+def _as_utf8(text: Any) -> str:
+    """A payload cannot have lone surrogates, which Python uses for undecodable file names."""
+    return str(text).encode(errors="backslashreplace").decode()
+
+
 def push(app: Any, queue: str, body: Any, envelope: dict[str, Any], id_was_known: bool) -> None:
     """Stores a task message. As in Celery, it runs even if another message has its task id."""
     headers = envelope["headers"]
@@ -50,8 +55,8 @@ def push(app: Any, queue: str, body: Any, envelope: dict[str, Any], id_was_known
             raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
         group = rate_limit_group(name)
     payload = {
-        "args": headers.get("argsrepr"),
-        "kwargs": headers.get("kwargsrepr"),
+        "args": _as_utf8(headers.get("argsrepr")),
+        "kwargs": _as_utf8(headers.get("kwargsrepr")),
         "body": body,
         "envelope": json.dumps(envelope),
         "id_was_known": id_was_known,
