@@ -10,6 +10,7 @@ from typing import Any
 
 from celery import signals
 from celery.app import trace
+from celery.result import denied_join_result
 from celery.utils.nodenames import default_nodename
 
 from .._reporting import log
@@ -112,7 +113,9 @@ class CeleryWorker(Worker):
     def _on_starting(self, event: Event) -> None:
         for warning in _settings.find_warnings(self.app):
             log.warning("%s", warning)
-        signals.worker_ready.send(self)
+        # As in Celery. Otherwise delay() subscribes to the result, and its socket prevents a fork.
+        with denied_join_result():
+            signals.worker_ready.send(self)
 
     def _on_child_started(self, event: Event) -> None:
         app = self.app
