@@ -322,7 +322,6 @@ def entry_with(timing):
     "settings, message",
     [
         ({"task_serializer": "pickle"}, "pickle"),
-        ({"task_annotations": {"*": {"serializer": "pickle"}}}, "pickle"),
         ({"task_annotations": {"*": {"Strategy": "batches:strategy"}}}, "Strategy"),
         ({"worker_pool": "gevent"}, "gevent"),
         ({"result_backend": "rpc://"}, "rpc"),
@@ -358,6 +357,11 @@ def test_the_command_lists_all_errors_and_runs_nothing(project):
     output = project.work(code=2)
     assert "gevent" in output and "pickle" in output and "Traceback" not in output
     assert project.ledger() == []
+
+
+def test_the_unused_pickle_task_of_a_library_only_causes_a_warning(project):
+    project.settings["task_annotations"] = {"read": {"serializer": "pickle"}}
+    assert '"read" cannot be published: pickle' in project.work()
 
 
 def test_the_worker_warns_that_it_sends_no_events(project):

@@ -127,8 +127,6 @@ def find_errors(app: Any) -> Iterator[str]:
         if queue.exchange.type == "fanout":
             yield f'the broadcast queue "{queue.alias or name}" is not supported'
     for name, task in app.tasks.items():
-        if task.serializer == "pickle" != conf.task_serializer:
-            yield f'task "{name}": {PICKLE}'
         if task.Strategy != celery.Task.Strategy:
             yield f'task "{name}": a custom Strategy, as in celery-batches, is not supported'
     for other in instances(celery.Celery):
@@ -146,7 +144,10 @@ def find_errors(app: Any) -> Iterator[str]:
 
 
 def find_warnings(app: Any) -> Iterator[str]:
-    """Yields each missing feature that only observes tasks. Libraries enable these unasked."""
+    """Yields each missing feature that libraries declare even if nothing uses it."""
+    for name, task in app.tasks.items():
+        if task.serializer == "pickle":
+            yield f'the task "{name}" cannot be published: {PICKLE}'
     if app.conf.worker_send_task_events or app.conf.task_send_sent_event:
         yield EVENTS
     for name in _UNSENT_SIGNALS + (("beat_init",) if workers_run_beat(app.conf) else ()):
