@@ -346,6 +346,7 @@ class Attempt:
         if self.worker._middleware:
             ok, value = self.core.call(self._call_middleware, (0, self.job.payload))
         else:
+            assert self.handler is not None
             ok, value = self.core.call(self.handler, (self.job, self.job.payload))
         try:
             if value is not None and ok:
