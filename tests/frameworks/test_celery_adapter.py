@@ -5,6 +5,7 @@ test_celery.py compares everything else with Celery's own worker.
 """
 import json
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -166,6 +167,21 @@ def test_the_worker_of_celerys_test_helpers_runs_the_jobs():
     with start_worker(app, perform_ping_check=False, shutdown_timeout=90):
         assert (double.s(1) | double.s()).delay().get(90, interval=0.02) == 4
     assert app.queue.stats("celery").backlog == 0
+
+
+def test_ping_finds_only_live_workers(project):
+    control = project.app.control
+    assert control.ping() == []
+    worker = project.start(*WORK)
+    try:
+        project.app.send_task("note", ["ran"]).get(90, interval=0.02)
+        assert control.inspect().ping() == {f"celery@{socket.gethostname()}": {"ok": "pong"}}
+        assert control.ping(["celery@elsewhere"]) == []
+        assert "1 node online" in project.run("celery", "-Aapplication", "status")
+    finally:
+        worker.terminate()
+        worker.communicate(timeout=90)
+    assert control.ping() == []
 
 
 def test_manage_py_finds_the_store_and_the_tasks(project):

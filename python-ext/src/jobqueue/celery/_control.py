@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
 # mypy: disable-error-code="import", allow-subclassing-any
-"""revoke(), the only remote control command that is supported.
+"""The remote control commands that the store can answer.
 
-It cancels the task's jobs. A retry or a later task of a chain has no job yet, so it also leaves a
-marker: a completed job whose id is derived from the task's, which the store retains for a while.
+revoke() cancels the task's jobs. A retry or a later task of a chain has no job yet, so it also
+leaves a marker: a completed, retained job whose id is derived from the task's.
 """
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def _add_marker(queue: Queue, task_id: Any) -> None:
 
 
 class Control(control.Control):
-    """app.control. Besides revoke() and terminate(), purge() works, because it uses the broker."""
+    """app.control. It supports revoke(), terminate(), purge() and ping()."""
 
     def revoke(
         self,
@@ -71,9 +71,21 @@ class Control(control.Control):
             for job_id in job_ids(id):
                 self.app.queue.cancel(job_id, hard=bool(terminate))
 
-    def broadcast(self, command: str, *args: Any, **options: Any) -> None:
-        """Raises NotImplementedError. Every other command, and inspect(), calls this method."""
-        raise NotImplementedError(
-            f'jobqueue does not support Celery\'s remote control command "{command}"; use the '
-            "jobqueue commands, or methods of app.queue such as workers(), jobs() and stats()"
-        )
+    def broadcast(
+        self, command: str, arguments: Any = None, destination: Any = None, **options: Any
+    ) -> list[dict[str, Any]]:
+        """Answers "ping", which health checks use, for each host that has a live worker.
+
+        Raises NotImplementedError for the other commands, including those of inspect().
+        """
+        if command != "ping":
+            raise NotImplementedError(
+                f'jobqueue does not support Celery\'s remote control command "{command}"; use the '
+                "jobqueue commands, or methods of app.queue such as workers(), jobs() and stats()"
+            )
+        nodes = sorted({f"celery@{worker['host']}" for worker in self.app.queue.workers()})
+        replies = [{node: {"ok": "pong"}} for node in nodes if node in (destination or nodes)]
+        if callback := options.get("callback"):
+            for reply in replies:
+                callback(reply)
+        return replies
