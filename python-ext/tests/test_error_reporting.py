@@ -124,3 +124,25 @@ def test_retry_after_is_a_warning(queue: Queue, caplog: pytest.LogCaptureFixture
     run_one(queue, limited, tries=2)
     (record,) = caplog.records
     assert record.levelno == logging.WARNING and record.getMessage().endswith("rate limit")
+
+
+def retry_with_a_cause(job: Job, payload: Any) -> None:
+    try:
+        raise ConnectionError("refused")
+    except OSError as error:
+        raise RetryAfter(60) from error
+
+
+def test_the_cause_of_a_retry_is_logged_once(
+    queue: Queue, caplog: pytest.LogCaptureFixture
+) -> None:
+    run_one(queue, retry_with_a_cause, tries=1)
+    (record,) = [record for record in caplog.records if record.levelno == logging.ERROR]
+    assert record.exc_info and record.exc_info[0] is ConnectionError
+
+
+def test_the_cause_of_a_retry_is_stored(queue: Queue) -> None:
+    """Rule E2."""
+    run_one(queue, retry_with_a_cause, tries=1)
+    (error,) = [info.last_error for info in queue.dead()]
+    assert error and (error["class"], error["message"]) == ("ConnectionError", "refused")

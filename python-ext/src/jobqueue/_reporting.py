@@ -120,11 +120,18 @@ def _format_traceback(error: BaseException) -> str:
         return ""
 
 
+def _reported(error: BaseException) -> BaseException:
+    """In `raise RetryAfter(...) from cause`, the cause is the failure."""
+    cause = error.__cause__
+    return cause if isinstance(error, RetryAfter) and cause is not None else error
+
+
 def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     """Returns the class, message, file:line and traceback. Variable values are left out."""
     if isinstance(error, StepFailed) and error.error_class:
         return error.error_class, str(error), error._location, error._trace
-    return class_name(type(error)), message_of(error), _location(error), _format_traceback(error)
+    cause = _reported(error)
+    return class_name(type(cause)), message_of(cause), _location(cause), _format_traceback(error)
 
 
 def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
@@ -173,7 +180,7 @@ def log_open_transaction(connection: str) -> None:
 
 def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> None:
     """Logs a failed attempt. `cause` is the exception, or a description if there is none."""
-    error = None if isinstance(cause, str) else cause
+    error = None if isinstance(cause, str) else _reported(cause)
     try:
         _attempt_log.log(
             logging.WARNING if isinstance(error, RetryAfter) else logging.ERROR,

@@ -109,7 +109,8 @@ class RecordedError(QueueError):
 class RetryAfter(QueueError):
     """Raise this in a handler to fail the attempt and retry after `seconds`.
 
-    The delay replaces the backoff. Unlike Job.release(), this uses a try.
+    The delay replaces the backoff. Unlike Job.release(), this uses a try. With
+    `raise RetryAfter(...) from error`, that error is stored and logged as the attempt's failure.
     """
 
     def __init__(self, seconds: float, message: str = "") -> None:
