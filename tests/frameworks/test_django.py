@@ -974,8 +974,11 @@ def test_a_failure_is_logged_with_its_cause_and_reaches_sentry_once(project):
         events = []
         sentry_sdk.init("http://key@127.0.0.1:9/1", before_send=lambda e, _: events.append(e))
         logging.getLogger(settings.TASK_API).addHandler(logging.FileHandler("tasks.log"))
-        result = fail.enqueue()
+        with sentry_sdk.isolation_scope(), transaction.atomic():
+            request = sentry_sdk.continue_trace({})
+            result = fail.enqueue()
         backend.create_worker().run(stop_when_empty=True, processes=0, tries=2, backoff=0)
+        assert {event["contexts"]["trace"]["trace_id"] for event in events} == {request.trace_id}
         assert [event["tags"]["job.name"] for event in events] == ["shop.tasks.fail"] * 2, events
         assert refreshed(result).errors[-1].traceback.strip() in open("tasks.log").read()
         """

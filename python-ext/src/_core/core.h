@@ -36,6 +36,7 @@ typedef enum {
     CORE_STEP_INFO,
     CORE_CLASS_NAME,
     CORE_EXIT_FORK, /* ends a process that a handler forked */
+    CORE_PROPAGATORS,
     CORE_DATETIME,
     CORE_TIMEDELTA,
     CORE_EPOCH,

@@ -28,6 +28,7 @@ static const struct {
     [CORE_STEP_INFO] = {"jobqueue.records", "StepInfo"},
     [CORE_CLASS_NAME] = {"jobqueue._reporting", "class_name"},
     [CORE_EXIT_FORK] = {"jobqueue._process", "exit_fork"},
+    [CORE_PROPAGATORS] = {"jobqueue._tracing", "PROPAGATORS"},
     [CORE_DATETIME] = {"datetime", "datetime"},
     [CORE_TIMEDELTA] = {"datetime", "timedelta"},
     [CORE_EPOCH] = {"jobqueue._values", "EPOCH"},

@@ -31,6 +31,7 @@ from ._reporting import (
 )
 from ._runner import Callback
 from ._signals import getsignal
+from ._tracing import sentry_scope
 from ._transactions import Rollback, uncommitted
 from .errors import (
     JobStop,
@@ -53,6 +54,14 @@ _OUTCOME_EVENTS = {
     _core.OUTCOME_DONE: "job.processed",
 }
 OUTCOME_EVENT_NAMES = frozenset([*_OUTCOME_EVENTS.values(), "job.exception"])
+_SENTRY_STATUSES = {
+    _core.OUTCOME_DONE: "ok",
+    _core.OUTCOME_SUSPENDED: "ok",
+    _core.OUTCOME_RELEASED: "aborted",
+    _core.OUTCOME_UNSTARTED: "aborted",
+    _core.OUTCOME_STOPPED: "cancelled",
+    _core.OUTCOME_TIMED_OUT: "deadline_exceeded",
+}
 
 
 async def _as_awaitable(value: Any) -> Any:
@@ -64,7 +73,7 @@ def log_killed_attempt(event: Event) -> None:
     already_logged = event.name == "job.timed_out" and event.data.get("class")
     if event.job is not None and not already_logged:
         outcome = event.data["outcome"]
-        with _process.sentry_scope(event.job.name, event.job.tags):
+        with sentry_scope(event.job):
             log_failed_attempt(event.job, outcome, event.data.get("message") or outcome)
 
 
@@ -136,7 +145,13 @@ class Attempt:
             self.transactions.close_old_django_connections()
 
     def _sentry_scope(self) -> Any:
-        return _process.sentry_scope(self.job.name, self.job.tags)
+        return sentry_scope(
+            self.job, self._sentry_status if self.worker._traces_with_sentry else None
+        )
+
+    def _sentry_status(self) -> str:
+        failed = "aborted" if isinstance(self.error, RetryAfter) else "internal_error"
+        return _SENTRY_STATUSES.get(self.outcome, failed)
 
     def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
         failed = self.outcome != _core.OUTCOME_DONE
@@ -482,9 +497,7 @@ class FailureHookAttempt(Attempt):
         self.info = info
 
     def _sentry_scope(self) -> Any:
-        if self.info is None:
-            return super()._sentry_scope()
-        return _process.sentry_scope(self.info.name, self.info.options.get("tags", ()))
+        return sentry_scope(self.info or self.job)
 
     def _can_run(self) -> bool:
         return self.info is not None

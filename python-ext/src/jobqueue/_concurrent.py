@@ -14,11 +14,12 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import sys
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
 from . import _core, _signals
 from ._attempt import Attempt
-from ._process import sentry_scope
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception, log_open_transaction
 from .steps import let_running_steps_finish
@@ -42,7 +43,7 @@ class ConcurrentAttempt(Attempt):
         transactions.concurrent_jobs += 1
         transactions.overlapped |= transactions.concurrent_jobs > 1
         try:
-            with sentry_scope(self.job.name, self.job.tags):
+            with self._sentry_scope() if "sentry_sdk" in sys.modules else nullcontext():
                 await self._arun_stages()
         finally:
             transactions.concurrent_jobs -= 1

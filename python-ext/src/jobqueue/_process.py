@@ -15,8 +15,8 @@ import signal
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Any, NoReturn
 
 from ._reporting import log_exception
@@ -33,7 +33,6 @@ _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
     ("psycopg_pool", "ConnectionPool", lambda pool: not pool.closed),
     ("psycopg_pool", "AsyncConnectionPool", lambda pool: not pool.closed),
 ]
-_NO_SCOPE = nullcontext()
 _STANDARD_STREAMS = ("stdout", 1), ("stderr", 2)
 # A child ignores these signals because they are meant for the master.
 MASTER_SIGNALS: set[int] = {
@@ -57,9 +56,10 @@ def instances(cls: Any) -> list[Any]:
     return [item for item in gc.get_objects() if issubclass(type(item), cls)] if cls else []
 
 
-def _sentry_client() -> Any:
+def sentry_client() -> Any:
+    """Returns None unless the application has initialized Sentry."""
     if get_client := _loaded("sentry_sdk", "get_client"):
-        return get_client()
+        return client if (client := get_client()).is_active() else None
     hub = _loaded("sentry_sdk", "Hub")  # before version 2
     return hub.current.client if hub else None
 
@@ -109,7 +109,7 @@ def _flush_buffers() -> None:
                 handler.flush()
     flush_files()
     with _logging_errors("flushing Sentry"):
-        if client := _sentry_client():
+        if client := sentry_client():
             client.flush()
 
 
@@ -214,22 +214,6 @@ def exit_fork(error: BaseException | None) -> NoReturn:
 
 
 # ---- around a job ----------------------------------------------------------------------------
-
-
-def sentry_scope(name: str, tags: Iterable[str]) -> AbstractContextManager[Any]:
-    """Gives a job its own Sentry scope, with its name and tags. Yields the scope or None."""
-    if "sentry_sdk" in sys.modules and _sentry_client():
-        return _tagged_scope(sys.modules["sentry_sdk"], name, tags)
-    return _NO_SCOPE
-
-
-@contextmanager
-def _tagged_scope(sdk: Any, name: str, tags: Iterable[str]) -> Iterator[Any]:
-    has_hubs = not hasattr(sdk, "isolation_scope")  # before version 2
-    with sdk.Hub(sdk.Hub.current) if has_hubs else sdk.isolation_scope() as entered:
-        sdk.set_tag("job.name", name)
-        sdk.set_tag("job.tags", ",".join(tags) or "-")  # Sentry rejects an empty value
-        yield entered.scope if has_hubs else entered
 
 
 def reopen_standard_streams() -> None:

@@ -21,9 +21,9 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 
 from ._core import Job, version
 from ._reporting import class_name, message_of
+from ._tracing import PROPAGATORS
 from .queue import Queue, _Flow
 from .records import Event
-from .steps import _Run
 from .worker import Worker
 
 __all__ = ["instrument_queue", "instrument_worker"]
@@ -111,14 +111,13 @@ def _producer_span(tracer: Tracer) -> Iterator[Span]:
             raise
 
 
-def _with_trace_context(options: dict[str, Any]) -> dict[str, Any]:
-    """Adds the current span to push options. An invalid context is left for the push to reject."""
-    given = options.get("context")
-    if given is not None and (not isinstance(given, dict) or "traceparent" in given):
-        return options
-    carrier = dict(given or {})
+def _trace_context(module: object) -> dict[str, str]:
+    carrier: dict[str, str] = {}
     _PROPAGATOR.inject(carrier)
-    return {**options, "context": carrier}
+    return carrier
+
+
+PROPAGATORS[__name__] = _trace_context
 
 
 def _traced_push(tracer: Tracer, push: Callable[..., Any]) -> Callable[..., Any]:
@@ -127,7 +126,7 @@ def _traced_push(tracer: Tracer, push: Callable[..., Any]) -> Callable[..., Any]
         with _producer_span(tracer) as span:
             token = _push_span.set(span)
             try:
-                return push(*args, **_with_trace_context(options))
+                return push(*args, **options)
             finally:
                 _push_span.reset(token)
 
@@ -137,6 +136,8 @@ def _traced_push(tracer: Tracer, push: Callable[..., Any]) -> Callable[..., Any]
 def _describe_pushed_job(event: Event) -> None:
     """The id, and a queue name that comes from a default, are known only after the push."""
     span = _push_span.get()
+    if not span.is_recording():  # for example, the push has waited for a commit
+        return
     span.update_name(f"send {event.queue}")
     span.set_attribute("messaging.destination.name", str(event.queue))
     span.set_attribute("messaging.message.id", event.data["id"])
@@ -146,7 +147,7 @@ def _describe_pushed_job(event: Event) -> None:
 def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: list[Any]) -> Any:
     with _producer_span(tracer) as span:
         span.set_attribute("messaging.batch.message_count", len(jobs))
-        return push_chunk([_traced_job(job) for job in jobs])
+        return push_chunk(jobs)
 
 
 def _traced_flow(tracer: Tracer, create_flow: Callable[[_Flow], str], flow: _Flow) -> str:
@@ -156,18 +157,7 @@ def _traced_flow(tracer: Tracer, create_flow: Callable[[_Flow], str], flow: _Flo
             yield member
 
     with _producer_span(tracer) as span:
-        return create_flow(flow._replace(members=counted(flow.members)).map_jobs(_traced_job))
-
-
-def _traced_job(job: Any) -> Any:
-    match job:
-        case [name]:
-            return name, None, _with_trace_context({})
-        case [name, payload]:
-            return name, payload, _with_trace_context({})
-        case [name, payload, dict(options)]:
-            return name, payload, _with_trace_context(options)
-    return job  # the push rejects it
+        return create_flow(flow._replace(members=counted(flow.members)))
 
 
 # ---- running ---------------------------------------------------------------------------------
@@ -199,7 +189,6 @@ class _AttemptSpans:
             links=[trace.Link(producer)] if producer.is_valid else [],
         )
         self._without_outcome[job] = span
-        _Run.of(job).prepare_child = _traced_job
         token = context.attach(trace.set_span_in_context(span, parent))
 
         @job.defer  # cleanups run in reverse order, so the span includes the handler's cleanups

@@ -85,7 +85,6 @@ class _Run:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
         self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
         self.retried_error: Exception | None = None  # of a step that awaits its next try
-        self.prepare_child: Callable[[Any], Any] = lambda job: job  # the tracing replaces it
         self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]
         self.in_thread = functools.partial(_in_thread, thread)
 
@@ -468,7 +467,7 @@ def _call(owner: Any, name: str, children: Any) -> _Wait:
             raise error
         return {key: results[key] for key in keys} if is_mapping else list(results.values())
 
-    prepared = tuple(map(_Run.of(job).prepare_child, messages.values()))
+    prepared = tuple(messages.values())
     identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
     within = _not_negative(options.get("within"))
     return _Wait(job, name, lambda: job._call(name, prepared, identity, within), finish)

@@ -63,6 +63,7 @@ class Worker:
     """
 
     _limits_per_child = False  # whether `work --max-jobs` and `--max-time` replace single children
+    _traces_with_sentry = True  # False if the handlers start their own Sentry transactions
 
     def __init__(
         self,

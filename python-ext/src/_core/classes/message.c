@@ -41,6 +41,26 @@ static bool set_context(core_state *state, jobq_message *message, PyObject *cont
     return true;
 }
 
+bool core_message_add_trace(core_state *state, jobq_message *message)
+{
+    Py_ssize_t position = 0;
+    PyObject *name, *propagator;
+    while (PyDict_Next(core_imported(state, CORE_PROPAGATORS), &position, &name, &propagator)) {
+        PyObject *module = PyDict_GetItem(PyImport_GetModuleDict(), name);
+        if (!module) {
+            continue;
+        }
+        PyObject *entries = PyObject_CallFunctionObjArgs(propagator, module, NULL);
+        const bool added = entries && set_context(state, message, entries);
+        Py_XDECREF(entries);
+        if (!added && !PyErr_ExceptionMatches(PyExc_ValueError)) {
+            return false;
+        }
+        PyErr_Clear(); /* the caller has chosen a trace, or the context is full */
+    }
+    return true;
+}
+
 static bool set_guard(core_state *state, jobq_message *message, PyObject *value)
 {
     if (value == Py_None) {
@@ -118,7 +138,8 @@ static bool fill_from_tuple(core_state *state, jobq_message *message, PyObject *
     }
     return PyArg_ParseTuple(item, "O|OO!;job: expected a tuple (name, payload, {option: value})",
                             &name, &payload, &PyDict_Type, &options) &&
-           core_message_fill(state, message, name, payload, options, /* from_kwargs */ false);
+           core_message_fill(state, message, name, payload, options, /* from_kwargs */ false) &&
+           core_message_add_trace(state, message);
 }
 
 bool core_member_fill(core_state *state, jobq_message *message, PyObject *item)
@@ -128,7 +149,8 @@ bool core_member_fill(core_state *state, jobq_message *message, PyObject *item)
         return false;
     }
     if (PyUnicode_Check(item)) {
-        return core_message_fill(state, message, item, NULL, NULL, /* from_kwargs */ false);
+        return core_message_fill(state, message, item, NULL, NULL, /* from_kwargs */ false) &&
+               core_message_add_trace(state, message);
     }
     if (PyTuple_Check(item) || !PyObject_HasAttrString(item, "message")) {
         return fill_from_tuple(state, message, item);

@@ -73,7 +73,8 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
         !(message = acquire_message(self))) {
         return NULL;
     }
-    if (core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ true)) {
+    if (core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ true) &&
+        core_message_add_trace(self->state, message)) {
         CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
         /* A positive result means that the job already existed, so job.pushed is not fired. */
         if (core_check(self->state, rc) &&

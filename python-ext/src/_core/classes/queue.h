@@ -66,6 +66,8 @@ void core_queues_disconnect(core_state *state);
 /* If `from_kwargs` is set, the keys "name" and "payload" in `options` are skipped. */
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
                        PyObject *options, bool from_kwargs);
+/* Adds the current trace to the context; see PROPAGATORS in jobqueue/_tracing.py. */
+bool core_message_add_trace(core_state *state, jobq_message *message);
 /* Fills a message from a name, a task without arguments, or an item like those of push_many(). If
  * `message` is NULL, raises the error of the library call that should have returned it. */
 bool core_member_fill(core_state *state, jobq_message *message, PyObject *item);

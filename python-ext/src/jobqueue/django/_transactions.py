@@ -6,8 +6,9 @@ from __future__ import annotations
 import uuid
 from collections.abc import Callable
 from contextlib import nullcontext
+from contextvars import copy_context
 from copy import deepcopy
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -90,6 +91,7 @@ class TransactionAwareQueue(Queue):
         return _in_atomic(connections[self._database]) and must_wait_for_commit(self._database)
 
     def _on_commit(self, write: Callable[[], Any]) -> None:
+        write = partial(copy_context().run, write)  # keeps the trace of the push
         if self.driver == "memory":
             write = cache(write)  # runs once, although Django may call it too
             self._awaiting_test_commit.append((connections[self._database], write))

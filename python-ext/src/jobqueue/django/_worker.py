@@ -23,7 +23,7 @@ from django.utils import timezone
 
 from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
-from .._process import sentry_scope
+from .._tracing import sentry_scope
 from .._transactions import end_django_transactions, uncommitted
 from ..errors import RecordedError
 from ..pools import _read as read_pools
@@ -237,7 +237,7 @@ class _TaskRunner:
         result = result_of_info(self.task, info, self.alias)
         error = RecordedError(info.reason) if error is None else error
         error.add_note(result.errors[-1].traceback if result.errors else "")
-        with sentry_scope(info.name, info.options.get("tags", ())) as scope:
+        with sentry_scope(info) as scope:
             if scope is not None:  # the worker has already reported this failure
                 scope.add_event_processor(_unless_logged_by_django)
             try:
