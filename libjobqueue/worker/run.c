@@ -156,7 +156,7 @@ int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t
     int rc;
 
     jobq__error_clear();
-    if ((rc = jobq__worker_prepare(worker, queues, count, NULL)) < 0)
+    if ((rc = jobq__worker_prepare(worker, queues, count, NULL, /* single_job */ true)) < 0)
         return rc;
     worker->run_conf->s.processes = 0;
     worker->run_conf->s.once = true;

@@ -279,14 +279,20 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
     return 0;
 }
 
-/* A store that other processes cannot see (`memory:`) requires inline mode. */
-static int choose_mode(jobq_worker *worker)
+/* A store that other processes cannot see (`memory:`) requires inline mode. Tests run single jobs
+ * from all of its queues with the application's worker, whose pool options then do not apply. */
+static int choose_mode(jobq_worker *worker, bool single_job)
 {
     jobq__settings *settings = &worker->run_conf->s;
     char option[64];
 
     if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
         return 0;
+    if (single_job) {
+        settings->processes = settings->max_processes = 0;
+        if (settings->weights.count != worker->queue_count)
+            settings->weights.count = 0;
+    }
     if (settings->processes && jobq__conf_is_set(worker->run_conf, processes))
         return jobq__error_set_subject(
             JOBQ_EINVAL, "processes", 9,
@@ -318,7 +324,7 @@ static void accumulate_counters(jobq_worker *worker)
 }
 
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
-                         const jobq_conf *overrides)
+                         const jobq_conf *overrides, bool single_job)
 {
     int rc;
 
@@ -328,7 +334,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         return jobq__inline_restart_error(worker);
     if ((rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run")) < 0 ||
         (rc = set_run_conf(worker, overrides)) < 0 ||
-        (rc = set_queues(worker, queues, count)) < 0 || (rc = choose_mode(worker)) < 0 ||
+        (rc = set_queues(worker, queues, count)) < 0 ||
+        (rc = choose_mode(worker, single_job)) < 0 ||
         (rc = jobq__worker_check_options(worker->run_conf, worker->queue_count)) < 0)
         return rc;
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
@@ -380,7 +387,7 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     int rc;
 
     jobq__error_clear();
-    if ((rc = jobq__worker_prepare(worker, queues, count, overrides)) < 0)
+    if ((rc = jobq__worker_prepare(worker, queues, count, overrides, /* single_job */ false)) < 0)
         return rc;
     pool = worker->run_conf->s.processes > 0;
     if ((!pool && (rc = check_inline(worker->run_conf)) < 0) ||

@@ -9,6 +9,6 @@
 
 /* Sets the options, queues and id for a new run, and frees the state of the previous one. */
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
-                         const jobq_conf *overrides);
+                         const jobq_conf *overrides, bool single_job);
 
 #endif

@@ -193,3 +193,13 @@ def test_each_use_of_a_worker_starts_empty() -> None:
 def test_refuses_a_real_store(queue: Queue) -> None:
     with pytest.raises(ValueError, match="JOBQUEUE_DSN=memory:"):
         JobTester(Worker(queue))
+
+
+@pytest.mark.parametrize(
+    "options", [{"processes": 2}, {"max_processes": 4}, {"weights": [3, 2, 1]}]
+)
+def test_accepts_the_options_of_a_pool(options) -> None:
+    worker = Worker(Queue("memory:"), tasks=[add], **options).pools({"a": {"processes": 2}})
+    with JobTester(worker) as tester:
+        add.delay(1)
+        assert tester.run_pending() == 1

@@ -53,7 +53,7 @@ static int set_up(void **state)
     scripted_install(f->queue);
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
     assert_ok(jobq_worker_handle(f->worker, "a", 1, /* version */ 1, NULL));
-    assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
+    assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL, false));
     assert_ok(jobq__shared_new(&f->worker->shared, /* processes */ 0, /* concurrency */ 1,
                                /* max_body */ 0, /* max_result */ 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));

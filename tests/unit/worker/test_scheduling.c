@@ -77,7 +77,7 @@ static void open_scheduler(fixture *f, const char *concurrency)
     add_handler(f, "one_try", "tries", "1");
     add_handler(f, "plain", "tries", "5");
     add_handler(f, "async", "async_concurrency", concurrency);
-    assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
+    assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL, false));
     f->worker->run_conf->s.processes = CHILDREN; /* bypasses the memory store's check */
     assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN,
                                jobq__worker_max_concurrency(f->worker), (size_t)1 << 20,

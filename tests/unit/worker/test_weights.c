@@ -65,7 +65,7 @@ static int prepare_worker(const char *weights)
     int rc = jobq_conf_set(conf, "weights", weights, strlen(weights));
 
     if (rc == 0)
-        rc = jobq__worker_prepare(worker, names, QUEUES, conf);
+        rc = jobq__worker_prepare(worker, names, QUEUES, conf, false);
     jobq_conf_free(conf);
     return rc;
 }

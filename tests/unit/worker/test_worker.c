@@ -77,15 +77,15 @@ static void test_lists_handlers_and_queues(void **state)
     jobq__buf buf = {0};
 
     assert_ok(jobq_worker_handle(f->worker, "mail.send", 9, /* version */ 3, NULL));
-    assert_ok(jobq__worker_prepare(f->worker, queues, 3, NULL));
+    assert_ok(jobq__worker_prepare(f->worker, queues, 3, NULL, false));
     jobq__worker_list_handlers(f->worker, &buf);
     jobq__worker_list_queues(f->worker, &buf);
     assert_string_equal(jobq__buf_text(&buf), "mail.send@3\nhigh\ndefault\n");
     jobq__buf_free(&buf);
-    assert_ok(jobq__worker_prepare(f->worker, NULL, 0, NULL));
+    assert_ok(jobq__worker_prepare(f->worker, NULL, 0, NULL, false));
     assert_int_equal(f->worker->queue_count, 1);
     assert_string_equal(f->worker->queues[0], "default");
-    assert_code(jobq__worker_prepare(f->worker, (const char *const[]){"a,b"}, 1, NULL),
+    assert_code(jobq__worker_prepare(f->worker, (const char *const[]){"a,b"}, 1, NULL, false),
                 JOBQ_EINVAL);
 }
 
@@ -96,9 +96,9 @@ static void test_memory_store_runs_inline(void **state)
     fixture *f = *state;
     jobq_conf *two = conf_of(JOBQ_SCOPE_WORKER, "processes", "2");
 
-    assert_ok(jobq__worker_prepare(f->worker, NULL, 0, NULL));
+    assert_ok(jobq__worker_prepare(f->worker, NULL, 0, NULL, false));
     assert_int_equal(f->worker->run_conf->s.processes, 0);
-    assert_code(jobq__worker_prepare(f->worker, NULL, 0, two), JOBQ_EINVAL);
+    assert_code(jobq__worker_prepare(f->worker, NULL, 0, two, false), JOBQ_EINVAL);
     assert_error_contains("processes must be 0");
     jobq_conf_free(two);
 }
@@ -112,10 +112,10 @@ static void test_run_options_override_constructor(void **state)
     jobq_worker *worker;
 
     assert_ok(jobq_worker_new(f->queue, initial, &worker));
-    assert_ok(jobq__worker_prepare(worker, NULL, 0, overrides));
+    assert_ok(jobq__worker_prepare(worker, NULL, 0, overrides, false));
     assert_int_equal(worker->run_conf->s.max_jobs, 5);
     assert_int_equal(worker->run_conf->s.lease_ms, 12000);
-    assert_ok(jobq__worker_prepare(worker, NULL, 0, NULL));
+    assert_ok(jobq__worker_prepare(worker, NULL, 0, NULL, false));
     assert_int_not_equal(worker->run_conf->s.lease_ms, 12000);
     jobq_worker_free(worker);
     jobq_conf_free(initial);
