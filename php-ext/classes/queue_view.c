@@ -212,6 +212,9 @@ ZEND_METHOD(JobQueue_Queue, using)
     if (!parent) {
         RETURN_THROWS();
     }
+    if (strcmp(jobq_queue_driver(parent->queue), "memory") == 0) {
+        RETURN_OBJ_COPY(&parent->std);
+    }
     object_init_ex(return_value, php_jobq_ce_queue);
     php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(return_value));
     ZVAL_OBJ_COPY(&view->parent, &parent->std);

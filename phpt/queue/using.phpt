@@ -112,7 +112,8 @@ echo drain($queue), "\n";
 print_exception(fn () => $queue->using(fn () => throw new PDOException('gone'))->chain(['x']));
 print_exception(fn () => $queue->using(fn () => 1)->push('x'));
 print_exception(fn () => $queue->using('nothing'));
-print_exception(fn () => (new Queue('memory:'))->using($pdo));
+$memory = new Queue('memory:');
+echo $memory->find($memory->using($pdo)->push('in.memory'))->name, "\n";
 echo exception_class(fn () => (new Queue('sqlite:unused.db'))->using(new PDO('sqlite::memory:'))->push('x')), "\n";
 echo exception_class(fn () => (new Queue('mysql://host/shop'))->using(new PDO('sqlite::memory:'))), "\n";
 echo 'own database: ', json_encode($queue->usesDatabase($dsn)), "\n";
@@ -148,7 +149,7 @@ LogicException: no more members
 PDOException: gone
 TypeError: using(): the callable must return an array of rows, got int
 TypeError: JobQueue\Queue::using(): Argument #1 ($connection) must be of type PDO|callable, string given
-JobQueue\QueueException: cannot push through the application's connection: the memory store is not an SQL database; push after the commit instead
+in.memory
 JobQueue\StoreException
 ValueError
 own database: true

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 import time
+from contextlib import closing
 from datetime import timedelta
 from uuid import UUID
 
@@ -203,3 +205,24 @@ def test_accepts_the_options_of_a_pool(options) -> None:
     with JobTester(worker) as tester:
         add.delay(1)
         assert tester.run_pending() == 1
+
+
+def test_a_push_through_a_connection_ignores_its_transaction(job_tester) -> None:
+    """Rule B8."""
+    with closing(sqlite3.connect(":memory:")) as connection:
+        add.push(job_tester.queue.using(connection), 1)
+        connection.rollback()
+    job_tester.assert_pushed(add, a=1)
+
+
+def test_a_handler_can_execute_its_done_statement(job_tester) -> None:
+    """Rule O1."""
+
+    def handler(job: Job, payload: None) -> None:
+        with closing(sqlite3.connect(":memory:")) as connection, connection:
+            connection.execute(*job.done_statement(result=7))
+
+    job_tester.worker.handle("a", handler)
+    id = job_tester.queue.push("a", track=True)
+    job_tester.run_pending()
+    assert job_tester.queue.wait(id, 0) == 7

@@ -18,7 +18,7 @@ import pytest
 
 from clients import open_database
 from conftest import HANG_SECONDS
-from jobqueue import DuplicateJob, Queue, QueueFull, StoreError, task
+from jobqueue import DuplicateJob, Queue, QueueFull, StoreError, _core, task
 from stores import STORES, fresh_store, private_server
 
 CLIENTS = {
@@ -331,8 +331,9 @@ def test_unsuitable_connection_is_rejected() -> None:
     with closing(sqlite3.connect(":memory:")) as connection:
         with pytest.raises(TypeError, match="got builtins.str"):
             Queue("sqlite:unused.db").using("connection")
-        with pytest.raises(Exception, match="the memory store is not an SQL database"):
-            Queue("memory:").using(connection)
+        if "redis" in _core.drivers():
+            with pytest.raises(Exception, match="the redis store is not an SQL database"):
+                Queue("redis://unused").using(connection)
 
 
 @pytest.mark.parametrize(

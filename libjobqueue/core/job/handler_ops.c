@@ -230,6 +230,9 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
     jobq__buf_free(&buf);
 }
 
+/* The memory store cannot take part in a transaction. The job ends with its handler instead. */
+static const jobq_statement no_op = {.text = {"SELECT 1", sizeof("SELECT 1") - 1}};
+
 static int get_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
     jobq__job_store_access access = {0};
@@ -244,6 +247,10 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
     if ((rc = jobq__placeholders_check(placeholders)) < 0 ||
         (rc = jobq__job_acquire_store(job, &access)) < 0)
         return rc;
+    if (!(jobq__store_driver(access.store)->features & JOBQ_FEATURE_SHARED)) {
+        *statement_out = &no_op;
+        return jobq__job_release_store(job, &access, /* for_done */ false, 0);
+    }
     params.worker = access.worker;
     params.out = &job->scratch;
     build_done_settlement(job, &s);
@@ -267,7 +274,7 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
     if (!statement_out)
         return jobq__error_set(JOBQ_EINVAL, "statement_out must not be NULL");
     rc = get_done_statement(job, placeholders, statement_out);
-    if (job)
+    if (job && (rc < 0 || *statement_out != &no_op))
         job->has_result = job->has_result_error = false;
     return rc;
 }

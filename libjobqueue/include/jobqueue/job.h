@@ -149,7 +149,7 @@ JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statem
  * whatever outcome it is settled with. After a rollback, that outcome applies as usual.
  *
  * A result that was set earlier with jobq_job_set_result is stored only by the statement, so a
- * rollback discards it.
+ * rollback discards it. On the memory store the statement does nothing, and the result stays set.
  *
  * Returns 0, JOBQ_ELEASE if the handler was interrupted, or another error code. @since 0.1 */
 JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,

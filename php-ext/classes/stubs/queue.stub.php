@@ -75,13 +75,15 @@ final class Queue
      * queue is full. It cannot report a duplicate: it returns its own id, which no job gets if the push
      * turns out to be one, and onDuplicate: "error" throws a ValueError.
      *
+     * The memory store ignores the connection: it stores jobs at once, and keeps them after a rollback.
+     *
      * @param \PDO|callable $connection a PDO, or a function that executes SQL with "?" placeholders and returns
      *     its rows as lists ([] if the statement has no result)
      * @phpstan-param \PDO|callable(string, list<int|float|string|null>): array<array<mixed>> $connection
      * @param callable|null $inTransaction returns whether a transaction is open, and is called before each push;
      *     by default a PDO is asked, and a callable connection is assumed to have one
      * @phpstan-param (callable(): bool)|null $inTransaction
-     * @throws QueueException the store is not an SQL database
+     * @throws QueueException the store is Redis
      * @throws \ValueError the PDO is for another kind of database
      */
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): Queue {}

@@ -17,6 +17,7 @@ from ._annotations import Scope
 from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import check_listener, synchronous
+from ._connections import client_of
 from ._reporting import log_exception, record_error
 from .errors import PayloadError, QueueError, StoreError, WaitTimeout
 from .records import Event, JobInfo
@@ -206,9 +207,14 @@ class Queue(AdminMethods):
         the queue is full. It cannot report a duplicate: it returns its own id, which no job gets if
         the push turns out to be one, and on_duplicate="error" raises ValueError. SQLAlchemy,
         PyMySQL and mysqlclient are always assumed to be in a transaction.
+
+        The memory store ignores the connection, so it keeps the jobs after a rollback.
         """
         from ._view import View
 
+        if self.driver == "memory":
+            client_of(connection)  # checks its type
+            return self
         return self._instrument(cast(Queue, View(self, connection)))
 
     def _instrument(self, view: Queue) -> Queue:

@@ -253,7 +253,7 @@ static void fenced_statement_needs_redis(void **state)
     jobq_job_free(job);
 }
 
-static void memory_store_rejects_statements(void **state)
+static void memory_store_executes_no_statements(void **state)
 {
     const jobq_statement one = {{"SELECT 1", 8}, NULL, 0};
     const jobq_statement *statement;
@@ -262,8 +262,8 @@ static void memory_store_rejects_statements(void **state)
     push(*state, "n", NULL, NULL, NULL);
     job = reserve(*state);
     assert_code(jobq_job_execute_fenced(job, &one, NULL), JOBQ_EUNSUPPORTED);
-    assert_code(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &statement),
-                JOBQ_EUNSUPPORTED);
+    assert_ok(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &statement));
+    assert_string_equal(statement->text.p, "SELECT 1");
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
 }
@@ -499,7 +499,7 @@ int main(void)
         on_both(rejects_progress_after_lease_loss),
         cmocka_unit_test(validates_stored_result_encoding),
         on_sqlite(fenced_statement_needs_redis),
-        on_memory(memory_store_rejects_statements),
+        on_memory(memory_store_executes_no_statements),
         on_sqlite(completes_in_application_transaction),
         cmocka_unit_test(sha256_matches_test_vectors),
         on_both(equal_jobs_share_a_fingerprint),
