@@ -89,9 +89,39 @@ int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
     return 0;
 }
 
+static void swap_queues(jobq_queue *a, jobq_queue *b)
+{
+    const jobq_queue previous = *a;
+
+    *a = *b;
+    *b = previous;
+}
+
+int jobq_queue_use_memory(jobq_queue *queue, bool enable)
+{
+    jobq_queue *other = queue->replaced;
+    int rc;
+
+    if (other && !enable) {
+        queue->replaced = NULL;
+        swap_queues(queue, other);
+        jobq_queue_free(other);
+    } else if (enable && jobq__store_driver(queue->store)->features & JOBQ_FEATURE_SHARED) {
+        /* The options are added afterwards, because a store rejects those of other drivers. */
+        if ((rc = jobq_queue_new("memory:", NULL, &other)) < 0 ||
+            (rc = jobq_conf_merge(other->conf, queue->conf)) < 0) {
+            jobq_queue_free(other);
+            return rc;
+        }
+        swap_queues(queue, other);
+        queue->replaced = other;
+    }
+    return 0;
+}
+
 int jobq_queue_select(jobq_queue *queue, const char *connection)
 {
-    jobq_queue *other = NULL, previous;
+    jobq_queue *other = NULL;
     int rc;
 
     jobq__error_clear();
@@ -106,9 +136,7 @@ int jobq_queue_select(jobq_queue *queue, const char *connection)
         return rc;
     other->base_conf = queue->base_conf;
     queue->base_conf = NULL;
-    previous = *queue;
-    *queue = *other;
-    *other = previous;
+    swap_queues(queue, other);
     jobq_queue_free(other);
     return 0;
 }
@@ -121,6 +149,7 @@ void jobq_queue_free(jobq_queue *queue)
         jobq__queue_flush_metrics(queue);
         jobq__queue_release_idle_lease(queue);
     }
+    jobq_queue_free(queue->replaced);
     jobq__heartbeat_list_release(queue->heartbeats);
     jobq__store_free(queue->store);
     jobq__metrics_buffer_free(&queue->metrics);

@@ -67,6 +67,11 @@ void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark)
     worker->restart_mark = mark;
 }
 
+void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue)
+{
+    worker->queue = queue;
+}
+
 int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out)
 {
     jobq_worker *worker;

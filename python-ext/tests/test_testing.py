@@ -192,9 +192,28 @@ def test_each_use_of_a_worker_starts_empty() -> None:
     assert tasks._default is default
 
 
-def test_refuses_a_real_store(queue: Queue) -> None:
-    with pytest.raises(ValueError, match="JOBQUEUE_DSN=memory:"):
-        JobTester(Worker(queue))
+def test_replaces_the_store_of_the_worker(queue: Queue) -> None:
+    real = add.push(queue, 1)
+    with JobTester(Worker(queue, tasks=[add])) as tester:
+        handle = add.push(queue, 2)
+        assert tester.run_pending() == 1
+        assert handle.wait(0) == 2
+    assert real.info().state is State.READY
+    assert handle.info() is None
+    assert tester.worker.run_next("math") and real.wait(0) == 1
+
+
+def test_keeps_the_options_of_the_queue(tmp_path) -> None:
+    with Queue(f"sqlite:{tmp_path}/queue.db?queue=mail", synchronous="full") as queue:
+        with JobTester(Worker(queue)) as tester:
+            queue.push("a")
+            assert tester.assert_pushed("a").queue == "mail"
+
+
+@pytest.mark.parametrize("method, jobs", [("push", "a"), ("push_many", [("a",)]), ("chain", ["a"])])
+def test_refuses_a_push_to_another_store(job_tester, queue: Queue, method, jobs) -> None:
+    with pytest.raises(RuntimeError, match="override the fixture job_worker"):
+        getattr(queue, method)(jobs)
 
 
 @pytest.mark.parametrize(

@@ -52,6 +52,7 @@ typedef struct {
     PyObject *imports[CORE_IMPORTS];
     PyTypeObject *queue_type, *worker_type, *job_type;
     core_queue *queues;  /* list of all Queue objects */
+    int testers;         /* the number of active JobTesters */
     jobq_reader *reader; /* reused for decoding */
     /* State for interrupting a job after a timeout or a hard stop (worker/interrupt.c). */
     jobq_job *job;            /* the job that can be interrupted, or NULL */

@@ -41,24 +41,21 @@ class JobTester:
     """Records pushed jobs, and runs them in this process with a real worker.
 
     `worker` supplies the handlers, middleware and listeners. It defaults to a new Worker without
-    handlers. Its queue must use the DSN "memory:"; any other store raises ValueError.
+    handlers.
 
-    Use it as a context manager, in the main thread. Inside the block, Task.delay() pushes to
-    `queue`. Leaving the block deletes all jobs and resets the store's clock.
+    Use it as a context manager, in the main thread. Inside the block, the worker's `queue` uses a
+    store in memory whatever its DSN, and Task.delay() pushes to it. A push to a store that is not
+    in memory raises RuntimeError. Leaving the block deletes all jobs and resets the store's clock.
     """
 
     def __init__(self, worker: Worker | None = None) -> None:
         self.worker = worker or Worker(Queue("memory:"))
         self.queue = self.worker.queue
-        if self.queue.driver != "memory":
-            raise ValueError(
-                f'the worker under test uses {self.queue.dsn}, but it must use "memory:"; '
-                "set JOBQUEUE_DSN=memory: before the application is imported"
-            )
         self._pushed: list[JobInfo] = []
         self._errors: list[BaseException] = []
 
     def __enter__(self) -> JobTester:
+        self.worker._core.set_tested(True)
         self._previous_default = tasks._default
         tasks.set_default(self.queue)
         self._listener = self.queue.on("job.pushed", self._record_push)._listeners[-1]
@@ -74,6 +71,7 @@ class JobTester:
         self.worker._on_attempt_end = None
         self.worker._runner.close()
         self.queue.close()
+        self.worker._core.set_tested(False)
 
     # ---- pushed jobs -------------------------------------------------------------------------
 

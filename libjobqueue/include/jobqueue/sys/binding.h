@@ -56,6 +56,11 @@ JOBQ_API bool jobq_conf_describe(size_t i, jobq_option_info *info_out);
  * then unchanged. @since 0.1 */
 JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
 
+/* For tests: points the handle at an empty memory store, keeping its options, or back at its own
+ * store. Does nothing if that is a memory store. The handle must not be in use, as for
+ * jobq_queue_select. Returns 0 or an error of jobq_queue_new. @since 0.1 */
+JOBQ_API int jobq_queue_use_memory(jobq_queue *queue, bool enable);
+
 /* A position in the store's sequence of restart requests. A worker has the mark of its creation and
  * obeys the requests after it. Both numbers are -1 if the mark is unknown. */
 typedef struct {

@@ -26,6 +26,10 @@ JOBQ_BEGIN_DECLS
 /* Sets a restart mark that was read before the application was loaded, so that a restart requested
  * during loading is not missed. An unknown mark is read when the worker starts. @since 0.1 */
 JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark);
+
+/* Replaces the handle that was given to jobq_worker_new. The worker must not be running.
+ * @since 0.1 */
+JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
 /* Declares that handlers from the resolver have options of their own. The caller must then call
  * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
  * worker starts. @since 0.1 */

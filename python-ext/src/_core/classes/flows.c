@@ -110,7 +110,7 @@ PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "iO(OOO)O!zp", &b.kind, &members, &callbacks[JOBQ_FLOW_THEN],
                           &callbacks[JOBQ_FLOW_CATCH], &callbacks[JOBQ_FLOW_FINALLY], &PyDict_Type,
                           &options, &given_id, &is_dry_run) ||
-        !core_queue_check_initialized(self)) {
+        !core_queue_check_may_push(self)) {
         return NULL;
     }
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_FLOW, options);

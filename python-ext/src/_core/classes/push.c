@@ -69,7 +69,7 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
     PyObject *name = NULL, *payload = NULL, *id = NULL;
     jobq_message *message;
     int rc = 0;
-    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_initialized(self) ||
+    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_may_push(self) ||
         !(message = acquire_message(self))) {
         return NULL;
     }
@@ -131,7 +131,7 @@ static bool add_item(push_chunk *chunk, Py_ssize_t i)
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
 {
     Py_ssize_t total;
-    if (!core_queue_check_initialized(self) || (total = PyList_Size(items)) < 0) {
+    if (!core_queue_check_may_push(self) || (total = PyList_Size(items)) < 0) {
         return NULL;
     }
     push_chunk chunk = {self, items, PyList_New(total), jobq_bulk_new()};

@@ -242,6 +242,21 @@ static PyObject *queue_clone(core_queue *self, PyObject *Py_UNUSED(args))
     return (PyObject *)core_queue_clone(self);
 }
 
+bool core_queue_check_may_push(core_queue *self)
+{
+    if (!core_queue_check_initialized(self)) {
+        return false;
+    }
+    if (self->state->testers && strcmp(jobq_queue_driver(self->queue), "memory") != 0) {
+        PyErr_Format(PyExc_RuntimeError,
+                     "cannot push to %R while a JobTester uses another Queue; give the tester a "
+                     "Worker of this Queue (in pytest, override the fixture job_worker)",
+                     self->parent ? self->parent : self);
+        return false;
+    }
+    return true;
+}
+
 static PyObject *queue_on_pushed(core_queue *self, PyObject *callable)
 {
     core_replace(&self->on_pushed, callable);

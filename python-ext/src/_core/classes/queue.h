@@ -39,6 +39,8 @@ struct core_queue {
 PyTypeObject *core_queue_type(PyObject *module);
 /* Raises and returns false if the constructor was not called. */
 bool core_queue_check_initialized(core_queue *self);
+/* Also raises if a JobTester is active and the store is not in memory. */
+bool core_queue_check_may_push(core_queue *self);
 /* Locks the handle, which for a view is its parent's. */
 bool core_queue_lock(core_queue *self);
 void core_queue_unlock(core_queue *self);

@@ -11,13 +11,18 @@
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-/* Creates the library's worker with its own connection to the store, if the driver allows one. */
+/* A worker has its own connection to the store, if the driver allows one. */
+static core_queue *get_own_queue(core_queue *queue)
+{
+    const bool can_clone = strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
+    return can_clone ? core_queue_clone(queue) : (core_queue *)Py_NewRef((PyObject *)queue);
+}
+
 static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf *conf)
 {
     int rc = -1;
-    const bool can_clone = strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
     self->app_queue = (core_queue *)Py_NewRef((PyObject *)queue);
-    self->queue = can_clone ? core_queue_clone(queue) : (core_queue *)Py_NewRef((PyObject *)queue);
+    self->queue = get_own_queue(queue);
     if (!self->queue) {
         return false;
     }
@@ -27,6 +32,24 @@ static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf 
     }
     jobq_worker_set_failure_hooks(self->worker, true);
     return core_worker_install_hooks(self);
+}
+
+/* set_tested(bool): moves the worker and its Queue to a memory store for a JobTester, or back. */
+static PyObject *worker_set_tested(core_worker *self, PyObject *is_tested)
+{
+    int rc = 0;
+    CORE_CALL(self->app_queue, rc,
+              jobq_queue_use_memory(self->app_queue->queue, is_tested == Py_True));
+    core_queue *queue = core_check(self->state, rc) ? get_own_queue(self->app_queue) : NULL;
+    if (!queue) {
+        return NULL;
+    }
+    core_queue *previous = self->queue;
+    self->queue = queue;
+    jobq_worker_set_queue(self->worker, queue->queue);
+    self->state->testers += is_tested == Py_True ? 1 : -1;
+    Py_DECREF((PyObject *)previous);
+    Py_RETURN_NONE;
 }
 
 /* Worker(queue, {option: value}) */
@@ -293,6 +316,7 @@ static PyMethodDef methods[] = {
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
     {"configure", METHOD(core_worker_configure), METH_O, NULL},
+    {"set_tested", METHOD(worker_set_tested), METH_O, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
     {"may_retry", METHOD(worker_may_retry), METH_VARARGS, NULL},
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},
