@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import timedelta
 from uuid import UUID
@@ -245,3 +246,52 @@ def test_a_handler_can_execute_its_done_statement(job_tester) -> None:
     id = job_tester.queue.push("a", track=True)
     job_tester.run_pending()
     assert job_tester.queue.wait(id, 0) == 7
+
+
+@pytest.fixture(params=["delay", "adelay", "delay in a coroutine"])
+def push_immediately(request, job_tester):
+    """Pushes a task in immediate mode, in each way."""
+    job_tester.worker.register(add, broken, broken_async)
+    job_tester.run_immediately()
+
+    async def push(task, *args):
+        return await task.adelay(*args) if request.param == "adelay" else task.delay(*args)
+
+    return tasks.Task.delay if request.param == "delay" else lambda *args: asyncio.run(push(*args))
+
+
+def test_an_immediate_push_runs_its_job(push_immediately) -> None:
+    assert push_immediately(add, 1, 2).wait(0) == 3
+
+
+def test_an_immediate_push_works_in_another_thread(push_immediately) -> None:
+    with ThreadPoolExecutor(1) as thread:
+        assert thread.submit(push_immediately, add, 1, 2).result().wait(0) == 3
+
+
+@pytest.mark.parametrize("failing", [broken, broken_async])
+def test_an_immediate_push_raises_the_exception_of_its_job(push_immediately, failing) -> None:
+    with pytest.raises(KeyError, match="broken"):
+        push_immediately(failing)
+
+
+def test_an_immediate_push_runs_follow_up_jobs(job_tester, push_immediately) -> None:
+    @task("parent")
+    async def parent() -> None:
+        await add.adelay(1, 2)
+
+    job_tester.worker.register(parent)
+    push_immediately(parent)
+    assert job_tester.queue.wait(job_tester.assert_pushed(add).id, 0) == 3
+
+
+def test_immediate_mode_runs_flows(job_tester) -> None:
+    job_tester.worker.register(add)
+    job_tester.run_immediately()
+    assert job_tester.queue.wait(job_tester.queue.chain([add.message(1), add.message(2)]), 0)
+
+
+def test_immediate_mode_ends_with_the_tester() -> None:
+    with JobTester() as tester:
+        tester.run_immediately()
+    assert add.push(tester.queue, 1).info().state is State.READY

@@ -11,10 +11,14 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import signal
 import sys
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from typing import Any
+from unittest.mock import patch
 
 from . import _core, tasks
 from ._attempt import Attempt
@@ -53,6 +57,8 @@ class JobTester:
         self.queue = self.worker.queue
         self._pushed: list[JobInfo] = []
         self._errors: list[BaseException] = []
+        self._calls: list[None] = []  # an item for each push or run in progress, in any thread
+        self._at_exit = ExitStack()
 
     def __enter__(self) -> JobTester:
         self.worker._core.set_tested(True)
@@ -66,6 +72,7 @@ class JobTester:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
+        self._at_exit.close()
         tasks.set_default(self._previous_default)
         self.queue._listeners.remove(self._listener)
         self.worker._on_attempt_end = None
@@ -157,8 +164,12 @@ class JobTester:
         """
         if is_loop_running():
             raise RuntimeError("in an async test, use `await arun_pending()`, not run_pending()")
+        with _running_worker(), self._counted_call():
+            return self._run(raise_errors)
+
+    def _run(self, raise_errors: bool) -> int:
         count = 0
-        while self._check_run(self.worker.run_next(self._queues()), count, raise_errors):
+        while self._check_run(self.worker._run_one(self._queues()), count, raise_errors):
             count += 1
         return count
 
@@ -168,9 +179,13 @@ class JobTester:
         Async handlers run on the test's event loop, so they can use its connections. Synchronous
         handlers run in another thread, where a timeout cannot interrupt them.
         """
+        with _running_worker(allow_loop=True), self._counted_call():
+            return await self._arun(raise_errors)
+
+    async def _arun(self, raise_errors: bool) -> int:
         worker, count = self.worker, 0
         own_runner = worker._runner
-        with _running_worker(allow_loop=True), ThreadPoolExecutor(1, "jobqueue-test") as thread:
+        with ThreadPoolExecutor(1, "jobqueue-test") as thread:
             worker._runner = runner = _TestLoopRunner(worker._core, asyncio.get_running_loop())
             try:
                 while self._check_run(await self._run_next_in(thread, runner), count, raise_errors):
@@ -222,6 +237,48 @@ class JobTester:
             error = AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
         if error is not None:
             self._errors.append(error)
+
+    # ---- immediate mode ----------------------------------------------------------------------
+
+    def run_immediately(self) -> None:
+        """From now on, each push, flow and signal ends with run_pending(), and raises its errors.
+
+        Delayed jobs still need advance(). A push that overlaps another push or a job leaves its
+        jobs to that one, so the jobs that a job pushes run after it.
+        """
+        # Test clients push from other threads, which cannot install the handler for timeouts.
+        previous = signal.signal(signal.SIGURG, _core.interrupt)
+        self._at_exit.callback(signal.signal, signal.SIGURG, previous or signal.SIG_DFL)
+        for method in "push", "push_many", "batch", "chain", "graph", "signal":
+            for name, wrapper in (method, self._push_and_run), (f"a{method}", self._apush_and_run):
+                wrapped = partial(wrapper, getattr(self.queue, name))
+                self._at_exit.enter_context(patch.object(self.queue, name, wrapped))
+
+    @contextmanager
+    def _counted_call(self) -> Iterator[None]:
+        self._calls.append(None)
+        try:
+            yield
+        finally:
+            self._calls.pop()
+
+    def _push_and_run(self, push: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+        with self._counted_call():
+            result = push(*args, **options)
+            if len(self._calls) == 1 and is_loop_running():  # async handlers need another loop
+                context = contextvars.copy_context()
+                with ThreadPoolExecutor(1, "jobqueue-test") as thread:
+                    thread.submit(lambda: context.run(self._run, True)).result()
+            elif len(self._calls) == 1:
+                self._run(raise_errors=True)
+        return result
+
+    async def _apush_and_run(self, push: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+        with self._counted_call():
+            result = await push(*args, **options)
+            if len(self._calls) == 1:
+                await self._arun(raise_errors=True)
+        return result
 
 
 class _TestLoopRunner(Runner):
