@@ -957,12 +957,41 @@ def test_enqueue_continues_the_trace(project, options):
     )
 
 
-def test_the_job_tester_works_with_pytest_django(project):
+def run_pytest(project, module):
     arguments = ["-c", os.devnull, "-p", "no:cacheprovider", "-p", "pytest_django.plugin"]
     arguments += ["-p", "jobqueue.pytest_plugin", "--disable-plugin-autoload"]
-    arguments += [str(HERE / "django_project/shop/pytest_cases.py")]
+    arguments += [str(HERE / f"django_project/shop/{module}.py")]
     script = f"os.environ.pop('PYTEST_ADDOPTS', None); assert pytest.main({arguments}) == 0"
-    assert "5 passed" in project.run(script)
+    return project.run(script)
+
+
+def test_the_job_tester_works_with_pytest_django(project):
+    assert "6 passed" in run_pytest(project, "pytest_cases")
+
+
+@pytest.mark.parametrize("runner", ["django", "pytest"])
+def test_tests_accept_the_code_of_the_guides(project, runner):
+    project.options = {
+        "IMPORTS": ["shop.guide_cases"],
+        "WORKER": {"processes": 4, "timeout": 120},
+        "POOLS": {"mail": {"queues": ["mail"], "processes": 2}, "main": {"max_processes": 16}},
+        "LIMITS": [{"queue": "default", "group": "shop:*", "concurrency": 2}],
+    }
+    if runner == "pytest":
+        assert "36 passed" in run_pytest(project, "guide_cases")
+    else:
+        assert "Ran 36 tests" in project.manage("test", "shop.guide_cases", "--noinput")
+
+
+@on_sqlite
+def test_tasks_of_the_backport_run_on_every_django_version(project, tmp_path, monkeypatch):
+    # Installing it in both environments would leave Django 6 without it untested.
+    packages = HERE.parents[1] / "build/frameworks-django52/lib/python3.11/site-packages"
+    for package in packages.glob("django_*"):
+        (tmp_path / package.name).symlink_to(package)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    project.options["IMPORTS"] = ["shop.backport_cases"]
+    assert "Ran 2 tests" in project.manage("test", "shop.backport_cases")
 
 
 @on_sqlite

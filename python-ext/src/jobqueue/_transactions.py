@@ -399,7 +399,8 @@ class Transactions:
             return
         try:
             for connection in django_connections():
-                connection.queries_log.clear()
+                if not connection.force_debug_cursor:  # set by assertNumQueries()
+                    connection.queries_log.clear()
                 if id(connection) not in self._of_caller and not connection.in_atomic_block:
                     connection.close_if_unusable_or_obsolete()
         except Exception as error:

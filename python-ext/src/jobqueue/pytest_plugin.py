@@ -29,7 +29,10 @@ def job_worker() -> Iterator[Worker]:
 @pytest.fixture
 def job_tester(job_worker: Worker) -> Iterator[JobTester]:
     """A jobqueue.testing.JobTester. Task.delay() pushes to its in-memory queue."""
-    with JobTester(job_worker) as tester:
+    tester_class = JobTester
+    if _is_django_project():
+        from .django.testing import _DjangoJobTester as tester_class
+    with tester_class(job_worker) as tester:
         yield tester
 
 

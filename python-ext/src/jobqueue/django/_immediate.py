@@ -20,6 +20,18 @@ from ._results import new_result, update
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
 
 
+def _require_worker(owner: object, name: str) -> Any:
+    raise AttributeError(
+        f'"{name}" is not available on the immediate task backend; in a test, use '
+        "jobqueue.django.testing.job_tester() and its run_immediately()"
+    )
+
+
+def explain_backend_attribute(backend: object, name: str) -> Any:
+    is_ours = name in ("queue", "message", "push", "create_worker")
+    return _require_worker(backend, name) if is_ours else object.__getattribute__(backend, name)
+
+
 def job_of(context: Any) -> ImmediateJob:
     result = context.task_result
     if not isinstance(result.task.get_backend(), IMMEDIATE_BACKENDS):
@@ -32,6 +44,7 @@ class ImmediateJob(StepMethods):
 
     attempt = 1
     _worker = None
+    __getattr__ = _require_worker
 
     def __init__(self, id: str, alias: str) -> None:
         self.id, self._alias, self._run = id, alias, _Run()
@@ -56,6 +69,13 @@ class ImmediateJob(StepMethods):
 
     def is_suspended(self) -> bool:
         return False
+
+    is_cancelled = is_stopping = is_suspended
+
+    def progress(self, percent: float = 0, note: str | None = None) -> None:
+        """Does nothing, because there is no worker to report to."""
+
+    checkpoint = extend = keep_alive = progress
 
     def _call(self, name: str, messages: Any, keys: bytes, within: Any) -> Any:
         children = [self._run_child(message) for message in messages]

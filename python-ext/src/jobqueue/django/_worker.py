@@ -188,7 +188,7 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
 
 def _close_own_connections() -> str | None:
     """Returns the name of a connection that was in an explicit transaction."""
-    if threading.current_thread() is threading.main_thread():  # those of an async TestCase
+    if threading.current_thread() is threading.main_thread():  # those of a test
         return None
     try:
         return end_django_transactions()

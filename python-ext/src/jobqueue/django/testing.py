@@ -1,18 +1,25 @@
 # SPDX-License-Identifier: MIT
-# mypy: disable-error-code="import"
+# mypy: disable-error-code="import, no-any-return", allow-untyped-calls
 """Helpers for the tests of a Django project."""
 from __future__ import annotations
 
+import asyncio
 import inspect
-from collections.abc import Iterator
+import threading
+from collections.abc import Awaitable, Iterator
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from typing import Any
 from unittest.mock import patch
 
+from asgiref.sync import async_to_sync, sync_to_async
 from django.conf import settings
 from django.core.signals import setting_changed
-from django.db import connections
+from django.db import connections, transaction
 
+from .._callbacks import await_result
+from .._core import Job
+from .._runner import Runner
 from ..records import JobInfo
 from ..testing import JobTester
 from ..worker import Worker
@@ -33,14 +40,62 @@ def job_tester() -> Iterator[JobTester]:
     Inside the block, all backends in TASKS enqueue to one store in memory. In a TestCase, call
     self.enterContext(job_tester()).
     """
-    with _memory_worker() as worker, JobTester(worker) as tester:
+    with _memory_worker() as worker, _DjangoJobTester(worker) as tester:
         yield tester
+
+
+class _DjangoJobTester(JobTester):
+    """Runs synchronous code in the main thread, whose connections have the test's transaction."""
+
+    def __enter__(self) -> JobTester:
+        runner = _AsgirefRunner(self.worker._core)
+        self._at_exit.enter_context(patch.object(self.worker, "_runner", runner))
+        return super().__enter__()
+
+    async def arun_pending(self, *, raise_errors: bool = True) -> int:
+        if threading.current_thread() is threading.main_thread():  # as with pytest-asyncio
+            return await super().arun_pending(raise_errors=raise_errors)
+        return await sync_to_async(self.run_pending)(raise_errors=raise_errors)
+
+    async def _arun(self, raise_errors: bool) -> int:
+        if threading.current_thread() is threading.main_thread():
+            return await super()._arun(raise_errors)
+        return await sync_to_async(self._run)(raise_errors)
+
+    def run_immediately(self) -> None:
+        super().run_immediately()
+        end = transaction.Atomic.__exit__  # in a TestCase, no hook reports the end of a block
+
+        def end_and_run(*args: Any) -> Any:
+            has_jobs = getattr(self.queue, "_awaiting_test_commit", None)
+            return self._push_and_run(end, *args) if has_jobs else end(*args)
+
+        self._at_exit.enter_context(patch.object(transaction.Atomic, "__exit__", end_and_run))
+
+
+class _AsgirefRunner(Runner):
+    """Awaits with async_to_sync(), so that the ORM's async methods run in the calling thread."""
+
+    def wait(self, value: Awaitable[Any]) -> tuple[bool, Any]:
+        async def run() -> Any:
+            self._core.set_cancel_callback(partial(self._cancel, asyncio.current_task()))
+            try:
+                return await await_result(value)
+            finally:
+                self._core.set_cancel_callback(None)
+
+        return self._core.call(async_to_sync(run), ())
+
+    def allow_reuse(self, job: Job) -> None:
+        job._set_cooperative()
 
 
 @contextmanager
 def _memory_worker() -> Iterator[Worker]:
     default = tasks.default_task_backend.options
     shared = {"DSN": "memory:", **{key: default.get(key) for key in ("DATABASE", "ENQUEUE")}}
+    if not hasattr(settings, "TASKS"):  # django-tasks keeps its default elsewhere
+        settings.TASKS = dict(tasks.task_backends.settings)
     entries = {}
     for alias, entry in settings.TASKS.items():
         if not isinstance(backend := tasks.task_backends[alias], Backend):

@@ -8,7 +8,7 @@ from jobqueue.django import testing
 
 from .api import SUCCESSFUL
 from .models import notes
-from .tasks import native_note, note, ship
+from .tasks import anote, native_note, note, ship
 
 
 @pytest.mark.parametrize(
@@ -28,6 +28,12 @@ def test_tasks_follow_the_transactions_of_the_application(_, job_tester):
         job_tester.assert_not_pushed(task, text="rolled back")
     job_tester.run_pending()
     assert notes() == ["plain", "committed", "committed"]
+
+
+def test_an_async_task_uses_the_connection_of_the_test(db, job_tester, django_assert_num_queries):
+    with django_assert_num_queries(1):
+        anote.enqueue("async")
+        job_tester.run_pending()
 
 
 def test_a_child_counts_as_pushed(db, job_tester):
