@@ -12,6 +12,7 @@ USE_TZ = _test["use_tz"]
 INSTALLED_APPS = ["jobqueue.django", "shop"]
 TASK_API = "django.tasks" if django.VERSION >= (6, 0) else "django_tasks"
 DATABASES = {"default": _test["database"]}
+DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 QUEUES = ["default", "mail"]
 TASKS = {
     "default": {
