@@ -82,7 +82,8 @@ class Message(kombu.Message):
     def __init__(self, job: Job | JobInfo, **options: Any) -> None:
         payload = job.payload
         super().__init__(payload["body"], job, **json.loads(payload["envelope"]), **options)
-        self.delivery_info["redelivered"] = job.attempt > 1 or job.releases > 0
+        if job.attempt > 1 or job.releases:
+            self.delivery_info["redelivered"] = True
 
 
 class Channel(virtual.Channel):
