@@ -10,7 +10,8 @@ from celery.result import AsyncResult, GroupResult, allow_join_result
 
 from application import app, history
 from common_tasks import add, describe, echo, fail, request_fields, retry_once, total
-from harness import failure, open_gate, program, raised, wait_for_gate, wait_for_tasks_at_gate
+from harness import failure, open_gate, program, raised, require_celery
+from harness import wait_for_gate, wait_for_tasks_at_gate
 
 
 @program
@@ -68,6 +69,7 @@ def raise_http_error():
 
 @program
 def unpicklable_exception():
+    require_celery(5, 3)  # the pool of 5.2 then overwrites the result with an error of its own
     return failure(raise_http_error.delay())
 
 
