@@ -142,6 +142,7 @@ def test_a_queue_can_be_counted_and_purged_through_kombu(app):
     app.send_task("note")
     with app.connection() as connection:
         assert connection.default_channel.queue_declare("celery").message_count == 1
+        assert connection.default_channel.client.llen("celery") == 1
     assert app.control.purge() == 1
 
 

@@ -18,7 +18,7 @@ import warnings
 from contextlib import suppress
 from datetime import datetime
 from queue import Empty
-from typing import Any
+from typing import Any, NoReturn
 
 import kombu
 from celery.exceptions import ImproperlyConfigured
@@ -86,6 +86,16 @@ class Message(kombu.Message):
             self.delivery_info["redelivered"] = True
 
 
+class _RedisClient:
+    """Applications commonly read a queue's length with channel.client.llen(queue)."""
+
+    def __init__(self, channel: Channel) -> None:
+        self.llen = channel._size
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(f"jobqueue's channel.client has llen() but no {name}(); use app.queue")
+
+
 class Channel(virtual.Channel):
     """Publishes tasks. It also consumes them, for the worker of celery.contrib.testing."""
 
@@ -95,6 +105,7 @@ class Channel(virtual.Channel):
     def __init__(self, connection: Any, **options: Any) -> None:
         super().__init__(connection, **options)
         self.app = connection.app
+        self.client = _RedisClient(self)
 
     def basic_publish(self, message: Any, exchange: str, routing_key: str, **options: Any) -> None:
         if "task" not in message["headers"]:
