@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import math
+import multiprocessing
 import os
 from functools import partial
 from typing import Any
@@ -29,7 +30,6 @@ class CeleryWorker(Worker):
     """
 
     pool_cls = "prefork"  # Celery's Django support reads this
-    _limits_per_child = True
     _traces_with_sentry = False  # Sentry's Celery integration does
 
     def __init__(self, app: Any) -> None:
@@ -120,6 +120,7 @@ class CeleryWorker(Worker):
     def _on_child_started(self, event: Event) -> None:
         app = self.app
         if self._is_child:
+            multiprocessing.current_process().name = f"ForkPoolWorker-{os.getpid()}"  # for the log
             app.on_after_fork.send(app)
             if app.conf.worker_redirect_stdouts and not self._has_custom_logging:
                 app.log.redirect_stdouts(app.conf.worker_redirect_stdouts_level)
