@@ -100,6 +100,11 @@ def worker_options(conf: Any, queue_count: int) -> dict[str, Any]:
     }
     if queue_count > 1 and conf.broker_transport_options.get("queue_order_strategy") != "priority":
         options["weights"] = [1] * queue_count
+    if any(
+        s.receivers
+        for s in (signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup)
+    ):
+        options["preload"] = True  # a child that loaded the application would call them again
     return {**options, **conf.get("jobqueue_worker", {})}
 
 
