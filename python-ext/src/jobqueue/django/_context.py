@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from .._core import Job
 from ._api import packages, tasks
-from ._immediate import explain_backend_attribute, job_of
+from ._immediate import job_of
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -20,4 +20,3 @@ class TaskContext(tasks.TaskContext):
 # Django's immediate backend creates the context itself, and has no setting for its class.
 for _package in packages:
     _package.TaskContext.job = property(job_of)
-    _package.backends.immediate.ImmediateBackend.__getattr__ = explain_backend_attribute

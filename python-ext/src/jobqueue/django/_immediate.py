@@ -20,18 +20,6 @@ from ._results import new_result, update
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
 
 
-def _require_worker(owner: object, name: str) -> Any:
-    raise AttributeError(
-        f'"{name}" is not available on the immediate task backend; in a test, use '
-        "jobqueue.django.testing.job_tester() and its run_immediately()"
-    )
-
-
-def explain_backend_attribute(backend: object, name: str) -> Any:
-    is_ours = name in ("queue", "message", "push", "create_worker")
-    return _require_worker(backend, name) if is_ours else object.__getattribute__(backend, name)
-
-
 def job_of(context: Any) -> ImmediateJob:
     result = context.task_result
     if not isinstance(result.task.get_backend(), IMMEDIATE_BACKENDS):
@@ -44,11 +32,16 @@ class ImmediateJob(StepMethods):
 
     attempt = 1
     _worker = None
-    __getattr__ = _require_worker
 
     def __init__(self, id: str, alias: str) -> None:
         self.id, self._alias, self._run = id, alias, _Run()
         self._run.in_thread = lambda call: sync_to_async(call)()  # the thread of the transaction
+
+    def __getattr__(self, name: str) -> Any:
+        raise AttributeError(
+            f'"{name}" is not available on the immediate task backend; in a test, use '
+            "jobqueue.django.testing.job_tester() and its run_immediately()"
+        )
 
     def _step_begin(self, name: str) -> _Outcome:
         return _Outcome("running")

@@ -48,7 +48,12 @@ def _default_queue() -> Any:
     """Called for each delay(), because the test runner switches to another database."""
     from ._api import tasks
 
-    return tasks.default_task_backend.queue
+    if (queue := getattr(tasks.default_task_backend, "queue", None)) is None:
+        raise RuntimeError(
+            "delay() has no queue, because the default task backend is not jobqueue's; in a test, "
+            "use jobqueue.django.testing.job_tester() and its run_immediately()"
+        )
+    return queue
 
 
 def _migrate_stores(using: str, verbosity: int = 0, **kwargs: Any) -> None:
