@@ -185,6 +185,19 @@ def test_ping_finds_only_live_workers(project):
     assert control.ping() == []
 
 
+def test_the_options_of_a_pool_override_celerys_settings(project):
+    project.settings["worker_concurrency"] = 1
+    output = project.run("jobqueue", "work", "--app=extended:worker", "--stop-when-empty")
+    assert "(3 processes)" in output
+
+
+def test_native_tasks_share_the_worker(project):
+    project.app.send_task("note", ["celery"])
+    project.queue.push("native", {"text": "native"})
+    project.run("jobqueue", "work", "--app=extended:worker", "--stop-when-empty")
+    assert sorted(project.ledger()) == ["celery", "native"]
+
+
 def test_manage_py_finds_the_store_and_the_tasks(project):
     project.app.send_task("note", ["ran"])
     project.run("django", "jobqueue", "work", "--stop-when-empty", "--settings=django_settings")

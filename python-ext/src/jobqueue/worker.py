@@ -81,6 +81,7 @@ class Worker:
         self._transactions = Transactions()
         self._handlers: list[_Handler] = []
         self._pools: Pools = {}
+        self._pool_options: dict[str, Any] = {}  # of the pool that this process runs
         self._middleware: list[Handler] = []
         self._listeners: dict[str, list[Listener]] = {}
         self._has_outcome_listener = False
@@ -293,6 +294,7 @@ class Worker:
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
         def run_pool(name: str, queues: list[str], options: dict[str, Any]) -> int:
+            self._pool_options = options
             self._core.configure(options)
             return self._run_worker(queues, overrides, output)
 

@@ -39,6 +39,10 @@ class CeleryWorker(Worker):
         self.hostname = default_nodename(None)
         self._has_tasks = False
         self._has_custom_logging = False
+        self.on("worker.starting", self._on_starting)
+        self.on("child.started", self._on_child_started)
+        self.on("child.stopping", self._on_child_stopping)
+        self.on("worker.stopping", self._on_stopping)
 
     def _run_one(self, queues: Any) -> bool:
         self._register_tasks()
@@ -52,18 +56,17 @@ class CeleryWorker(Worker):
         signals.celeryd_init.send(
             self.hostname, instance=self, conf=conf, options={"queues": queues}
         )
-        app.amqp.queues.select(queues)
+        try:
+            app.amqp.queues.select(queues)
+        except KeyError as error:  # task_create_missing_queues is off
+            raise ValueError(f"cannot serve the queue {error}: it is not in task_queues") from None
         signals.worker_init.send(self)
         level = conf.get("jobqueue_log_level", "WARNING")
         self._has_custom_logging = bool(app.log.setup(level, hostname=self.hostname))
         signals.celeryd_after_setup.send(self.hostname, instance=self, conf=conf)
         queues = [queue.name for queue in app.amqp.queues.consume_from.values()]
-        self._core.configure(_settings.worker_options(conf, len(queues)))
+        self._core.configure(_settings.worker_options(conf, len(queues)) | self._pool_options)
         self._register_tasks()
-        self.on("worker.starting", self._on_starting)
-        self.on("child.started", self._on_child_started)
-        self.on("child.stopping", self._on_child_stopping)
-        self.on("worker.stopping", self._on_stopping)
         if not self._core.is_spawned():
             self._store_rate_limits(queues)
         return super()._run_worker(queues, overrides, output)
