@@ -121,6 +121,11 @@ def test_publishing_without_a_usable_store_names_the_setting(settings):
     assert "secret" not in str(error.value)
 
 
+def test_connecting_without_a_store_fails_like_connecting_without_a_broker():
+    with pytest.raises(OSError, match="set jobqueue_dsn"):
+        Celery().connection().channel()
+
+
 def test_eager_mode_needs_no_store():
     app = Celery(broker="amqp://", task_always_eager=True)
     assert app.task(twice, shared=False).delay(3).get() == 6

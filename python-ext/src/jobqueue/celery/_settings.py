@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# mypy: disable-error-code="import"
+# mypy: disable-error-code="import", allow-subclassing-any
 """Translates Celery's settings, and finds the features that jobqueue does not support."""
 from __future__ import annotations
 
@@ -35,6 +35,10 @@ _UNSENT_SIGNALS = (
 )
 
 
+class NoStore(ImproperlyConfigured, ConnectionError):
+    """Applications catch OSError, because Celery without a broker fails to connect to localhost."""
+
+
 def open_store(conf: Any) -> Queue:
     """Returns the application's Queue, or raises ImproperlyConfigured."""
     try:
@@ -42,7 +46,7 @@ def open_store(conf: Any) -> Queue:
         defaults = {key: value for key, value in _STORE_DEFAULTS.items() if f"{key}=" not in dsn}
         return Queue(dsn, queue=conf.task_default_queue, **defaults)
     except ValueError as error:
-        raise ImproperlyConfigured(
+        raise NoStore(
             f"jobqueue cannot select a store: {error}; set jobqueue_dsn or $JOBQUEUE_DSN to the "
             "DSN of a Redis, PostgreSQL, MySQL or SQLite database"
         ) from None
