@@ -286,6 +286,12 @@ def test_a_rate_limit_covers_all_workers_and_producers_that_lack_the_task(projec
     assert [job.blocked_by for job in project.queue.jobs("celery", "blocked")] == ["group_rate"]
 
 
+def test_a_task_with_a_rate_limit_cannot_be_published_to_a_group(app):
+    task = app.task(twice, rate_limit="1/s", shared=False)
+    with pytest.raises(ImproperlyConfigured, match="both a rate_limit and a group"):
+        task.apply_async([1], headers={"jobqueue_group": "shop:1"})
+
+
 def test_a_task_obeys_the_limit_of_its_group(project):
     project.queue.limit("celery", "shop:*", rate=1, per=3600)
     for group in "shop:1", "shop:1", "shop:2":

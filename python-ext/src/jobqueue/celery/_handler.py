@@ -75,7 +75,8 @@ class TaskHandler:
     def run(self, job: Job, payload: Any) -> None:
         request = self._request(job)
         if self.has_rate_limit and not payload["rate_limited"]:  # the producer lacks the task
-            return push(self.app, job.queue, payload["body"], json.loads(payload["envelope"]), True)
+            message = payload["body"], json.loads(payload["envelope"])
+            return push(self.app, job.queue, *message, id_was_known=True, rate_limited=True)
         if payload["id_was_known"] and is_revoked(self.app.queue, request.id):
             self.app.queue.cancel(job.id)
             return job.release()

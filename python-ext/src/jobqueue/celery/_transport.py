@@ -31,9 +31,9 @@ from .._core import Job
 from ..errors import DuplicateJob, OutcomeUnknown, StoreError
 from ..records import JobInfo
 from ._control import is_revoked, job_ids
-from ._settings import EVENTS, PICKLE, RPC, job_priority, starts_per_second
+from ._settings import EVENTS, PICKLE, RPC, job_priority
 
-ID_WAS_KNOWN = "jobqueue_id_was_known"  # a message property that send_task() adds
+FLAGS = "jobqueue_flags"  # the message property in which send_task() passes arguments for push()
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
 
@@ -46,11 +46,18 @@ def _as_utf8(text: Any) -> str:
     return str(text).encode(errors="backslashreplace").decode()
 
 
-def push(app: Any, queue: str, body: Any, envelope: dict[str, Any], id_was_known: bool) -> None:
+def push(
+    app: Any,
+    queue: str,
+    body: Any,
+    envelope: dict[str, Any],
+    id_was_known: bool = False,
+    rate_limited: bool = False,
+) -> None:
     """Stores a task message. As in Celery, it runs even if another message has its task id."""
     headers = envelope["headers"]
     name, group = headers["task"], headers.get("jobqueue_group")
-    if rate_limited := bool(app.finalized and starts_per_second(app.tasks.get(name))):
+    if rate_limited:
         if group:
             raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
         group = rate_limit_group(name)
@@ -117,16 +124,16 @@ class Channel(virtual.Channel):
             )
         if message["content-type"] == "application/x-python-serialize":
             raise ImproperlyConfigured(f'cannot publish "{message["headers"]["task"]}": {PICKLE}')
-        id_was_known = message["properties"].get(ID_WAS_KNOWN, False)
+        flags = message["properties"].get(FLAGS, {})
         envelope = {
             "content_type": message["content-type"],
             "content_encoding": message["content-encoding"],
             "headers": message["headers"],
-            "properties": {k: v for k, v in message["properties"].items() if k != ID_WAS_KNOWN},
+            "properties": {k: v for k, v in message["properties"].items() if k != FLAGS},
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
         for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
-            push(self.app, queue, message["body"], envelope, id_was_known)
+            push(self.app, queue, message["body"], envelope, **flags)
 
     def _bound_queues(self, exchange: str, routing_key: str) -> Any:
         """The store keeps no bindings, so they come from the application's task_queues."""

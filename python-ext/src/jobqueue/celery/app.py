@@ -14,8 +14,8 @@ from kombu import Connection
 from ..queue import Queue
 from ..worker import Worker as BaseWorker
 from ._control import Control
-from ._settings import open_store, workers_run_beat
-from ._transport import ID_WAS_KNOWN, Transport
+from ._settings import open_store, starts_per_second, workers_run_beat
+from ._transport import FLAGS, Transport
 
 
 class Celery(celery.Celery):
@@ -74,8 +74,10 @@ class Celery(celery.Celery):
 
     def send_task(self, name: str, *args: Any, **options: Any) -> Any:
         """Celery's send_task(), through which every task is published."""
-        if options.get("task_id"):
-            options[ID_WAS_KNOWN] = True
+        options[FLAGS] = {
+            "id_was_known": bool(options.get("task_id")),
+            "rate_limited": bool(starts_per_second(options.get("task_type"))),
+        }
         return super().send_task(name, *args, **options)
 
     def Worker(self, **options: Any) -> NoReturn:
