@@ -292,6 +292,16 @@ def test_a_task_with_a_rate_limit_cannot_be_published_to_a_group(app):
         task.apply_async([1], headers={"jobqueue_group": "shop:1"})
 
 
+def test_removing_a_rate_limit_releases_the_waiting_tasks(project):
+    for text in "first", "second":
+        project.app.send_task("hourly", [text])
+    project.work()
+    project.settings["task_annotations"] = {"hourly": {"rate_limit": None}}
+    project.work()
+    assert project.queue.limits() == []
+    project.run_until(lambda: len(project.ledger()) == 2, *WORK)
+
+
 def test_a_task_obeys_the_limit_of_its_group(project):
     project.queue.limit("celery", "shop:*", rate=1, per=3600)
     for group in "shop:1", "shop:1", "shop:2":

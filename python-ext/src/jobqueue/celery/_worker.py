@@ -6,6 +6,7 @@ from __future__ import annotations
 import math
 import multiprocessing
 import os
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -15,6 +16,7 @@ from celery.result import denied_join_result
 from celery.utils.nodenames import default_nodename
 
 from .._reporting import log
+from ..errors import StoreError
 from ..records import Event, JobInfo
 from ..worker import Worker
 from . import _settings
@@ -69,6 +71,8 @@ class CeleryWorker(Worker):
         self._register_tasks()
         if not self._core.is_spawned():
             self._store_rate_limits(queues)
+            with suppress(StoreError):  # a worker may start before its store
+                self._remove_former_rate_limits(queues)
         return super()._run_worker(queues, overrides, output)
 
     def _register_tasks(self) -> None:
@@ -108,6 +112,13 @@ class CeleryWorker(Worker):
                     self.queue.limit(
                         queue, rate_limit_group(name), rate=rate, per=rate / per_second
                     )
+
+    def _remove_former_rate_limits(self, queues: list[str]) -> None:
+        groups = {rate_limit_group(n) for n, task in self.app.tasks.items() if not task.rate_limit}
+        for queue in queues:
+            for limit in self.queue.limits(queue):
+                if limit["group"] in groups:
+                    self.queue.remove_limit(queue, limit["group"])
 
     def _log_dead_job(self, info: JobInfo, cause: str) -> None:
         if info.name not in self.app.tasks:  # Celery logs the end of its tasks
