@@ -251,6 +251,13 @@ def test_retrying_a_dead_task_continues_its_chain(project):
     assert project.ledger() == ["repaired"]
 
 
+def test_a_chain_continues_after_an_outage_of_the_store(project):
+    project.settings["broker"] += "?read_timeout=0.2"
+    (project.app.signature("lock_store", [3]) | project.app.signature("note")).delay()
+    project.run_until(lambda: project.ledger() or project.queue.dead(), *WORK)
+    assert project.ledger() == ["continued"]
+
+
 def test_an_unknown_task_waits_for_a_deployment(project):
     result = project.app.send_task("new")
     project.work()

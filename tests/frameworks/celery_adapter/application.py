@@ -3,6 +3,8 @@
 import json
 import os
 import signal
+import sqlite3
+import threading
 import time
 from pathlib import Path
 
@@ -46,3 +48,11 @@ def revoke_and_retry(self, countdown):
     record("started")
     app.control.revoke(self.request.id)
     raise self.retry(countdown=countdown)
+
+
+@app.task(name="lock_store")
+def lock_store(seconds):
+    database = sqlite3.connect("queue.db", timeout=90, check_same_thread=False)
+    database.execute("BEGIN IMMEDIATE")
+    threading.Timer(seconds, database.close).start()
+    return "continued"

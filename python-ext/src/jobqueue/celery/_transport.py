@@ -14,7 +14,9 @@ See https://docs.celeryq.dev/en/stable/internals/protocol.html for the message (
 """
 from __future__ import annotations
 
+import time
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
 from queue import Empty
@@ -34,6 +36,7 @@ from ._control import is_revoked, job_ids
 from ._settings import EVENTS, PICKLE, RPC, job_priority
 
 FLAGS = "jobqueue_flags"  # the message property in which send_task() passes arguments for push()
+_OUTAGE_SECONDS = 300  # longer than a failover
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
 
@@ -81,6 +84,21 @@ def push(
             app.queue.push(name, payload, id=id, **options)
             return
     app.queue.push(name, payload, **options)
+
+
+def _call_store(app: Any, function: Callable[..., Any], *args: Any, **options: Any) -> Any:
+    """In a task, waits for an unavailable store. An error would end its chain or its retries."""
+    deadline = time.monotonic() + _OUTAGE_SECONDS
+    while True:
+        try:
+            return function(*args, **options)
+        except StoreError as error:
+            if (
+                not (app.current_worker_task and error.is_retryable())
+                or time.monotonic() > deadline
+            ):
+                raise
+        time.sleep(0.5)
 
 
 class Message(kombu.Message):
@@ -133,7 +151,7 @@ class Channel(virtual.Channel):
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
         for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
-            push(self.app, queue, message["body"], envelope, **flags)
+            _call_store(self.app, push, self.app, queue, message["body"], envelope, **flags)
 
     def _bound_queues(self, exchange: str, routing_key: str) -> Any:
         """The store keeps no bindings, so they come from the application's task_queues."""
@@ -151,7 +169,7 @@ class Channel(virtual.Channel):
         )
 
     def _size(self, queue: str) -> int:
-        stats = self.app.queue.stats(queue, minutes=0)
+        stats = _call_store(self.app, self.app.queue.stats, queue, minutes=0)
         return int(stats.ready + stats.blocked)
 
     def _purge(self, queue: str) -> int:
@@ -186,5 +204,5 @@ class Transport(virtual.Transport):
     def establish_connection(self) -> Any:
         if str(self.app.conf.result_backend).startswith("rpc"):
             raise ImproperlyConfigured(RPC)
-        self.app.queue.ping()
+        _call_store(self.app, self.app.queue.ping)
         return super().establish_connection()
