@@ -242,6 +242,12 @@ def test_a_hard_time_limit_is_located_in_the_task(project):
     assert "application.py" in project.queue.find(result.id).last_error["location"]
 
 
+def test_the_timeout_of_the_worker_is_a_hard_time_limit(project):
+    result = project.app.send_task("hang")
+    project.work("--timeout=2")
+    assert (type(result.result).__name__, result.result.args[0] >= 2) == ("TimeLimitExceeded", True)
+
+
 def test_retrying_a_dead_task_continues_its_chain(project):
     (project.app.signature("read", ["file"]) | project.app.signature("note")).delay()
     project.work()

@@ -138,7 +138,8 @@ class TaskHandler:
             )
         cause = WorkerLostError(str(error or info.reason))
         if info.reason == "timed_out":
-            cause = TimeLimitExceeded(limit := request.time_limits[0] or task.time_limit)
+            elapsed = round((last["ended"] - last["started"]).total_seconds(), 1)  # for --timeout
+            cause = TimeLimitExceeded(limit := request.time_limits[0] or task.time_limit or elapsed)
             request.on_timeout(soft=False, timeout=limit)
         elif task.acks_late and task.reject_on_worker_lost:  # on_failure() expects another attempt
             task.backend.mark_as_failure(request.id, cause, **_backend_options(request))
