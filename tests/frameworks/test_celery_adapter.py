@@ -203,6 +203,11 @@ def test_native_tasks_share_the_worker(project):
     assert sorted(project.ledger()) == ["celery", "native"]
 
 
+def test_ping_does_not_take_the_caller_of_revoke_for_a_worker(project):
+    project.app.control.revoke("id")
+    assert project.app.control.ping() == []
+
+
 def test_manage_py_finds_the_store_and_the_tasks(project):
     project.app.send_task("note", ["ran"])
     project.run("django", "jobqueue", "work", "--stop-when-empty", "--settings=django_settings")

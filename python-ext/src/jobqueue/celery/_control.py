@@ -83,7 +83,8 @@ class Control(control.Control):
                 f'jobqueue does not support Celery\'s remote control command "{command}"; use the '
                 "jobqueue commands, or methods of app.queue such as workers(), jobs() and stats()"
             )
-        nodes = sorted({f"celery@{worker['host']}" for worker in self.app.queue.workers()})
+        workers = self.app.queue.workers()  # including callers of reserve(), which have no handlers
+        nodes = sorted({f"celery@{worker['host']}" for worker in workers if worker["handlers"]})
         replies = [{node: {"ok": "pong"}} for node in nodes if node in (destination or nodes)]
         if callback := options.get("callback"):
             for reply in replies:
