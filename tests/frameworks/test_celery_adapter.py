@@ -208,6 +208,13 @@ def test_ping_does_not_take_the_caller_of_revoke_for_a_worker(project):
     assert project.app.control.ping() == []
 
 
+def test_native_tasks_in_task_modules_are_registered(project):
+    project.settings["include"] = ["native"]
+    project.queue.push("native", {"text": "native"})
+    project.work()
+    assert project.ledger() == ["native"]
+
+
 def test_manage_py_finds_the_store_and_the_tasks(project):
     project.app.send_task("note", ["ran"])
     project.run("django", "jobqueue", "work", "--stop-when-empty", "--settings=django_settings")

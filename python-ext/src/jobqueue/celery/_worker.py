@@ -6,6 +6,7 @@ from __future__ import annotations
 import math
 import multiprocessing
 import os
+import sys
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -18,6 +19,7 @@ from celery.utils.nodenames import default_nodename
 from .._reporting import log
 from ..errors import StoreError
 from ..records import Event, JobInfo
+from ..tasks import find_tasks
 from ..worker import Worker
 from . import _settings
 from ._beat import Scheduler, job_name
@@ -90,6 +92,9 @@ class CeleryWorker(Worker):
             self.handle(
                 name, handler.run, failed=handler.failed, timeout=timeout, fail_on_timeout=is_final
             )
+        names = {handler.name for handler in self._handlers}
+        modules = filter(None, map(sys.modules.get, sorted(self.app.loader.task_modules)))
+        self.register(*(task for task in find_tasks(modules) if task.name not in names))
         self._has_tasks = True
 
     def _register_schedules(self) -> list[str]:
