@@ -215,6 +215,12 @@ def test_native_tasks_in_task_modules_are_registered(project):
     assert project.ledger() == ["native"]
 
 
+def test_the_job_tester_replaces_the_store_of_the_application(project):
+    plugins = "-pjobqueue.pytest_plugin", "-pno:cacheprovider"
+    assert "3 passed" in project.run("pytest", *plugins, FIXTURES / "tester_cases.py")
+    assert project.queue.queues() == []
+
+
 def test_manage_py_finds_the_store_and_the_tasks(project):
     project.app.send_task("note", ["ran"])
     project.run("django", "jobqueue", "work", "--stop-when-empty", "--settings=django_settings")

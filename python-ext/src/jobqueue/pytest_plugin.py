@@ -2,7 +2,9 @@
 """The pytest fixtures of jobqueue.testing. pytest loads them when the package is installed."""
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
@@ -11,13 +13,27 @@ from .testing import JobTester, _is_django_project
 from .worker import Worker
 
 
+def _celery_application() -> Any:
+    adapter = sys.modules.get("jobqueue.celery")
+    if not adapter or not isinstance(app := sys.modules["celery"].current_app, adapter.Celery):
+        return None
+    if _is_django_project():
+        from .django._lookup import own_backends
+
+        return None if own_backends() else app
+    return app
+
+
 @pytest.fixture
 def job_worker() -> Iterator[Worker]:
     """The Worker that job_tester uses. Override this fixture to return the application's.
 
-    In a Django project, it has the project's tasks, and all backends enqueue to its store.
+    In a Django project, it has the project's tasks, and all backends enqueue to its store. With a
+    Celery application and no such backend, it has that application's tasks.
     """
-    if _is_django_project():
+    if (app := _celery_application()) is not None:
+        yield app.create_worker()
+    elif _is_django_project():
         from .django.testing import _memory_worker
 
         with _memory_worker() as worker:
@@ -30,7 +46,9 @@ def job_worker() -> Iterator[Worker]:
 def job_tester(job_worker: Worker) -> Iterator[JobTester]:
     """A jobqueue.testing.JobTester. Task.delay() pushes to its in-memory queue."""
     tester_class = JobTester
-    if _is_django_project():
+    if type(job_worker).__module__.startswith("jobqueue.celery"):
+        from .celery.testing import JobTester as tester_class
+    elif _is_django_project():
         from .django.testing import _DjangoJobTester as tester_class
     with tester_class(job_worker) as tester:
         yield tester

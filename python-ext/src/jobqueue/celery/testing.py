@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""A JobTester for Celery tasks. The pytest fixture `job_tester` uses it for a Celery application."""
+from __future__ import annotations
+
+import inspect
+from typing import Any
+
+from celery import signals
+
+from .. import testing
+from ..records import JobInfo
+from ._transport import Message
+from ._worker import CeleryWorker
+
+
+class JobTester(testing.JobTester):
+    """JobTester(app.create_worker()). Eager mode must be off, because it publishes nothing."""
+
+    worker: CeleryWorker
+
+    def __enter__(self) -> testing.JobTester:
+        if self.worker.app.conf.task_always_eager:
+            raise RuntimeError("a JobTester cannot see eager tasks; set task_always_eager to False")
+
+        def record(sender: Any, exception: BaseException, **details: Any) -> None:
+            if not sender.request.is_eager:
+                self._errors.append(exception)
+
+        signals.task_failure.connect(record)
+        self._at_exit.callback(signals.task_failure.disconnect, record)
+        return super().__enter__()
+
+    def pushed(self, task: object = None, /, **arguments: Any) -> list[JobInfo]:
+        """Also selects Celery tasks, by parameter name however the arguments were passed."""
+        declared = self.worker.app.tasks.get(testing._name_of(task))
+        if declared is None:
+            return super().pushed(task, **arguments)
+        signature = inspect.signature(declared.run)
+        signature.bind_partial(**arguments)  # raises TypeError for a misspelled name
+
+        def matches(job: JobInfo) -> bool:
+            args, kwargs, _ = Message(job).payload
+            call = signature.bind_partial(*args)
+            call.apply_defaults()
+            return arguments.items() <= {**call.arguments, **kwargs}.items()
+
+        return list(filter(matches, super().pushed(declared.name)))
