@@ -321,7 +321,7 @@ def _is_django_project() -> bool:
 
 
 def _name_of(task: object) -> str | None:
-    name = getattr(task, "name", task)
+    name = task.name if isinstance(task, Task) else task
     if _is_django_project():
         name = getattr(task, "module_path", name)
     if name is not None and not isinstance(name, str):

@@ -6,7 +6,7 @@ from __future__ import annotations
 import inspect
 from typing import Any
 
-from celery import signals
+from celery import Task, signals
 
 from .. import testing
 from ..records import JobInfo
@@ -33,7 +33,7 @@ class JobTester(testing.JobTester):
 
     def pushed(self, task: object = None, /, **arguments: Any) -> list[JobInfo]:
         """Also selects Celery tasks, by parameter name however the arguments were passed."""
-        declared = self.worker.app.tasks.get(testing._name_of(task))
+        declared = self.worker.app.tasks.get(task.name if isinstance(task, Task) else str(task))
         if declared is None:
             return super().pushed(task, **arguments)
         signature = inspect.signature(declared.run)
