@@ -18,6 +18,7 @@ import time
 import warnings
 from collections.abc import Callable
 from contextlib import suppress
+from contextvars import ContextVar
 from datetime import datetime
 from queue import Empty
 from typing import Any, NoReturn
@@ -35,7 +36,8 @@ from ..records import JobInfo
 from ._control import is_revoked, job_ids
 from ._settings import EVENTS, PICKLE, RPC, job_priority
 
-FLAGS = "jobqueue_flags"  # the message property in which send_task() passes arguments for push()
+# Arguments from send_task() for push(). As options, they would reach routers and signal receivers.
+push_flags: ContextVar[dict[str, bool]] = ContextVar("push_flags")
 _OUTAGE_SECONDS = 300  # longer than a failover
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
@@ -142,12 +144,12 @@ class Channel(virtual.Channel):
             )
         if message["content-type"] == "application/x-python-serialize":
             raise ImproperlyConfigured(f'cannot publish "{message["headers"]["task"]}": {PICKLE}')
-        flags = message["properties"].get(FLAGS, {})
+        flags = push_flags.get({})
         envelope = {
             "content_type": message["content-type"],
             "content_encoding": message["content-encoding"],
             "headers": message["headers"],
-            "properties": {k: v for k, v in message["properties"].items() if k != FLAGS},
+            "properties": message["properties"],
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
         for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:

@@ -15,7 +15,7 @@ from ..queue import Queue
 from ..worker import Worker as BaseWorker
 from ._control import Control
 from ._settings import open_store, starts_per_second, workers_run_beat
-from ._transport import FLAGS, Transport
+from ._transport import Transport, push_flags
 
 
 class Celery(celery.Celery):
@@ -74,11 +74,15 @@ class Celery(celery.Celery):
 
     def send_task(self, name: str, *args: Any, **options: Any) -> Any:
         """Celery's send_task(), through which every task is published."""
-        options[FLAGS] = {
+        flags = {
             "id_was_known": bool(options.get("task_id")),
             "rate_limited": bool(starts_per_second(options.get("task_type"))),
         }
-        return super().send_task(name, *args, **options)
+        token = push_flags.set(flags)
+        try:
+            return super().send_task(name, *args, **options)
+        finally:
+            push_flags.reset(token)
 
     def Worker(self, **options: Any) -> NoReturn:
         """Refuses `celery worker`, which would ignore the schedules and revocations."""
