@@ -489,6 +489,8 @@ php_jobq_call_status php_jobq_worker_call(php_jobq_worker *worker, void (*body)(
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
 /* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
+/* Returns the function behind a callable, or NULL for __call() and for other values. */
+const zend_function *php_jobq_function_of(zval *callable);
 /* Throw a TypeError and return FAILURE if the function (may be NULL) or callable contains yield. */
 zend_result php_jobq_reject_generator(const zend_function *function);
 zend_result php_jobq_reject_generator_callable(zval *callable);
@@ -543,6 +545,10 @@ struct php_jobq_attempt {
     php_jobq_attempt *outer;
 };
 
+/* Sets `out` to the resolver's entry, or to null. A `required` one is requested without has(), so
+ * that a container can autowire it or explain why it is missing. */
+zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
+                                     zval *out);
 /* Finds the handler. If none may run now, a->has_handler is false and a->outcome gives the reason.
  * Returns FAILURE after throwing. */
 zend_result php_jobq_handler_find(php_jobq_attempt *a);
@@ -588,6 +594,15 @@ void php_jobq_error_text_free(php_jobq_error_text *text);
 void php_jobq_record_exception(jobq_job *job, zend_object *exception);
 void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n);
 void php_jobq_record_payload_error(jobq_job *job); /* from the library's last error */
+
+/* ---- worker/arguments.c ---------------------------------------------------------------------- */
+
+/* Returns the first #[AsJob] class among the parameters of the function (may be NULL), or NULL. */
+zend_class_entry *php_jobq_job_class_parameter(const zend_function *function);
+/* Calls a handler or failure hook with its two `standard` arguments, the services that it declares,
+ * and a job object built from `payload` if it declares one. `result` may be NULL. */
+zend_result php_jobq_call_with_services(php_jobq_attempt *a, zval *callable, zval *standard,
+                                        zval *payload, zval *result);
 
 /* ---- worker/transaction.c -------------------------------------------------------------------- */
 

@@ -22,8 +22,8 @@ const METHODS = [
         [
             'failed' => [
                 '?callable',
-                '(callable(JobInfo, ?\Throwable): mixed)|null',
-                'the failure hook, called when a job of this handler becomes dead',
+                '?callable',
+                'the failure hook, called with (JobInfo, ?\Throwable) when a job of this handler becomes dead',
             ],
         ],
     ],

@@ -120,14 +120,18 @@ static bool has_method(zend_class_entry *ce, const char *name, size_t n)
     return zend_hash_str_exists(&ce->function_table, name, n);
 }
 
+/* Returns the method that handles jobs, or NULL. */
+static const zend_function *handler_method(const zend_class_entry *ce)
+{
+    const zend_function *handle = zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("handle"));
+    return handle ? handle : zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("__invoke"));
+}
+
 /* Throws and returns false if a method that the worker calls is a generator. */
 static bool check_methods(const zend_class_entry *ce)
 {
-    const HashTable *methods = &ce->function_table;
-    const zend_function *handle = zend_hash_str_find_ptr(methods, ZEND_STRL("handle"));
-    const zend_function *invoke = zend_hash_str_find_ptr(methods, ZEND_STRL("__invoke"));
-    const zend_function *failed = zend_hash_str_find_ptr(methods, ZEND_STRL("failed"));
-    return php_jobq_reject_generator(handle ? handle : invoke) == SUCCESS &&
+    const zend_function *failed = zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("failed"));
+    return php_jobq_reject_generator(handler_method(ce)) == SUCCESS &&
            php_jobq_reject_generator(failed) == SUCCESS;
 }
 
@@ -151,7 +155,7 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
                              Z_STRVAL_P(handler));
         return false;
     }
-    if (ce && !has_method(ce, ZEND_STRL("handle")) && !has_method(ce, ZEND_STRL("__invoke"))) {
+    if (ce && !handler_method(ce)) {
         php_jobq_throw_usage("handler class %s has neither handle() nor __invoke()",
                              ZSTR_VAL(ce->name));
         return false;
@@ -159,13 +163,12 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
     return !ce || check_methods(ce);
 }
 
-/* Registers a handler with the library and stores it under the same index. Frees `conf`. */
+/* Registers a handler with the library and stores it under the same index. */
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
                                zval *callable, zend_class_entry *as_job, jobq_conf *conf)
 {
     php_jobq_check(
         jobq_worker_handle(worker->worker, ZSTR_VAL(name), ZSTR_LEN(name), version, conf));
-    jobq_conf_free(conf);
     if (EG(exception)) {
         return FAILURE;
     }
@@ -199,6 +202,40 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
     return php_jobq_reject_generator_callable(given);
 }
 
+/* Returns the job class that `name` is, or that has this job name and is a parameter of the
+ * handler. Otherwise returns NULL. */
+static zend_class_entry *handled_class(zend_string *name, zval *handler)
+{
+    const zend_function *function = php_jobq_function_of(handler);
+    zend_class_entry *ce =
+        !function && Z_TYPE_P(handler) == IS_STRING ? zend_lookup_class(Z_STR_P(handler)) : NULL;
+    ce = php_jobq_job_class_parameter(ce ? handler_method(ce) : function);
+    if (!ce) { /* an autoloader is not asked for an ordinary job name, such as "report" */
+        ce = zend_lookup_class_ex(name, NULL,
+                                  strchr(ZSTR_VAL(name), '\\') ? 0 : ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    }
+    php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
+    return entry && (zend_string_equals(name, ce->name) ||
+                     zend_string_equals(name, Z_STR_P(PHP_JOBQ_AS(entry, NAME))))
+               ? ce
+               : NULL;
+}
+
+/* Registers a handler under the name, version, options and schedule of a job class. `overrides`
+ * may be NULL. `as_job` is as in php_jobq_handler. */
+static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *ce, zval *callable,
+                                     zend_class_entry *as_job, const jobq_conf *overrides)
+{
+    php_jobq_as_job *entry = php_jobq_as_job_of(ce);
+    jobq_conf *conf = php_jobq_as_job_options(entry);
+    if (conf && (!overrides || php_jobq_check(jobq_conf_merge(conf, overrides)) == SUCCESS)) {
+        add_handler(worker, Z_STR_P(PHP_JOBQ_AS(entry, NAME)),
+                    Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)), callable, as_job, conf);
+    }
+    jobq_conf_free(conf);
+    return EG(exception) ? FAILURE : php_jobq_as_job_declare(worker->worker, ce, entry);
+}
+
 ZEND_METHOD(JobQueue_Worker, handle)
 {
     zend_string *name;
@@ -220,8 +257,19 @@ ZEND_METHOD(JobQueue_Worker, handle)
         php_jobq_throw_usage("unknown option \"asyncConcurrency\": only Python has async handlers");
         RETURN_THROWS();
     }
-    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
-    if (!conf || add_handler(worker, name, version, handler, NULL, conf) == FAILURE) {
+    zend_class_entry *ce = handled_class(name, handler);
+    jobq_conf *conf =
+        EG(exception) ? NULL : php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
+    php_jobq_as_job *entry = ce ? php_jobq_as_job_of(ce) : NULL;
+    if (conf && entry &&
+        (ZEND_NUM_ARGS() < 3 || version == Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)))) {
+        add_class_handler(worker, ce, handler, NULL, conf);
+    } else if (conf) {
+        add_handler(worker, entry ? Z_STR_P(PHP_JOBQ_AS(entry, NAME)) : name, version, handler,
+                    NULL, conf);
+    }
+    jobq_conf_free(conf);
+    if (EG(exception)) {
         RETURN_THROWS();
     }
     ZVAL_COPY(&worker->handlers[worker->handler_count - 1].failed, &failed);
@@ -237,24 +285,15 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
         }
         return FAILURE;
     }
-    php_jobq_as_job *entry = php_jobq_as_job_of(ce);
-    if (!entry || !check_methods(ce)) {
+    if (!php_jobq_as_job_of(ce) || !check_methods(ce)) {
         return FAILURE;
     }
     if (!has_method(ce, ZEND_STRL("handle"))) {
         return php_jobq_throw_usage("job class %s has no method handle()", ZSTR_VAL(ce->name));
     }
-    jobq_conf *conf = php_jobq_as_job_options(entry);
-    if (!conf) {
-        return FAILURE;
-    }
     zval name;
     ZVAL_STR(&name, ce->name);
-    if (add_handler(worker, Z_STR_P(PHP_JOBQ_AS(entry, NAME)),
-                    Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)), &name, ce, conf) == FAILURE) {
-        return FAILURE;
-    }
-    return php_jobq_as_job_declare(worker->worker, ce, entry);
+    return add_class_handler(worker, ce, &name, ce, NULL);
 }
 
 ZEND_METHOD(JobQueue_Worker, register)

@@ -27,7 +27,8 @@ final class ArrayOf
  * $group names the parameter that puts the job into the group PARAMETER:VALUE, such as "shop:42".
  *
  * The worker rebuilds enums, dates and value objects from the declared types of the parameters. See
- * also ArrayOf and PayloadValue.
+ * also ArrayOf and PayloadValue. The methods handle() and failed() may declare services (see
+ * Worker::resolver()).
  *
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.
@@ -1593,11 +1594,13 @@ final class Worker
     /**
      * Registers the handler for a job name and version.
      *
-     * The handler is called with (Job $job, mixed $payload). For a class name, the worker gets an
-     * instance from the resolver or creates one per job, and calls handle() or __invoke().
+     * The handler is called with (Job $job, mixed $payload). Its parameters are matched by type, so
+     * it may omit these, and may declare services (see resolver()) and a class with #[AsJob], which
+     * is built from the payload. For a class name, the worker gets an instance from the resolver or
+     * creates one per job, and calls handle() or __invoke().
      *
-     * @template TPayload
-     * @phpstan-param (callable(Job, TPayload): mixed)|class-string $handler
+     * @param string $name a job name, or a class with #[AsJob], which then supplies the name, version, options and schedule
+     * @phpstan-param callable|class-string $handler
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
      * @param int|float|null $timeout maximum run time of one attempt (default 60)
      * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
@@ -1614,8 +1617,7 @@ final class Worker
      * @param int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
-     * @param ?callable $failed the failure hook, called when a job of this handler becomes dead
-     * @phpstan-param (callable(JobInfo, ?\Throwable): mixed)|null $failed
+     * @param ?callable $failed the failure hook, called with (JobInfo, ?\Throwable) when a job of this handler becomes dead
      * @throws \ValueError the name and version are registered already, or the worker has started
      */
     public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
@@ -1634,8 +1636,12 @@ final class Worker
     public function storeSchedules(): void {}
 
     /**
-     * Sets the resolver, which supplies instances of handler classes and handlers for unregistered
-     * job names. It is a callable or a PSR-11 container.
+     * Sets the resolver, a PSR-11 container or a callable. It supplies instances of handler classes,
+     * handlers for unregistered job names, and services.
+     *
+     * A service is requested by the class that a parameter of a handler or failure hook declares, for
+     * each job. If it is missing, an optional parameter gets its default, a Queue is the worker's own,
+     * and otherwise the attempt fails.
      *
      * A job's name can select only a class that has #[AsJob]. This applies to a container, to a class
      * name that the callable returns, and to an object of the class that the job names.

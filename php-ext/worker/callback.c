@@ -94,15 +94,21 @@ zend_result php_jobq_reject_generator(const zend_function *function)
         function->op_array.line_start);
 }
 
-zend_result php_jobq_reject_generator_callable(zval *callable)
+const zend_function *php_jobq_function_of(zval *callable)
 {
     zend_fcall_info_cache fcc;
     if (!zend_is_callable_ex(callable, NULL, 0, NULL, &fcc, NULL)) {
-        return SUCCESS;
+        return NULL;
     }
-    zend_result result = php_jobq_reject_generator(fcc.function_handler);
+    const zend_function *function = fcc.function_handler;
+    const bool is_temporary = function->common.fn_flags & ZEND_ACC_CALL_VIA_TRAMPOLINE;
     zend_release_fcall_info_cache(&fcc);
-    return result;
+    return is_temporary ? NULL : function;
+}
+
+zend_result php_jobq_reject_generator_callable(zval *callable)
+{
+    return php_jobq_reject_generator(php_jobq_function_of(callable));
 }
 
 /* Registration cannot detect a generator function that is wrapped or looked up later, so the result

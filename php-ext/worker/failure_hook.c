@@ -153,14 +153,16 @@ static void find_hook(hook *h)
 static void call_hook(void *argument)
 {
     hook *h = argument;
-    zval arguments[2];
+    zval arguments[2], rv;
     find_hook(h);
     if (EG(exception) || Z_TYPE(h->callable) == IS_UNDEF) {
         return;
     }
     ZVAL_COPY_VALUE(&arguments[0], &h->info);
     ZVAL_COPY_VALUE(&arguments[1], &h->exception);
-    php_jobq_call(&h->callable, 2, arguments, NULL);
+    zval *payload =
+        zend_read_property(php_jobq_ce_job_info, Z_OBJ(h->info), ZEND_STRL("payload"), true, &rv);
+    php_jobq_call_with_services(&h->attempt, &h->callable, arguments, payload, NULL);
 }
 
 /* Returns whether to log the dead job and fire job.failed. `job` is the hook's own job, so its

@@ -20,30 +20,54 @@ static void report_undeclared(const zend_string *name)
         ZSTR_VAL(name));
 }
 
-/* Queries the resolver, a callable or PSR-11 container. Sets `out` to null for an unknown name. An
- * autowiring container builds any class, so it gets a job's name only if that is a job class. */
-static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, bool is_job_name,
-                                 zval *out)
+/* Returns NULL if the resolver is a callable or is not set. */
+static zend_object *container_of(php_jobq_worker *worker)
+{
+    return Z_TYPE(worker->resolver) == IS_OBJECT && !zend_is_callable(&worker->resolver, 0, NULL)
+               ? Z_OBJ(worker->resolver)
+               : NULL;
+}
+
+static bool container_has(zend_object *container, zend_string *id)
 {
     zval name, has;
-    ZVAL_NULL(out);
     ZVAL_STR(&name, id);
-    if (Z_TYPE(worker->resolver) == IS_UNDEF) {
-        return SUCCESS;
-    }
-    if (Z_TYPE(worker->resolver) != IS_OBJECT || zend_is_callable(&worker->resolver, 0, NULL)) {
-        return php_jobq_call(&worker->resolver, 1, &name, out);
-    }
-    zend_object *container = Z_OBJ(worker->resolver);
     zend_call_method_with_1_params(container, container->ce, NULL, "has", &has, &name);
     const bool known = !EG(exception) && zend_is_true(&has);
     zval_ptr_dtor(&has);
-    if (known && is_job_name && !php_jobq_is_job_class(zend_lookup_class(id))) {
-        report_undeclared(id);
-    } else if (known) {
+    return known;
+}
+
+zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
+                                     zval *out)
+{
+    zend_object *container = container_of(worker);
+    zval name;
+    ZVAL_NULL(out);
+    ZVAL_STR(&name, id);
+    if (!container) {
+        return Z_ISUNDEF(worker->resolver) ? SUCCESS
+                                           : php_jobq_call(&worker->resolver, 1, &name, out);
+    }
+    if (required || container_has(container, id)) {
         zend_call_method_with_1_params(container, container->ce, NULL, "get", out, &name);
     }
     return EG(exception) ? FAILURE : SUCCESS;
+}
+
+/* An autowiring container builds any class, so it gets a job's name only if that is a job class. */
+static zend_result resolve_job_name(php_jobq_worker *worker, zend_string *name, zval *out)
+{
+    zend_object *container = container_of(worker);
+    ZVAL_NULL(out);
+    if (container && !container_has(container, name)) {
+        return EG(exception) ? FAILURE : SUCCESS;
+    }
+    if (container && !php_jobq_is_job_class(zend_lookup_class(name))) {
+        report_undeclared(name);
+        return EG(exception) ? FAILURE : SUCCESS;
+    }
+    return php_jobq_resolve_service(worker, name, /* required */ true, out);
 }
 
 /* ---- finding --------------------------------------------------------------------------------- */
@@ -136,7 +160,7 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     size_t n;
     const char *name = jobq_job_name(a->job, &n);
     zend_string *id = zend_string_init(name, n, 0);
-    zend_result result = call_resolver(worker, id, /* is_job_name */ true, &a->spec);
+    zend_result result = resolve_job_name(worker, id, &a->spec);
     if (result == SUCCESS && !is_declared(&a->spec, id)) {
         report_undeclared(id);
         zval_ptr_dtor(&a->spec);
@@ -174,14 +198,17 @@ static zend_result callable_of(zval *object, zval *out)
 /* Gets the instance for a class name from the resolver, or else constructs one. */
 static zend_result build_named(php_jobq_attempt *a, zval *out)
 {
-    if (call_resolver(a->worker, Z_STR(a->spec), /* is_job_name */ false, out) == FAILURE ||
+    zend_class_entry *ce = zend_lookup_class(Z_STR(a->spec));
+    const bool required = ce && ce->constructor && ce->constructor->common.required_num_args > 0;
+    ZVAL_UNDEF(out);
+    if (EG(exception) ||
+        php_jobq_resolve_service(a->worker, Z_STR(a->spec), required, out) == FAILURE ||
         Z_TYPE_P(out) == IS_OBJECT) {
         return EG(exception) ? FAILURE : SUCCESS;
     }
     zval_ptr_dtor(out);
     ZVAL_UNDEF(out);
-    zend_class_entry *ce = zend_lookup_class(Z_STR(a->spec));
-    if (!ce && !EG(exception)) {
+    if (!ce) {
         php_jobq_throw_usage("handler \"%s\": no such function or class", Z_STRVAL(a->spec));
     }
     return ce ? php_jobq_construct(ce, NULL, out) : FAILURE;
@@ -212,15 +239,6 @@ zend_result php_jobq_handler_build(php_jobq_attempt *a)
 
 /* ---- calling --------------------------------------------------------------------------------- */
 
-/* A job object's handle() receives only as many arguments as it declares. */
-static uint32_t handler_argument_count(const php_jobq_attempt *a)
-{
-    const zend_function *handle =
-        a->as_job ? zend_hash_str_find_ptr(&a->as_job->function_table, ZEND_STRL("handle")) : NULL;
-    const bool takes_all = !handle || (handle->common.fn_flags & ZEND_ACC_VARIADIC);
-    return takes_all ? 2 : MIN(handle->common.num_args, 2); /* the Job and the payload */
-}
-
 zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result)
 {
     zval arguments[3];
@@ -230,7 +248,7 @@ zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *pay
     ZVAL_COPY_VALUE(&arguments[0], &a->object);
     ZVAL_COPY_VALUE(&arguments[1], payload);
     if (!middleware) {
-        return php_jobq_call(&a->handler, handler_argument_count(a), arguments, result);
+        return php_jobq_call_with_services(a, &a->handler, arguments, payload, result);
     }
     php_jobq_next_make(&arguments[2], a, position + 1, payload);
     zend_result rc = php_jobq_call(middleware, 3, arguments, result);

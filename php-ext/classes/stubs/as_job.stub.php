@@ -11,7 +11,8 @@ namespace JobQueue;
  * $group names the parameter that puts the job into the group PARAMETER:VALUE, such as "shop:42".
  *
  * The worker rebuilds enums, dates and value objects from the declared types of the parameters. See
- * also ArrayOf and PayloadValue.
+ * also ArrayOf and PayloadValue. The methods handle() and failed() may declare services (see
+ * Worker::resolver()).
  *
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.

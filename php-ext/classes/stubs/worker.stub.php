@@ -23,11 +23,13 @@ final class Worker
     /**
      * Registers the handler for a job name and version.
      *
-     * The handler is called with (Job $job, mixed $payload). For a class name, the worker gets an
-     * instance from the resolver or creates one per job, and calls handle() or __invoke().
+     * The handler is called with (Job $job, mixed $payload). Its parameters are matched by type, so
+     * it may omit these, and may declare services (see resolver()) and a class with #[AsJob], which
+     * is built from the payload. For a class name, the worker gets an instance from the resolver or
+     * creates one per job, and calls handle() or __invoke().
      *
-     * @template TPayload
-     * @phpstan-param (callable(Job, TPayload): mixed)|class-string $handler
+     * @param string $name a job name, or a class with #[AsJob], which then supplies the name, version, options and schedule
+     * @phpstan-param callable|class-string $handler
      * @param mixed $options handler options by name: tries, timeout, backoff, failed, maps, keepDone ...
      * @throws \ValueError the name and version are registered already, or the worker has started
      */
@@ -47,8 +49,12 @@ final class Worker
     public function storeSchedules(): void {}
 
     /**
-     * Sets the resolver, which supplies instances of handler classes and handlers for unregistered
-     * job names. It is a callable or a PSR-11 container.
+     * Sets the resolver, a PSR-11 container or a callable. It supplies instances of handler classes,
+     * handlers for unregistered job names, and services.
+     *
+     * A service is requested by the class that a parameter of a handler or failure hook declares, for
+     * each job. If it is missing, an optional parameter gets its default, a Queue is the worker's own,
+     * and otherwise the attempt fails.
      *
      * A job's name can select only a class that has #[AsJob]. This applies to a container, to a class
      * name that the callable returns, and to an object of the class that the job names.

@@ -25,7 +25,7 @@ function wrong(Queue $queue, Worker $worker, Job $job, JobInfo $info): void
     $queue->jobs('mail', 'ready'); // wrong
     new Worker($queue, proceses: 4); // wrong
     new Worker($queue, processes: 'many'); // wrong
-    $worker->handle('mail', function (Event $event): void {}); // wrong
+    $worker->handle('mail', 7); // wrong
     $worker->handle('mail', fn (Job $job) => null, tries: 'three'); // wrong
     $worker->on('idle', function (Job $job): void {}); // wrong
     $worker->middleware(fn (string $job): string => $job); // wrong

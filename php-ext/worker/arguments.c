@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Chooses the arguments of a handler or failure hook by the types of its parameters (rule G6).
+ *
+ * The standard arguments are the Job and the payload for a handler, and the JobInfo and the
+ * exception for a failure hook. A parameter that declares some other class is injected: it receives
+ * the job object or a service.
+ */
+#include "php_jobqueue.h"
+
+enum { STANDARD_COUNT = 2 };
+
+static uint32_t parameter_count(const zend_function *function)
+{
+    return function && function->type == ZEND_USER_FUNCTION ? function->common.num_args : 0;
+}
+
+/* Returns NULL unless the type is one existing class, which may be nullable. */
+static zend_class_entry *declared_class(zend_type type)
+{
+    const bool is_class = ZEND_TYPE_HAS_NAME(type) && !ZEND_TYPE_PURE_MASK_WITHOUT_NULL(type);
+    return is_class && !EG(exception) ? zend_lookup_class(ZEND_TYPE_NAME(type)) : NULL;
+}
+
+zend_class_entry *php_jobq_job_class_parameter(const zend_function *function)
+{
+    for (uint32_t i = 0; i < parameter_count(function); i++) {
+        zend_class_entry *ce = declared_class(function->op_array.arg_info[i].type);
+        if (php_jobq_is_job_class(ce)) {
+            return ce;
+        }
+    }
+    return NULL;
+}
+
+static bool is_instance(const zval *value, const zend_class_entry *ce)
+{
+    return Z_TYPE_P(value) == IS_OBJECT && instanceof_function(Z_OBJCE_P(value), ce);
+}
+
+/* Dates, exceptions and similar values are never services. An autowiring container would otherwise
+ * supply the current time when the payload is null. */
+static bool is_injected(const zend_class_entry *ce, const zval *standard)
+{
+    if (is_instance(&standard[0], ce) || is_instance(&standard[1], ce) ||
+        instanceof_function(ce, zend_ce_throwable)) {
+        return false;
+    }
+    const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    return kind == PHP_JOBQ_CLASS_VALUE_OBJECT || kind == PHP_JOBQ_CLASS_UNSUPPORTED;
+}
+
+static bool may_accept(zend_type type, const zend_class_entry *ce, const zval *object)
+{
+    return ce ? is_instance(object, ce)
+              : !ZEND_TYPE_IS_SET(type) || ZEND_TYPE_IS_COMPLEX(type) ||
+                    ZEND_TYPE_CONTAINS_CODE(type, IS_OBJECT);
+}
+
+/* Leaves `out` undefined if the i-th parameter gets its default. */
+static void get_service(php_jobq_worker *worker, const zend_function *function, uint32_t i,
+                        zend_class_entry *ce, zval *out)
+{
+    const zend_arg_info *parameter = &function->op_array.arg_info[i];
+    const bool has_default = i >= function->common.required_num_args;
+    const bool is_queue = is_instance(&worker->queue, ce);
+    const bool required = !has_default && !is_queue && !ZEND_TYPE_ALLOW_NULL(parameter->type);
+    if (php_jobq_resolve_service(worker, ce->name, required, out) == FAILURE ||
+        Z_TYPE_P(out) != IS_NULL) {
+        return;
+    }
+    if (is_queue) {
+        ZVAL_COPY(out, &worker->queue);
+    } else if (has_default) {
+        ZVAL_UNDEF(out);
+    } else if (required) {
+        php_jobq_throw_logic("cannot call %s() at %s:%u: there is no service %s for $%s; pass a "
+                             "container that has it to Worker::resolver()",
+                             ZSTR_VAL(function->common.function_name),
+                             ZSTR_VAL(function->op_array.filename), function->op_array.line_start,
+                             ZSTR_VAL(ce->name), ZSTR_VAL(parameter->name));
+    }
+}
+
+/* Fills `out`, whose elements are undefined at first, and returns the number of arguments. PHP
+ * replaces an undefined one with the parameter's default. */
+static uint32_t choose_arguments(php_jobq_attempt *a, const zend_function *function, zval *standard,
+                                 zval *payload, zval *out)
+{
+    bool used[STANDARD_COUNT] = {false};
+    uint32_t n = 0;
+    for (; n < parameter_count(function) && !EG(exception); n++) {
+        const zend_type type = function->op_array.arg_info[n].type;
+        zend_class_entry *ce = declared_class(type);
+        const int next = !used[0] && may_accept(type, ce, &standard[0]) ? 0 : 1;
+        if (php_jobq_is_job_class(ce) && !is_instance(payload, ce)) {
+            php_jobq_as_job_build(ce, payload, &out[n], &a->mismatch);
+        } else if (ce && is_injected(ce, standard)) {
+            get_service(a->worker, function, n, ce, &out[n]);
+        } else if (!used[next]) {
+            ZVAL_COPY(&out[n], &standard[next]);
+            used[next] = true;
+        }
+    }
+    const bool takes_rest = !function || function->type != ZEND_USER_FUNCTION ||
+                            (function->common.fn_flags & ZEND_ACC_VARIADIC);
+    for (int i = 0; takes_rest && i < STANDARD_COUNT; i++) {
+        if (!used[i]) {
+            ZVAL_COPY(&out[n++], &standard[i]);
+        }
+    }
+    return n;
+}
+
+zend_result php_jobq_call_with_services(php_jobq_attempt *a, zval *callable, zval *standard,
+                                        zval *payload, zval *result)
+{
+    const zend_function *function = php_jobq_function_of(callable);
+    zval *arguments = ecalloc(parameter_count(function) + STANDARD_COUNT, sizeof(zval));
+    const uint32_t n = choose_arguments(a, function, standard, payload, arguments);
+    const zend_result rc = EG(exception) ? FAILURE : php_jobq_call(callable, n, arguments, result);
+    for (uint32_t i = 0; i < n; i++) {
+        zval_ptr_dtor(&arguments[i]);
+    }
+    efree(arguments);
+    return rc;
+}
