@@ -567,7 +567,7 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
 bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument);
-/* Calls php_jobq_handler_find() as a protected call. Returns whether a handler may run. */
+/* Calls php_jobq_handler_find() as a protected call, and tests the named connections. Returns whether a handler may run. */
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
@@ -609,6 +609,8 @@ zend_result php_jobq_call_with_services(php_jobq_attempt *a, zval *callable, zva
 /* Adds a connection to those that the functions below check. They all may run user code. */
 zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db);
 void php_jobq_connections_free(php_jobq_worker *worker);
+/* Returns false and gives up the process if a connection is lost. */
+bool php_jobq_connections_ping(php_jobq_worker *worker);
 /* Sets worker->runs_jobs, and notes the transactions that are open already, such as a test's. They
  * are never rolled back. */
 void php_jobq_transactions_begin_run(php_jobq_worker *worker);

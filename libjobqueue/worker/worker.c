@@ -466,15 +466,15 @@ void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
         jobq__child_retire(worker, text, n);
 }
 
-void jobq_worker_abandon_transaction(jobq_worker *worker)
+void jobq_worker_abandon_connection(jobq_worker *worker)
 {
     if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))
         return;
-    worker->abandoned_transaction = true;
+    worker->abandoned_connection = true;
     if (worker->child)
-        jobq__child_recycle(worker, "a database transaction could not be rolled back");
+        jobq__child_recycle(worker, "a database connection is no longer usable");
     else
-        jobq__inline_abandon_transaction(worker);
+        jobq__inline_abandon_connection(worker);
 }
 
 void jobq_worker_reset_signals(jobq_worker *worker)

@@ -209,7 +209,14 @@ static void call_handler_find(void *argument)
 
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a)
 {
-    return php_jobq_attempt_call(a, call_handler_find, a) && a->has_handler;
+    if (!php_jobq_attempt_call(a, call_handler_find, a) || !a->has_handler) {
+        return false;
+    }
+    if (!php_jobq_connections_ping(a->worker)) {
+        set_outcome(a, JOBQ_OUTCOME_UNSTARTED, PHP_JOBQ_NO_DELAY);
+        return false;
+    }
+    return true;
 }
 
 static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data)

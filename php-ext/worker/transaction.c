@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Rolls back the transactions that user code has left open on the connections that the application
- * has named with Worker::addConnection(). See doc/guides/transactions.md.
+ * has named with Worker::addConnection(), and detects their loss. See doc/guides/transactions.md.
  *
  * Connections are used only through their PHP methods and functions. A PDO subclass may override
  * the methods, for example to count nested transactions, so every call here may run user code.
@@ -23,7 +23,7 @@ typedef struct php_jobq_connection {
     zval reference;  /* a WeakReference */
     char name[32];   /* for messages, such as "PDO pgsql" */
     bool autocommit; /* at the last check */
-    bool ignored;    /* its transaction predates the run, or could not be rolled back */
+    bool ignored;    /* its transaction predates the run, or it is no longer usable */
 } connection;
 
 /* ---- calls to PDO and pgsql ------------------------------------------------------------------ */
@@ -100,6 +100,24 @@ static bool roll_back(zend_object *db)
         }
     }
     return false;
+}
+
+/* Returns whether a statement fails on an idle connection to a server. Neither statement begins a
+ * transaction or leaves a result to be read. */
+static bool is_lost(const connection *c, zend_object *db)
+{
+    const bool is_mysql = strcmp(c->name, "PDO mysql") == 0, is_pdo = is_instance(db, "pdo");
+    zval sql, result;
+    if (is_pdo ? !is_mysql && strcmp(c->name, "PDO pgsql") != 0
+               : call_for_integer(db, "pg_transaction_status", NULL) == PGSQL_TRANSACTION_ACTIVE) {
+        return false;
+    }
+    ZVAL_STRING(&sql, is_mysql ? "DO 1" : "SELECT 1");
+    call(db, is_pdo ? "exec" : "pg_query", &sql, &result);
+    const bool failed = EG(exception) || Z_TYPE(result) == IS_FALSE;
+    zval_ptr_dtor(&result);
+    zval_ptr_dtor(&sql);
+    return failed;
 }
 
 /* The drivers for PostgreSQL and SQLite have no such attribute, and would raise an error. */
@@ -240,6 +258,23 @@ void php_jobq_transactions_begin_run(php_jobq_worker *worker)
     visit_all(worker, (traversal){.visit = visit_at_start});
 }
 
+static void ping(void *any_lost, connection *c, zend_object *db)
+{
+    if (!c->ignored && is_lost(c, db)) {
+        c->ignored = *(bool *)any_lost = true;
+    }
+}
+
+bool php_jobq_connections_ping(php_jobq_worker *worker)
+{
+    bool any_lost = false;
+    visit_all(worker, (traversal){.visit = ping, .state = &any_lost});
+    if (any_lost) {
+        jobq_worker_abandon_connection(worker->worker);
+    }
+    return !any_lost;
+}
+
 typedef struct {
     jobq_worker *worker;
     bool after_job;
@@ -264,7 +299,7 @@ static void end_transaction(void *state, connection *c, zend_object *db)
     }
     if (!roll_back(db)) {
         c->ignored = true;
-        jobq_worker_abandon_transaction(k->worker);
+        jobq_worker_abandon_connection(k->worker);
     }
     if ((c->autocommit || c->ignored) && !k->uncommitted) {
         k->uncommitted = zend_string_init(c->name, strlen(c->name), false);

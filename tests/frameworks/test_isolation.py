@@ -69,6 +69,8 @@ def expected(job, explicit):
 )
 def test_misbehaving_jobs_harm_no_other_job(tmp_path, kind, library, mode, explicit):
     features = {"orm"} if library.startswith("sqlalchemy") else set()
+    if not re.search("sqlalchemy|django|async", library):
+        features.add("ping")
     jobs = misbehaving_jobs.jobs(kind, features | ({"pool"} if "tasks" in library else set()))
     jobs = [expected(job, explicit) for job in jobs]
     (tmp_path / "jobs.json").write_text(json.dumps([dataclasses.asdict(job) for job in jobs]))
@@ -78,7 +80,7 @@ def test_misbehaving_jobs_harm_no_other_job(tmp_path, kind, library, mode, expli
         dsn = url if mode == "pool" else f"sqlite:{tmp_path}/queue.db?synchronous=normal"
         command = [python, HERE / "misbehaving_worker.py", library, url, dsn, mode]
         code = subprocess.call(command, cwd=tmp_path, timeout=120)
-        if code == 13 and mode == "inline":  # it cannot replace a driver's lost connection
+        while code == 13 and mode == "inline":  # it cannot replace a driver's lost connection
             assert not library.startswith(("django", "sqlalchemy"))
             code = subprocess.call(command, cwd=tmp_path, timeout=120)
         assert code == 0

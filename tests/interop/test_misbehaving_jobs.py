@@ -48,7 +48,7 @@ def test_no_job_harms_another(database: str, mode: str, dsn: str, tmp_path: Path
         rows = json.loads(subprocess.check_output([php[0], "-r", code, pdo_dsn, sql]))
         return [value for row in rows for value in row]
 
-    features = {"pool"}
+    features = {"ping", "pool"}
     version = int(subprocess.check_output([php[0], "-r", "echo PHP_VERSION_ID;"]))
     if database == "sqlite" and version < 80400:
         features.add("hides_raw_begin")
@@ -60,7 +60,10 @@ def test_no_job_harms_another(database: str, mode: str, dsn: str, tmp_path: Path
         script = Path(__file__).with_name("misbehaving_jobs.php")
         command = [*php, str(script), dsn, pdo_dsn, table, str(ledger), mode]
         # A worker without children cannot replace a lost connection, so it asks for a restart.
-        restarts = sum("kill_session" in job.steps for job in pushed) if mode != "pool" else 0
+        killers = [job for job in pushed if "kill_session" in job.steps]
+        restarts = (
+            sum(misbehaving_jobs.RUNS[job.outcome] for job in killers) if mode != "pool" else 0
+        )
         for status in [RESTART_REQUIRED] * restarts + [0]:
             assert subprocess.run(command, timeout=90).returncode == status
         errors = {job.payload["label"]: job.last_error["message"] for job in queue.dead()}

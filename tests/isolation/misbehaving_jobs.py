@@ -44,7 +44,7 @@ class Job:
     listener: str = ""  # steps in a listener for the job's success
     on_failure: str = ""  # steps in the failure hook, or in a listener for the final failure
     databases: tuple = DATABASES
-    needs: str = ""  # "orm" or "pool"
+    needs: str = ""  # "orm", "ping" or "pool"
 
 
 MISBEHAVING = [
@@ -68,6 +68,14 @@ MISBEHAVING = [
         UNCOMMITTED,
         databases=SERVERS,
     ),
+    Job("loses its idle connection", "write kill_session", rows=1, databases=SERVERS, needs="ping"),
+    Job(
+        "throws after losing its connection",
+        "kill_session select",
+        RETRIED,
+        databases=SERVERS,
+        needs="ping",
+    ),
     Job("throws in a transaction", "begin insert throw", RETRIED),
     Job("throws after a raw BEGIN", "raw_begin insert throw", RETRIED),
     Job("fails in a transaction", "begin insert fail", FAILED),
@@ -90,6 +98,7 @@ def jobs(database, features):
     """Returns the misbehaving jobs that apply, each followed by two correct ones.
 
     `features` contains "orm" if there is a unit of work, and "pool" if the worker is jobqueue's.
+    It contains "ping" if the worker tests the connection before each job.
     It contains "hides_raw_begin" if the client does not report a transaction that the statement
     BEGIN started, like PDO's SQLite driver before PHP 8.4.
     """

@@ -389,7 +389,7 @@ int jobq__child_fd(const jobq_worker *worker)
 
 bool jobq_worker_begin_exit(jobq_worker *worker)
 {
-    const bool roll_back = worker->interrupted || worker->abandoned_transaction;
+    const bool roll_back = worker->interrupted || worker->abandoned_connection;
     const struct jobq__child *child = worker->child;
     int64_t not_exiting = 0;
 
@@ -413,7 +413,7 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
     jobq_worker_begin_exit(worker);
     fflush(stdout);
     fflush(stderr);
-    if (!worker->interrupted && !worker->abandoned_transaction)
+    if (!worker->interrupted && !worker->abandoned_connection)
         jobq__child_close_connections(worker, /* min_idle_ms */ 0);
     if (worker->stdio_flushed || !worker->run_conf->s.preload)
         fflush(NULL);

@@ -47,7 +47,7 @@ struct jobq_worker {
     jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
     bool has_resolver, runs_hooks; /* runs_hooks: the binding handles JOBQ_STEP_HOOK */
     uint32_t listened_events;      /* bit i: jobq_event_list(i) has a listener */
-    bool abandoned_transaction;    /* see jobq_worker_abandon_transaction */
+    bool abandoned_connection;     /* see jobq_worker_abandon_connection */
     bool interrupted;              /* see jobq_worker_is_interrupted */
     jobq__loop loop;
     jobq_info *dead; /* the dead job whose failure hook is running */

@@ -337,9 +337,9 @@ static void settle_remaining(struct jobq__inline *state)
 
 int jobq__inline_restart_error(const jobq_worker *worker)
 {
-    if (worker->abandoned_transaction)
+    if (worker->abandoned_connection)
         return jobq__error_set(JOBQ_ERESTART,
-                               "a database transaction could not be rolled back in this process; "
+                               "a database connection is no longer usable in this process; "
                                "restart the process before running another job");
     return jobq__error_set(
         JOBQ_ERESTART,

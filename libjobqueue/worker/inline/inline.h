@@ -48,7 +48,7 @@ int jobq__inline_finish(jobq_worker *worker);
 int jobq__inline_restart_error(const jobq_worker *worker); /* sets and returns JOBQ_ERESTART */
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n);
 void jobq__inline_stop(jobq_worker *worker); /* call after raising the shutdown level */
-void jobq__inline_abandon_transaction(jobq_worker *worker);
+void jobq__inline_abandon_connection(jobq_worker *worker);
 
 /* job.c */
 void jobq__inline_handle_signals(struct jobq__inline *state);

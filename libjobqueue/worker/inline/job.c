@@ -134,10 +134,10 @@ static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
     jobq__control_block_set_interrupted(control_block);
 }
 
-void jobq__inline_abandon_transaction(jobq_worker *worker)
+void jobq__inline_abandon_connection(jobq_worker *worker)
 {
     worker->interrupted = true;
-    stop_interrupted(worker->inline_state, JOBQ__STOP_TRANSACTION);
+    stop_interrupted(worker->inline_state, JOBQ__STOP_CONNECTION);
 }
 
 /* An inline worker cannot replace its process, so it stops and leaves that to its supervisor. */
@@ -147,7 +147,7 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
 
     if (jobq__worker_is_forked(worker))
         return;
-    worker->interrupted = worker->abandoned_transaction || jobq__worker_needs_restart(&worker->job);
+    worker->interrupted = worker->abandoned_connection || jobq__worker_needs_restart(&worker->job);
     if (worker->interrupted)
         stop_interrupted(state, JOBQ__STOP_INTERRUPTED);
     else if (outcome == JOBQ_OUTCOME_EXITED)

@@ -31,7 +31,7 @@ enum {
     X(STORE_FAILURES, "%lld consecutive store failure%s")                      \
     X(BAD_CONFIGURATION, "the store is misconfigured")                         \
     X(INTERRUPTED, "a job was interrupted, so this process must be restarted") \
-    X(TRANSACTION, "a database transaction could not be rolled back")          \
+    X(CONNECTION, "a database connection is no longer usable")                 \
     X(CLEANUP, "a deferred cleanup failed")                                    \
     X(EXITED, "a handler called exit")                                         \
     X(NO_CHILD, "children keep failing at startup")

@@ -83,6 +83,9 @@ final class Worker
      * Has the worker roll back the transactions that jobs and listeners leave open on a database connection.
      * A job that returns in an explicit transaction fails with UncommittedTransaction, and cannot run a step in one.
      *
+     * Before each job, the worker tests a connection to MySQL or PostgreSQL with one statement. If it is lost, the job
+     * goes to a new child without using a try. A worker with processes: 0 stops with the exit code 13 instead.
+     *
      * Call it before run(), in a listener or in a handler. A second call for a connection does nothing, and the worker
      * does not keep the connection open. A transaction that is open at the call, or when the run begins, is left alone.
      *

@@ -130,7 +130,7 @@ class Attempt:
         """Skips the calls that have nothing to do, which would be much of a short job's cost."""
         if "django.db" in sys.modules:
             self.transactions.close_old_django_connections()
-        if self._can_run() and self._find_handler():
+        if self._can_run() and self._find_handler() and self._ping():
             self._run_handler()
             self._freeze_outcome()
             if self.transactions.named or "django.db" in sys.modules:
@@ -152,6 +152,17 @@ class Attempt:
     def _sentry_status(self) -> str:
         failed = "aborted" if isinstance(self.error, RetryAfter) else "internal_error"
         return _SENTRY_STATUSES.get(self.outcome, failed)
+
+    def _ping(self) -> bool:
+        """If a named connection is lost, leaves the job to another process and returns False."""
+        if not self.transactions.named:
+            return True
+        ok, error = self.runner.call(self.transactions.ping)
+        if not ok:
+            log_exception("testing a database connection", error)
+            self.core.abandon_connection()
+            self._set_outcome(_core.OUTCOME_UNSTARTED)
+        return bool(ok)
 
     def _rollbacks(self, last: bool, awaited: bool) -> Iterator[Rollback]:
         failed = self.outcome != _core.OUTCOME_DONE

@@ -54,7 +54,7 @@ class ConcurrentAttempt(Attempt):
         self._settle()
 
     async def _arun_stages(self) -> None:
-        if self._can_run() and self._find_handler():
+        if self._can_run() and self._find_handler() and self._ping():
             await self._arun_handler()
             self._freeze_outcome()
             self._uncancel()

@@ -51,6 +51,9 @@ class _Client:
         """Raises if the connection is not usable afterwards. May return an awaitable."""
         return self.db.rollback()
 
+    def ping(self) -> None:
+        """Raises if the connection is lost, unless the client reconnects by itself."""
+
 
 # ---- drivers ---------------------------------------------------------------------------------
 
@@ -95,6 +98,15 @@ class _Psycopg(_Client):
             raise RuntimeError("a stream() or copy() is unfinished")
         return self.db.rollback()
 
+    def ping(self) -> None:
+        db = self.db
+        if db.closed or self.state() or _is(db, "psycopg", "AsyncConnection"):
+            return
+        autocommit, db.autocommit = db.autocommit, True  # so that no transaction begins
+        with db.cursor() as cursor:
+            cursor.execute("SELECT 1")
+        db.autocommit = autocommit
+
 
 class _Psycopg2(_Psycopg):
     name = "a psycopg2 connection"
@@ -120,12 +132,24 @@ class _PyMySQL(_Client):
         # A query that returns rows does not update the status.
         return state if state or autocommit else State.UNKNOWN
 
+    def ping(self) -> None:
+        if not self.db.open:
+            try:
+                self.db.close()
+            except self.db.Error:  # the application has closed it, so it is not lost
+                return
+        self.db.ping(reconnect=False)
+
 
 class _Mysqlclient(_Client):
     name = "a mysqlclient connection"
 
     def state(self) -> State:
         return State.UNKNOWN if self.db.open else State.IDLE
+
+    def ping(self) -> None:
+        if self.db.open:
+            self.db.ping()
 
 
 # ---- frameworks ------------------------------------------------------------------------------
@@ -338,6 +362,11 @@ class Transactions:
                 self._of_setup.discard(key)
             if state and key not in self._of_caller:
                 yield client, state
+
+    def ping(self) -> None:
+        """Raises if a named connection is lost."""
+        for client in self._clients():
+            client.ping()
 
     def note_caller(self) -> None:
         """Leaves the transactions that are open now, such as a test's, to the worker's caller."""

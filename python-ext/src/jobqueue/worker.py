@@ -190,6 +190,9 @@ class Worker:
         explicitly, the job fails with UncommittedTransaction. A scoped_session is also removed.
         Django's connections are always checked, and other connections never.
 
+        Before each job, the worker pings a synchronous driver's connection. If it is lost, the job
+        goes to a new child without using a try; with processes=0, the worker stops with code 13.
+
         `connection` is a connection of sqlite3, psycopg, psycopg2, PyMySQL or mysqlclient, or a
         Session, scoped_session or AsyncSession of SQLAlchemy; anything else raises TypeError. It
         must not be used by a thread or coroutine that outlives its job. Call this before run(),
@@ -366,7 +369,7 @@ class Worker:
         """Returns the name of the connection if its transaction was explicit."""
         if not ok:
             log_exception("rolling back an open transaction", result)
-            self._core.abandon_transaction()
+            self._core.abandon_connection()
         return rollback.explicit or (result if ok else None)
 
     def _fire_child_started(self) -> BaseException | None:

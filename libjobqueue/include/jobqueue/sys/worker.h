@@ -163,10 +163,10 @@ JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queue
  * or a failed cleanup. `text` (may be NULL) gives the reason and is copied without allocating
  * memory. */
 JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n);
-/* Call this if application code has left a database transaction open that cannot be rolled back. No
+/* Call this if a database connection of the application is lost or cannot be rolled back. No
  * later job runs in this process: a child is replaced, and an inline worker stops as it does after
  * an interrupted job. @since 0.1 */
-JOBQ_API void jobq_worker_abandon_transaction(jobq_worker *worker);
+JOBQ_API void jobq_worker_abandon_connection(jobq_worker *worker);
 /* Restores the Unix signal state that this process had at its first step: cancels alarms and
  * interval timers that were started since, and restores the signal mask and the handlers.
  *

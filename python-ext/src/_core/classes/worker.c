@@ -198,10 +198,10 @@ static PyObject *worker_retire(core_worker *self, PyObject *reason)
     return p ? Py_NewRef(Py_None) : NULL;
 }
 
-/* Reports that a database transaction could not be rolled back, so the child must be replaced. */
-static PyObject *worker_abandon_transaction(core_worker *self, PyObject *Py_UNUSED(args))
+/* Reports that a database connection is no longer usable, so the child must be replaced. */
+static PyObject *worker_abandon_connection(core_worker *self, PyObject *Py_UNUSED(args))
 {
-    jobq_worker_abandon_transaction(self->worker);
+    jobq_worker_abandon_connection(self->worker);
     Py_RETURN_NONE;
 }
 
@@ -334,7 +334,7 @@ static PyMethodDef methods[] = {
     {"set_output", METHOD(core_worker_set_output), METH_O, NULL},
     {"reset_signals", METHOD(worker_reset_signals), METH_NOARGS, NULL},
     {"is_in_call", METHOD(worker_is_in_call), METH_NOARGS, NULL},
-    {"abandon_transaction", METHOD(worker_abandon_transaction), METH_NOARGS, NULL},
+    {"abandon_connection", METHOD(worker_abandon_connection), METH_NOARGS, NULL},
     {"retire", METHOD(worker_retire), METH_O, NULL},
     {"veto", METHOD(worker_veto), METH_NOARGS, NULL},
     {"received_interrupt", METHOD(core_worker_received_interrupt), METH_NOARGS, NULL},
