@@ -145,15 +145,20 @@ function item(string $file): string
 $file = $argv[1] ?? fail('usage: stub-options.php CONFIGURATION.md <STUBS');
 $class = '';
 $comment = '';
+$queueComments = [];
 while (($line = fgets(STDIN)) !== false) {
-    if (preg_match('/^(?:final )?class (\w+)/', $line, $m)) {
-        $class = $m[1];
+    if (preg_match('/^(?:final )?(?:class|interface) (\w+)/', $line, $m)) {
+        $class = $m[1] === 'QueueInterface' ? 'Queue' : $m[1];
         /* The extension declares this attribute in C. */
         echo $class === 'AsJob' ? "#[\Attribute(\Attribute::TARGET_CLASS)]\n" : '';
     }
     if (str_starts_with($line, '    /**') || ($comment !== '' && str_starts_with($line, '     *'))) {
         $comment .= $line;
         continue;
+    }
+    /* The methods of QueueInterface, which comes later, repeat the comments of Queue. */
+    if ($class === 'Queue' && preg_match('/ function (\w+)\(/', $line, $m)) {
+        $comment = $queueComments[$m[1]] ??= $comment;
     }
     $line = str_contains($line, 'mixed ...$options') ? expand($class, $comment, $line, $file) : $comment . $line;
     echo str_replace('array{PUSH}', item($file), $line);

@@ -8,6 +8,7 @@
 #include <zend_attributes.h>
 
 #include "arginfo/queue_arginfo.h"
+#include "arginfo/queue_interface_arginfo.h"
 
 zend_class_entry *php_jobq_ce_queue;
 static zend_object_handlers handlers;
@@ -202,7 +203,7 @@ ZEND_METHOD(JobQueue_Queue, on)
 
 void php_jobq_register_queue(void)
 {
-    php_jobq_ce_queue = register_class_JobQueue_Queue();
+    php_jobq_ce_queue = register_class_JobQueue_Queue(register_class_JobQueue_QueueInterface());
     php_jobq_ce_queue->create_object = create_queue;
     php_jobq_handlers_init(&handlers, offsetof(php_jobq_queue, std), free_queue, get_gc);
 }

@@ -885,7 +885,7 @@ final class Pools
  * @not-serializable
  * @since 0.1
  */
-final class Queue
+final class Queue implements QueueInterface
 {
     /**
      * @param string|null $dsn sqlite:FILE, redis://, rediss://, redis+unix://, redis-sentinel://, redis-cluster://,
@@ -1430,6 +1430,203 @@ final class Queue
      * Returns the round-trip time to the store in seconds.
      */
     public function ping(): float {}
+}
+
+/**
+ * The methods of Queue with which application code pushes jobs and follows them. Depend on it to
+ * allow a mock or a decorator, such as OpenTelemetry\TracedQueue. Queue documents each method.
+ *
+ * @since 0.1
+ */
+interface QueueInterface
+{
+    /**
+     * Pushes a job and returns its id once the store has confirmed it. Durations are in seconds.
+     * Omitted options come from #[AsJob], or default to queue "default", no delay, priority 0 and
+     * version 1.
+     *
+     * @param string|object $job the job's name, or an object of a class with #[AsJob]
+     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
+     * @param int|float|null $delay seconds until the job is ready
+     * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
+     * @param string|null $id a custom id; the default is a UUIDv7
+     * @param int|null $tries the maximum number of attempts, or 0 for unlimited; like $timeout and $backoff, it
+     *     overrides the handler's and the worker's setting
+     * @param int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
+     * @param int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
+     * @param int|null $priority 0 to 9, higher first within its queue
+     * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
+     *     its id is returned and nothing is stored (see onDuplicate)
+     * @param array $context string metadata stored with the job, such as trace ids
+     * @phpstan-param array<string, string> $context
+     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
+     * @phpstan-param list<string>|string|null $tags
+     * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
+     * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
+     * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
+     * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
+     * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
+     * @param ?bool $idempotent do nothing if a job or flow with this id already exists; requires an id (default false)
+     * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
+     * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
+     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
+     * @phpstan-param 'dead'|'drop'|null $onExpire
+     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
+     * @param array|string|null $guard a Lua script, or [script, [parameter, ...]]: the job is stored only if it is true (Redis only)
+     * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
+     * @throws PayloadException a value cannot be serialized; the exception's path locates it
+     * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
+     * @throws QueueFull the queue's capacity is reached
+     * @throws GuardFailed the guard condition was not met
+     * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
+     */
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string;
+
+    /**
+     * Returns a view of this Queue that pushes through your database connection, so that its jobs
+     * and flows commit or roll back with your open transaction. If the store is not in that
+     * database, a push throws a StoreException. Finding that out takes one more statement whenever
+     * using() gets another object than the last time.
+     *
+     * push(), pushMany(), batch(), chain(), graph() and signal() return, throw and fire events as usual.
+     * A rejected push leaves the transaction usable. If a statement
+     * fails, the connection's own exception is thrown. All other methods act on this Queue.
+     *
+     * In a transaction, a push with `unique` or `idempotent` is applied after the commit, even if the
+     * queue is full. It cannot report a duplicate: it returns its own id, which no job gets if the push
+     * turns out to be one, and onDuplicate: "error" throws a ValueError.
+     *
+     * The memory store ignores the connection: it stores jobs at once, and keeps them after a rollback.
+     *
+     * @param \PDO|callable $connection a PDO, or a function that executes SQL with "?" placeholders and returns
+     *     its rows as lists ([] if the statement has no result)
+     * @phpstan-param \PDO|callable(string, list<int|float|string|null>): array<array<mixed>> $connection
+     * @param callable|null $inTransaction returns whether a transaction is open, and is called before each push;
+     *     by default a PDO is asked, and a callable connection is assumed to have one
+     * @phpstan-param (callable(): bool)|null $inTransaction
+     * @throws QueueException the store is Redis
+     * @throws \ValueError the PDO is for another kind of database
+     */
+    public function using(\PDO|callable $connection, ?callable $inTransaction = null): QueueInterface;
+
+    /**
+     * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
+     * accepted jobs of a chunk are stored together.
+     *
+     * Each item is [name, payload, option => value, ...] or a job object; anything else throws a
+     * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
+     * [], so that pushing from a generator uses constant memory.
+     *
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
+     * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
+     */
+    public function pushMany(iterable $jobs, ?callable $onChunk = null): array;
+
+    /**
+     * Creates a flow whose jobs (its members) run independently, and returns its id. A generator is consumed in constant memory.
+     *
+     * Members and callbacks are job names, job objects or [name, payload, option => value, ...]. They cannot have the options id,
+     * unique, guard or onExpire: "drop". Up to 500 members are stored atomically. If an exception interrupts a larger batch,
+     * the flow is abandoned and the members that were stored are cancelled.
+     *
+     * @param string|array|object|null $then a job to enqueue when all members are done
+     * @param string|array|object|null $catch a job to enqueue when the first member fails; its context has failed_job_id,
+     *     failed_key, failed_name and failed_error
+     * @param string|array|object|null $finally a job to enqueue when no more members can run
+     * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
+     * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @param string|null $id your own id for the flow, which prevents creating it twice while it is retained
+     * @param bool|null $idempotent if a flow has that id, store nothing and return what its creation returned
+     * @throws DuplicateJob a flow has that id, and $idempotent is not set or that flow was abandoned
+     * @throws QueueFull
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+
+    /**
+     * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
+     *
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+
+    /**
+     * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
+     * after the jobs with those keys are done. See batch() for the other arguments.
+     *
+     * @throws \ValueError for a cycle or an unknown key; nothing is stored
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+
+    /**
+     * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
+     *
+     * @param mixed $value any value that a payload can contain
+     * @param string|null $key an idempotency key; repeating the signal with it has no effect
+     * @throws NotFound the job does not exist or is done
+     * @throws PayloadException the value cannot be stored, or the job has too many unused signals
+     */
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void;
+
+    /**
+     * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
+     * Job::isCancelled() starts to return true. The id of a flow cancels all of its members.
+     *
+     * @param bool $hard also interrupt a running job, in the same way as a timeout
+     * @return bool false if no waiting or running job has this id
+     */
+    public function cancel(string $id, bool $hard = false): bool;
+
+    /**
+     * Returns the job with this id, in any state, or null if it does not exist.
+     */
+    public function find(string $id): ?JobInfo;
+
+    /**
+     * Waits for a job that was pushed with track: true to finish, and returns its result. Uses
+     * notifications if the store supports them.
+     *
+     * For the id of a flow, waits until no more members can run and returns a FlowInfo. Throws JobDead unless all are done.
+     *
+     * @param int|float $timeout seconds; 0 checks once without waiting
+     * @throws JobDead the job is dead
+     * @throws WaitTimeout the job did not finish in time
+     * @throws NotFound the job does not exist or was not retained (push it with track: true)
+     * @throws PayloadException the result could not be stored
+     */
+    public function wait(string $id, int|float $timeout): mixed;
+
+    /**
+     * Returns the status of a flow, or null if it does not exist.
+     */
+    public function findFlow(string $id): ?FlowInfo;
+
+    /**
+     * Returns the result of a member of a flow.
+     *
+     * @param string|int|null $key the member's key in graph(), or its position in chain() or batch(); null means the end of a chain
+     * @throws NotFound the flow or member does not exist, or the member is not done
+     * @throws PayloadException the result could not be stored
+     */
+    public function flowResult(string $id, string|int|null $key = null): mixed;
 }
 
 /** The state of a job. */

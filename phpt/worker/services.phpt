@@ -45,7 +45,7 @@ run('not reported by has()', fn (Order $order) => show($order));
 run('missing', fn (Missing $x) => show($x));
 run('no resolver', fn (Mailer $m) => show($m), resolver: null);
 run('callable resolver', fn (Mailer $m) => show($m), resolver: fn (string $id) => $id === Mailer::class ? new Mailer() : null);
-run('queue', fn (Queue $queue) => show($queue), resolver: null);
+run('queue', fn (JobQueue\QueueInterface $queue) => show($queue), resolver: null);
 run('date as payload', fn (Job $job, ?DateTimeImmutable $at) => show($at), payload: null);
 run('payload from middleware', fn (Job $job, Order $order) => show($order), resolver: null,
     middleware: [fn (Job $job, $payload, $next) => $next($job, new Order())]);

@@ -19,7 +19,7 @@ namespace JobQueue;
  * @not-serializable
  * @since 0.1
  */
-final class Queue
+final class Queue implements QueueInterface
 {
     /**
      * @param string|null $dsn sqlite:FILE, redis://, rediss://, redis+unix://, redis-sentinel://, redis-cluster://,

@@ -8,7 +8,10 @@ declare(strict_types=1);
 namespace JobQueue\OpenTelemetry;
 
 use JobQueue\Event;
+use JobQueue\FlowInfo;
+use JobQueue\JobInfo;
 use JobQueue\Queue;
+use JobQueue\QueueInterface;
 use OpenTelemetry\API\Globals;
 use OpenTelemetry\API\Trace\Propagation\TraceContextPropagator;
 use OpenTelemetry\API\Trace\SpanInterface;
@@ -21,7 +24,7 @@ use OpenTelemetry\API\Trace\TracerProviderInterface;
  *
  * The methods take the arguments of the Queue's methods. Options must be passed by name.
  */
-final class TracedQueue
+final class TracedQueue implements QueueInterface
 {
     /** The span of the push() that is in progress. */
     private ?SpanInterface $pushSpan = null;
@@ -124,6 +127,36 @@ final class TracedQueue
     public function graph(iterable $jobs, mixed ...$options): string
     {
         return $this->createFlow($this->target->graph(...), $jobs, $options);
+    }
+
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void
+    {
+        $this->target->signal($id, $name, $value, $key);
+    }
+
+    public function cancel(string $id, bool $hard = false): bool
+    {
+        return $this->target->cancel($id, $hard);
+    }
+
+    public function find(string $id): ?JobInfo
+    {
+        return $this->target->find($id);
+    }
+
+    public function wait(string $id, int|float $timeout): mixed
+    {
+        return $this->target->wait($id, $timeout);
+    }
+
+    public function findFlow(string $id): ?FlowInfo
+    {
+        return $this->target->findFlow($id);
+    }
+
+    public function flowResult(string $id, string|int|null $key = null): mixed
+    {
+        return $this->target->flowResult($id, $key);
     }
 
     /**
