@@ -46,6 +46,7 @@ struct php_jobq_queue *queues;
 jobq_connection_cache *connections; /* persistent connections; outlives the request */
 bool worker_running;                /* only one worker may run per process */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
+zval test_queue, run_test_jobs;     /* the arguments of Queue::replaceAll(), if they are objects */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
@@ -205,7 +206,7 @@ static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_dat
     return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
 }
 
-/* Return the native part of the object. Throw and return NULL if its constructor was not called. */
+/* Return the native part of the object. Throw and return NULL if its constructor was not called. After Queue::replaceAll(), a Queue stands for the test's queue. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
 /* The same for the push methods, which use a view instead of its parent. */
 php_jobq_queue *php_jobq_queue_get_pusher(zval *object);
@@ -217,6 +218,14 @@ static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
     return Z_ISUNDEF(queue->parent) ? queue : php_jobq_queue_from(Z_OBJ(queue->parent));
 }
 php_jobq_worker *php_jobq_worker_get(zval *object);
+/* Returns whether Queue::replaceAll() has put another queue in the place of this one. */
+static inline bool php_jobq_queue_is_replaced(php_jobq_queue *queue)
+{
+    return Z_TYPE(JQG(test_queue)) == IS_OBJECT &&
+           Z_OBJ(JQG(test_queue)) != &php_jobq_queue_root(queue)->std;
+}
+/* Implements Queue::replaceAll(). Either argument may be NULL. */
+void php_jobq_queues_replace(zval *queue, zval *run_jobs);
 /* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
 void php_jobq_queues_disconnect(void);
 

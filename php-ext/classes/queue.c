@@ -6,6 +6,7 @@
 
 #include <jobqueue/sys/view.h>
 #include <zend_attributes.h>
+#include <zend_closures.h>
 
 #include "arginfo/queue_arginfo.h"
 #include "arginfo/queue_interface_arginfo.h"
@@ -74,6 +75,9 @@ void php_jobq_queues_disconnect(void)
 php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
 {
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(object));
+    if (UNEXPECTED(php_jobq_queue_is_replaced(queue))) {
+        queue = php_jobq_queue_from(Z_OBJ(JQG(test_queue)));
+    }
     if (UNEXPECTED(!queue->queue)) {
         zend_throw_error(NULL, "the Queue's constructor was not called");
         return NULL;
@@ -108,6 +112,10 @@ ZEND_METHOD(JobQueue_Queue, __construct)
         zend_throw_error(NULL, "the Queue is already constructed");
         RETURN_THROWS();
     }
+    /* A test often gives its PDO and its Queue this DSN, which is otherwise refused. */
+    if (php_jobq_queue_is_replaced(queue) && dsn && strcmp(dsn, "sqlite::memory:") == 0) {
+        dsn += strlen("sqlite::");
+    }
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_CONNECTION, options, NULL);
     queue->message = queue->message ? queue->message : jobq_message_new();
     if (conf && (!queue->message || jobq_queue_new(dsn, conf, &queue->queue) < 0)) {
@@ -120,8 +128,8 @@ ZEND_METHOD(JobQueue_Queue, __construct)
 /* ---- reserving ------------------------------------------------------------------------------- */
 
 /* A job that cannot be decoded becomes dead with its payload intact, and the next is reserved. */
-static void reserve(php_jobq_queue *queue, zval *self, const php_jobq_names *names,
-                    int64_t lease_ms, zval *return_value)
+static void reserve(php_jobq_queue *queue, const php_jobq_names *names, int64_t lease_ms,
+                    zval *return_value)
 {
     jobq_job *job = NULL;
     int rc;
@@ -130,7 +138,7 @@ static void reserve(php_jobq_queue *queue, zval *self, const php_jobq_names *nam
         zval payload;
         if ((rc = php_jobq_decode_payload(job, /* maps_as_objects */ false, &payload)) >= 0) {
             php_jobq_job_make(return_value, job, PHP_JOBQ_RESERVED, &payload);
-            ZVAL_COPY(&php_jobq_job_from(Z_OBJ_P(return_value))->queue, self);
+            ZVAL_OBJ_COPY(&php_jobq_job_from(Z_OBJ_P(return_value))->queue, &queue->std);
             return;
         }
         if (rc ==
@@ -163,7 +171,7 @@ ZEND_METHOD(JobQueue_Queue, reserve)
         php_jobq_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
-    reserve(queue, ZEND_THIS, &names, lease_ms, return_value);
+    reserve(queue, &names, lease_ms, return_value);
     php_jobq_names_free(&names);
 }
 
@@ -199,6 +207,23 @@ ZEND_METHOD(JobQueue_Queue, on)
         RETURN_THROWS();
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
+}
+
+void php_jobq_queues_replace(zval *queue, zval *run_jobs)
+{
+    php_jobq_assign(&JQG(test_queue), queue ? queue : &EG(uninitialized_zval));
+    php_jobq_assign(&JQG(run_test_jobs), run_jobs ? run_jobs : &EG(uninitialized_zval));
+}
+
+ZEND_METHOD(JobQueue_Queue, replaceAll)
+{
+    zval *queue, *run_jobs = NULL;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(queue, php_jobq_ce_queue)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(run_jobs, zend_ce_closure)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queues_replace(queue, run_jobs);
 }
 
 void php_jobq_register_queue(void)

@@ -220,6 +220,10 @@ ZEND_METHOD(JobQueue_Queue, wait)
     jobq_document *document;
     begin_call(&c, execute_data);
     int64_t *interval_ms = &c.arguments[1].integer;
+    if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && *interval_ms > 0 && !EG(exception)) {
+        php_jobq_call(&JQG(run_test_jobs), 0, NULL, NULL);
+        *interval_ms = 0;
+    }
     const double timeout = (double)*interval_ms / 1000.0, deadline = php_jobq_now() + timeout;
     while (!EG(exception)) {
         const double remaining = deadline - php_jobq_now();

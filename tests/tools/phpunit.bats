@@ -5,6 +5,6 @@ load ../helpers
 @test "the PHPUnit trait passes its tests" {
     cd "$BATS_TEST_TMPDIR"
     run -0 "$PHP" -d extension="$EXTENSION" "$(command -v phpunit)" --do-not-cache-result --fail-on-risky --fail-on-warning \
-        --bootstrap "$ROOT/integrations/composer/tests/autoload.php" "$ROOT/integrations/composer/tests/InteractsWithJobsTest.php"
+        --bootstrap "$ROOT/integrations/composer/tests/autoload.php" "$ROOT/integrations/composer/tests"
     output_matches '^OK \('
 }

@@ -544,6 +544,14 @@ final class Queue implements QueueInterface
     public function advanceTime(int|float $seconds): void {}
 
     /**
+     * For Testing\InteractsWithJobs: makes every Queue object act as $queue, until it is called with null.
+     * wait() then calls $runJobs instead of waiting.
+     *
+     * @internal
+     */
+    public static function replaceAll(?Queue $queue, ?\Closure $runJobs = null): void {}
+
+    /**
      * Creates or updates the schema. Does nothing if it is up to date.
      * @implementation-alias jobqueue_administer
      */

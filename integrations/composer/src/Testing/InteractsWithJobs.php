@@ -14,10 +14,14 @@ use JobQueue\Queue;
 use JobQueue\Worker;
 use PHPUnit\Framework\Assert;
 use PHPUnit\Framework\Attributes\After;
+use PHPUnit\Framework\Attributes\Before;
 
 /**
  * Gives each test an empty in-memory queue, assertions on the jobs pushed to it, and a worker that
  * runs them in the test's process.
+ *
+ * During the test, every Queue object acts as that queue, whatever its own DSN and options. Instead
+ * of waiting, Queue::wait() calls runPendingJobs().
  *
  * Methods with a $job parameter select pushed jobs. $job is a job name, the name of a job class, or
  * a job object, which also compares the arguments. $where receives each candidate as it was pushed
@@ -27,19 +31,32 @@ trait InteractsWithJobs
 {
     private ?Queue $jobQueue = null;
     private ?JobRunner $jobRunner = null;
-    /** @var list<JobInfo> */
+    /** @var list<JobInfo|Event> a push remains a job.pushed event until its transaction has committed */
     private array $pushedJobs = [];
 
-    /** Returns the test's queue. Pass it to the code under test: other Queue objects do not share its jobs. */
+    /** Returns the test's queue. */
     protected function jobQueue(): Queue
     {
-        return $this->jobQueue ??= (new Queue('memory:'))->on('job.pushed', function (Event $event): void {
-            assert(is_string($event->data['id']));
-            // A member of a flow cannot be found while it waits for other members.
-            $job = $this->jobQueue()->find($event->data['id']) ?? $event->data['info'];
-            assert($job instanceof JobInfo);
-            $this->pushedJobs[] = $job;
-        });
+        return $this->jobQueue ?? $this->useJobStore('memory:');
+    }
+
+    /**
+     * Replaces the test's queue, and returns the new one. Call it before you create a worker.
+     *
+     * With the DSN of your test database, pushes and doneStatement() commit or roll back with your
+     * transactions. Guards and executeFenced() need Redis. Such a store is not emptied, and
+     * advanceTime() throws.
+     *
+     * @param array<string, mixed> $options as for the constructor of Queue
+     */
+    protected function useJobStore(#[\SensitiveParameter] string $dsn, array $options = []): Queue
+    {
+        $this->tearDownJobs();
+        $this->jobQueue = $queue = new Queue($dsn, $options + ['persistent' => false]);
+        Queue::replaceAll($queue, $this->runPendingJobs(...));
+        $queue->migrate(); // A transaction of the test would block it later.
+
+        return $queue->on('job.pushed', fn(Event $event) => ($this->pushedJobs[] = $this->findPushedJob($event)));
     }
 
     /** Returns the worker that runPendingJobs() uses. Register handlers before the first job runs. */
@@ -48,7 +65,7 @@ trait InteractsWithJobs
         return $this->jobRunner()->worker;
     }
 
-    /** Override this method to build the worker as the application does. It must use $queue. */
+    /** Override this method to build a new worker as the application does. */
     protected function createJobWorker(Queue $queue): Worker
     {
         return new Worker($queue, processes: 0);
@@ -59,14 +76,17 @@ trait InteractsWithJobs
      * of runs. It stops at the first failure, after the job was scheduled for a retry or became dead.
      *
      * @param int $limit the test fails after more attempts than this, so that a job that keeps pushing itself ends
+     * @param bool $throw false only stores failures and continues, as in production
      * @throws \Throwable the exception that a handler threw
      * @throws JobFailed a job failed without an exception, for example because it has no handler
      */
-    protected function runPendingJobs(int $limit = 1000): int
+    protected function runPendingJobs(int $limit = 1000, bool $throw = true): int
     {
         $attempts = 0;
-        while ($this->jobRunner()->runNext()) {
-            if (++$attempts > $limit) {
+        $this->findCommittedJobs();
+        foreach ($this->jobRunner()->run($throw) as $attempts) {
+            $this->findCommittedJobs();
+            if ($attempts > $limit) {
                 Assert::fail(
                     "Jobs are still ready after $limit attempts. " .
                         'Raise the limit of runPendingJobs() if that is expected.',
@@ -109,11 +129,11 @@ trait InteractsWithJobs
     protected function pushedJobs(string|object|null $job = null, ?callable $where = null): array
     {
         $name = $job === null ? null : self::jobName($job);
-        $payload = is_object($job) ? self::serializedPayload($job) : null;
+        $payload = is_object($job) ? $this->serializedPayload($job) : null;
 
         return array_values(
             array_filter(
-                $this->pushedJobs,
+                $this->findCommittedJobs(),
                 fn(JobInfo $info): bool => ($name === null || $info->name === $name) &&
                     ($payload === null || serialize($info->payload) === $payload) &&
                     ($where === null || $where($info)),
@@ -154,18 +174,29 @@ trait InteractsWithJobs
     /** Asserts that no job was pushed at all. */
     protected function assertNoJobsPushed(): void
     {
-        Assert::assertTrue($this->pushedJobs === [], "Expected no jobs.\n" . $this->describePushedJobs());
+        Assert::assertTrue($this->pushedJobs() === [], "Expected no jobs.\n" . $this->describePushedJobs());
     }
 
     /**
-     * Frees the queue, because PHPUnit keeps test objects until the end. PHPUnit 9 reads the
-     * annotation, and later versions read the attribute.
+     * Runs before setUp(). PHPUnit 9 reads the annotation, and later versions read the attribute.
+     *
+     * @before
+     */
+    #[Before]
+    protected function setUpJobs(): void
+    {
+        $this->jobQueue();
+    }
+
+    /**
+     * Frees the queue, because PHPUnit keeps test objects until the end.
      *
      * @after
      */
     #[After]
     protected function tearDownJobs(): void
     {
+        Queue::replaceAll(null);
         $this->jobRunner = $this->jobQueue = null;
         $this->pushedJobs = [];
     }
@@ -173,6 +204,32 @@ trait InteractsWithJobs
     private function jobRunner(): JobRunner
     {
         return $this->jobRunner ??= new JobRunner($this->jobQueue(), $this->createJobWorker($this->jobQueue()));
+    }
+
+    /** Returns $push itself if its job is not in the store. */
+    private function findPushedJob(Event $push): JobInfo|Event
+    {
+        assert(is_string($push->data['id']));
+        // A member of a flow cannot be found while it waits for other members.
+        $member = $push->data['info'] ?? null;
+
+        return $this->jobQueue()->find($push->data['id']) ??
+            ($member instanceof JobInfo && $this->jobQueue()->findFlow((string) $member->flowId) ? $member : $push);
+    }
+
+    /**
+     * Call this before a job runs, because a finished job cannot be found.
+     *
+     * @return array<JobInfo>
+     */
+    private function findCommittedJobs(): array
+    {
+        $this->pushedJobs = array_map(
+            fn($job) => $job instanceof Event ? $this->findPushedJob($job) : $job,
+            $this->pushedJobs,
+        );
+
+        return array_filter($this->pushedJobs, fn($job) => $job instanceof JobInfo);
     }
 
     private function describePushedJobs(): string
@@ -184,7 +241,7 @@ trait InteractsWithJobs
             JSON_PARTIAL_OUTPUT_ON_ERROR;
         $lines = array_map(
             fn(JobInfo $info): string => "\n  $info->name on $info->queue: " . json_encode($info->payload, $flags),
-            $this->pushedJobs,
+            $this->pushedJobs(),
         );
 
         return 'Pushed jobs:' . (implode($lines) ?: ' none');
@@ -206,10 +263,13 @@ trait InteractsWithJobs
     /**
      * Returns the payload as it is read back from a queue, in a form that compares dates by value and scalars strictly.
      */
-    private static function serializedPayload(object $job): string
+    private function serializedPayload(object $job): string
     {
-        $queue = new Queue('memory:');
-
-        return serialize($queue->find($queue->push($job))?->payload);
+        Queue::replaceAll($queue = new Queue('memory:'));
+        try {
+            return serialize($queue->find($queue->push($job))?->payload);
+        } finally {
+            Queue::replaceAll($this->jobQueue(), $this->runPendingJobs(...));
+        }
     }
 }

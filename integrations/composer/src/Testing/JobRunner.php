@@ -9,6 +9,7 @@ namespace JobQueue\Testing;
 
 use JobQueue\Event;
 use JobQueue\Job;
+use JobQueue\JobInfo;
 use JobQueue\Queue;
 use JobQueue\State;
 use JobQueue\Worker;
@@ -40,20 +41,33 @@ final class JobRunner
         }
     }
 
-    /** Runs one attempt and returns true, or returns false if no job is ready. Throws if the attempt fails. */
-    public function runNext(): bool
+    /**
+     * Runs the ready jobs, and yields the number of attempts after each. With $throw, a failed attempt throws.
+     *
+     * @return \Generator<int>
+     */
+    public function run(bool $throw): \Generator
     {
-        $this->started = $this->exception = null;
-        $ran = $this->worker->runNext($this->queue->queues());
-        $this->checkOutcome();
-
-        return $ran;
+        $this->findUnstartedJob(); // skips the deliveries to other workers and to Queue::reserve()
+        for ($attempts = 1; ; $attempts++) {
+            $this->started = $this->exception = null;
+            $ran = $this->worker->runNext($this->queue->queues());
+            if ($throw) {
+                $this->checkOutcome();
+            }
+            if (!$ran) {
+                return;
+            }
+            yield $attempts;
+        }
     }
 
     private function checkOutcome(): void
     {
         if ($this->started === null) {
-            $this->checkUnstartedJobs();
+            if ($job = $this->findUnstartedJob()) {
+                throw new JobFailed($job);
+            }
 
             return;
         }
@@ -72,8 +86,9 @@ final class JobRunner
      * has no handler. Such a job is now delayed or dead, and has more deliveries than this class
      * has seen.
      */
-    private function checkUnstartedJobs(): void
+    private function findUnstartedJob(): ?JobInfo
     {
+        $found = null;
         foreach ($this->queue->queues() as $name) {
             foreach ([State::Delayed, State::Dead] as $state) {
                 $page = [];
@@ -81,12 +96,13 @@ final class JobRunner
                     foreach ($page as $job) {
                         if ($job->deliveries > ($this->deliveries[$job->id] ?? 0)) {
                             $this->deliveries[$job->id] = $job->deliveries;
-
-                            throw new JobFailed($job);
+                            $found ??= $job;
                         }
                     }
                 }
             }
         }
+
+        return $found;
     }
 }
