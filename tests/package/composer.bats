@@ -62,6 +62,7 @@ follow_page() {
     as_user composer config repositories.jobqueue artifact "$ACCOUNT/archives"
     as_user composer require jobqueue/jobqueue
     [ "$(ls vendor/jobqueue)" = jobqueue ]
+    cmp vendor/jobqueue/jobqueue/stubs/jobqueue.php "$ROOT/php-ext/stubs/jobqueue.php"
     cat >jobqueue.php <<'END'
 <?php
 return (new JobQueue\Worker(new JobQueue\Queue('sqlite:queue.db')))

@@ -1,0 +1,1 @@
+../../../php-ext/stubs/jobqueue.php
