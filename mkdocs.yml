@@ -71,6 +71,7 @@ nav:
   - Frameworks:
       - Laravel: frameworks/laravel.md
       - Symfony: frameworks/symfony.md
+      - Plain PHP: frameworks/php.md
       - Django: frameworks/django.md
       - FastAPI: frameworks/fastapi.md
       - Flask and SQLAlchemy: frameworks/flask.md

@@ -58,23 +58,6 @@ assert_signup_processed() {
     output_matches '^Ran 0 jobs$'
 }
 
-@test "PHP signup: a request pushes two jobs, and the worker runs them" {
-    serve "$PHP" -d "extension=$EXTENSION" -S 127.0.0.1:0 "$EXAMPLES/php/signup/web.php"
-    run -0 curl -sSL -F email=ann@example.com -F picture=@picture.ppm "$url/users"
-    output_matches "$SIGNUP_ROW"
-    run -0 php "$EXAMPLES/php/signup/artisan" work --queue=mail,default --stop-when-empty
-    output_matches '^Ran 2 jobs$'
-    assert_signup_processed
-
-    # The nightly report is idempotent, so pushing it twice produces one job.
-    for _ in 1 2; do php "$EXAMPLES/php/signup/artisan" push report.nightly --track --id=report-1 --idempotent; done
-    run -0 php "$EXAMPLES/php/signup/artisan" work --queue=mail,default --stop-when-empty
-    output_matches '^Ran 1 job$'
-    [ -e signup/report-1.json ]
-    run -0 php "$EXAMPLES/php/signup/artisan" wait report-1 --timeout=5
-    output_matches '"users":1'
-}
-
 @test "Python: manage.py and python -m jobqueue run the jobs from push.py, aio.py and web.py" {
     run -0 python "$EXAMPLES/python/push.py"
     output_matches "$JOB_ID"

@@ -14,6 +14,7 @@ update_pins() {
     "$ROOT/integrations/symfony/tests/install-app" "$BUILD"
     "$ROOT/tools/composer-install" "$BUILD/tracing" "$ROOT/tests/frameworks/tracing/composer.json"
     "$ROOT/tools/composer-install" "$BUILD/analysers" "$ROOT/tests/package/stubs/composer.json"
+    "$ROOT/tests/examples/install-shop" "$BUILD/shop"
     command -v npm >/dev/null || need_packages node
     for directory in . tests/bench/peers tests/dashboard; do
         (cd "$ROOT/$directory" && npm update --package-lock-only --ignore-scripts --no-audit --no-fund)
