@@ -120,6 +120,7 @@ static void test_file_is_shared_like_its_directory(void **state)
 {
     static const mode_t modes[][2] = {{0755, 0600}, {0775, 0660}, {0777, 0666}, {01777, 0600}};
     static const char *const suffixes[] = {"", "-wal", "-shm"};
+    const uid_t owner = geteuid() == 0 ? 4243 : geteuid();
     const gid_t group = geteuid() == 0 ? 4242 : getegid();
     char directory[300], name[400];
     jobq_queue *queue;
@@ -129,7 +130,7 @@ static void test_file_is_shared_like_its_directory(void **state)
     for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
         snprintf(directory, sizeof(directory), "%s.%zu", path, i);
         assert_int_equal(mkdir(directory, 0700), 0);
-        assert_int_equal(chown(directory, (uid_t)-1, group), 0);
+        assert_int_equal(chown(directory, owner, group), 0);
         assert_int_equal(chmod(directory, modes[i][0]), 0);
         snprintf(name, sizeof(name), "sqlite:%s/db", directory);
         assert_int_equal(jobq_queue_new(name, NULL, &queue), 0);
@@ -138,6 +139,7 @@ static void test_file_is_shared_like_its_directory(void **state)
             snprintf(name, sizeof(name), "%s/db%s", directory, suffixes[k]);
             assert_int_equal(stat(name, &st), 0);
             assert_int_equal(st.st_mode & 0777, modes[i][1]);
+            assert_int_equal(st.st_uid, owner);
             assert_int_equal(st.st_gid, modes[i][1] == 0600 ? getegid() : group);
         }
         jobq_queue_free(queue);

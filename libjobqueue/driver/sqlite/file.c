@@ -104,6 +104,7 @@ mode_t jobq__sqlite_shared_mode(const sqlite_store *store, gid_t *group_out)
 static int create_file(const sqlite_store *store)
 {
     int fd = open(store->path, O_CREAT | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
+    struct stat directory;
     mode_t shared;
     gid_t group;
 
@@ -117,6 +118,9 @@ static int create_file(const sqlite_store *store)
         (void)!fchown(fd, (uid_t)-1, group);
         fchmod(fd, 0600 | shared);
     }
+    /* In a container, root often runs the migrations for the user that owns the directory. */
+    if (geteuid() == 0 && stat(store->directory, &directory) == 0)
+        (void)!fchown(fd, directory.st_uid, (gid_t)-1);
     close(fd); /* safe: the file is new, so this process has no locks on it */
     return 0;
 }
