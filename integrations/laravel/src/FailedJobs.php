@@ -51,15 +51,15 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         ];
     }
 
-    public function all()
+    /** @param \Closure|null $convert replaces each row as soon as it is read, so that its payload can be freed */
+    public function all(?\Closure $convert = null)
     {
-        return $this->dead()
-            ->groupBy('id')
-            ->map->first()
-            ->concat($this->hasTable() ? parent::all() : [])
-            ->sortByDesc('failed_at')
-            ->values()
-            ->all();
+        $rows = [];
+        foreach ($this->dead()->concat($this->hasTable() ? parent::all() : []) as $row) {
+            $rows[$row->id] ??= ['time' => $row->failed_at, 'row' => $convert ? $convert($row) : $row];
+        }
+
+        return collect($rows)->sortByDesc('time')->pluck('row')->all();
     }
 
     public function count($connection = null, $queue = null)

@@ -100,7 +100,7 @@ trait InspectsJobs
     }
 
     /**
-     * The dead jobs that Laravel pushed, newest first. They are read page by page.
+     * The dead jobs that Laravel pushed, newest first. The pages are small, because they include the payloads.
      *
      * @internal
      * @return LazyCollection<int, \JobQueue\JobInfo>
@@ -110,7 +110,7 @@ trait InspectsJobs
         return LazyCollection::make(function () use ($queue, $olderThan) {
             for (
                 $after = null;
-                ($page = $this->native()->dead($queue, olderThan: $olderThan, after: $after));
+                ($page = $this->native()->dead($queue, olderThan: $olderThan, limit: 5, after: $after));
                 $after = last($page)->cursor
             ) {
                 yield from $page;

@@ -9,6 +9,7 @@ use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
+use Illuminate\Queue\Console\ListFailedCommand as StockListFailedCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobRetryRequested;
@@ -56,6 +57,10 @@ final class ServiceProvider extends Base
         $this->app->extend(
             StockRetryCommand::class,
             static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock,
+        );
+        $this->app->extend(
+            StockListFailedCommand::class,
+            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new ListFailedCommand() : $stock,
         );
         $this->app->extend(
             StockWipeCommand::class,

@@ -228,3 +228,11 @@ def test_each_attempt_that_times_out_is_a_failure_with_laravels_exception(view):
     timeout = r"Illuminate\Queue\TimeoutExceededException"
     assert [attempt["class"] for attempt in history] == [timeout] * 2
     assert listed(view)[0]["exception"].startswith(timeout)
+
+
+@pytest.mark.parametrize("command", ["failed", "retry all", "flush", "prune-failed --hours=0"])
+def test_a_command_does_not_hold_all_payloads_in_memory(view, command):
+    push = "Queue::push(job(str_repeat('x', 1 << 20)))"
+    view.php(f"foreach (range(1, 40) as $i) {STORE}->cancel({push});")
+    view.on_boot("ini_set('memory_limit', memory_get_usage(true) + (32 << 20));")
+    view.artisan(*f"queue:{command}".split())

@@ -1,0 +1,23 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Queue\Console\ListFailedCommand as Base;
+use Symfony\Component\Console\Attribute\AsCommand;
+
+/**
+ * queue:failed for the `jobqueue` failed-job driver. Laravel's command holds all payloads in memory at once.
+ *
+ * @internal
+ */
+#[AsCommand(name: 'queue:failed')]
+final class ListFailedCommand extends Base
+{
+    protected function getFailedJobs()
+    {
+        return $this->laravel['queue.failer']->all(fn(object $row) => $this->parseFailedJob((array) $row));
+    }
+}
