@@ -95,10 +95,15 @@ final class Settings
             return;
         }
         $own = ['driver' => 'jobqueue'] + array_diff_key($file, self::APPLICATION_KEYS);
-        $connections = [self::CONNECTION => $own] + $this->app['config']['queue.connections'];
+        $connections = $this->app['config']['queue.connections'];
+        $connections =
+            [self::CONNECTION => $own + self::ofPackages($connections[self::CONNECTION] ?? [])] + $connections;
         foreach ($this->replaced() as $name) {
             $connections[$name . self::OLD] ??= $connections[$name];
-            $connections[$name] = array_filter(Arr::only($connections[$name], ['queue', 'after_commit'])) + $own;
+            $connections[$name] =
+                array_filter(Arr::only($connections[$name], ['queue', 'after_commit'])) +
+                self::ofPackages($connections[$name]) +
+                $own;
         }
         $this->app['config']['queue.connections'] = $connections;
     }
@@ -129,7 +134,8 @@ final class Settings
     public function check(): void
     {
         $file = $this->app['config']['jobqueue'] ?? [];
-        self::checkKeys('jobqueue', $file, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
+        $own = array_diff_key($file, array_diff_key(self::ofPackages($file), self::POOL_KEYS));
+        self::checkKeys('jobqueue', $own, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
         $this->dashboard();
         foreach ($file['replaces'] ?? [] as $name) {
             in_array($name, $this->replaced(), true) ||
@@ -151,7 +157,7 @@ final class Settings
 
     public static function checkConnection(#[\SensitiveParameter] array $config): void
     {
-        self::checkKeys('jobqueue', $config, self::CONNECTION_KEYS);
+        self::checkKeys('jobqueue', array_diff_key($config, self::ofPackages($config)), self::CONNECTION_KEYS);
         if (($config['retry_after'] ?? 1) < 1) {
             throw self::invalid('jobqueue.retry_after', $config['retry_after'], 'at least 1 second');
         }
@@ -203,6 +209,20 @@ final class Settings
         $shown = json_encode($value, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_PARTIAL_OUTPUT_ON_ERROR);
 
         return new \InvalidArgumentException("Invalid configuration: $key must be $allowed, got $shown");
+    }
+
+    /**
+     * The settings of a connection that belong to other packages, such as `central` of stancl/tenancy. They exclude
+     * misspellings of our keys, and the stock drivers' `connection`: ignoring those could select the wrong store.
+     */
+    private static function ofPackages(#[\SensitiveParameter] array $config): array
+    {
+        $ours = collect(self::CONNECTION_KEYS + self::APPLICATION_KEYS)
+            ->keys()
+            ->push('connection', 'dns');
+        $isOurs = fn($key) => $ours->contains(fn($our) => levenshtein(strtolower((string) $key), $our) <= 1);
+
+        return Arr::where($config, fn($value, $key) => !$isOurs($key));
     }
 
     /** @param array<string, string> $types what each key accepts besides null. env() returns numbers as strings. */
