@@ -2,9 +2,13 @@
 
 // The settings of the "jobqueue" queue connection, its workers and its dashboard. Durations are in seconds.
 
+// SQLite has one writer at a time, so jobs that run in parallel can fail with "database is locked".
+$usesSqlite = env('DB_CONNECTION') === 'sqlite';
+
 return [
     // Where jobs are kept. "database" and "redis" use the default connection in config/database.php, and
     // "database:NAME" and "redis:NAME" another one. "sqlite" is the file database/jobqueue.sqlite.
+    // The jobs of an SQLite connection are in a file next to its database, such as database.sqlite-jobqueue.
     'store' => env('JOBQUEUE_STORE', 'database'),
 
     // A connection string, such as redis://host:6379/2. If set, it is used instead of "store".
@@ -13,7 +17,7 @@ return [
     // The queue of jobs that name none.
     'queue' => 'default',
 
-    // A dispatch is part of the open transaction if the store is that transaction's database.
+    // If the store is a database connection, a dispatch commits or rolls back with its transaction.
     // With any other store, set this to true to dispatch after the commit.
     'after_commit' => false,
 
@@ -26,7 +30,7 @@ return [
         'default' => [
             'queues' => ['default'],
             'processes' => 1,
-            'max_processes' => 3,
+            'max_processes' => $usesSqlite ? 1 : 3,
             'tries' => 1,
             'timeout' => 60,
         ],
@@ -35,7 +39,7 @@ return [
     // Changes to the pools in one environment. An entry may also add a pool, or turn one off with false.
     'environments' => [
         'production' => [
-            'default' => ['max_processes' => 10],
+            'default' => ['max_processes' => $usesSqlite ? 1 : 10],
         ],
     ],
 

@@ -36,20 +36,26 @@ final class Connector implements ConnectorInterface
         }
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);
-        $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $database, $config['options'] ?? []));
+        $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config['options'] ?? []));
 
-        return new Queue($native, $config, $database, emulatesDatabase: $database !== null && $dsn === 'memory:');
+        return new Queue(
+            $native,
+            $config,
+            $database,
+            emulatesDatabase: $database !== null && $dsn === 'memory:',
+            hasSeparateFile: $database !== null && str_starts_with($dsn, 'sqlite:'),
+        );
     }
 
     /**
      * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes
-     * nor payload size, and wait for SQLite's write lock as long as any query does.
+     * nor payload size, and wait for SQLite's write lock as long as PDO does.
      */
-    private function nativeOptions(#[\SensitiveParameter] string $dsn, ?string $database, array $options): array
+    private function nativeOptions(#[\SensitiveParameter] string $dsn, array $options): array
     {
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
-        if ($database !== null && str_starts_with($dsn, 'sqlite:')) {
-            $defaults['read_timeout'] = $this->store->busyTimeout($database);
+        if (str_starts_with($dsn, 'sqlite:')) {
+            $defaults['read_timeout'] = 60;
         }
         foreach ($defaults as $name => $value) {
             if (!isset($options[$name]) && !preg_match("/[?&]$name=/", $dsn)) {

@@ -43,9 +43,7 @@ final class InstallCommand extends Command
             $this->laravel['config']['jobqueue'] = $config;
             $settings->registerConnection();
             $settings->check();
-            if (preg_match('/^sqlite:([^?]+)/', $store->dsn($config), $match)) {
-                $this->prepareSqlite(rawurldecode($match[1]));
-            }
+            transform(Store::fileOf($store->dsn($config)), $this->prepareSqlite(...));
             $this->laravel['queue']->connection(Settings::CONNECTION)->native()->migrate();
         } catch (\InvalidArgumentException | \ValueError | \JobQueue\QueueException $e) {
             $this->components->error($e->getMessage());

@@ -62,12 +62,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * @param array<string, mixed> $settings the connection's configuration, which Settings has checked
      * @param string|null $database the database connection that the store was taken from
      * @param bool $emulatesDatabase whether a store in memory stands for that database, as it does in tests
+     * @param bool $hasSeparateFile whether that database is SQLite, and the store is the file next to it
      */
     public function __construct(
         private Native $native,
         #[\SensitiveParameter] private readonly array $settings,
         private readonly ?string $database,
         private bool $emulatesDatabase,
+        private readonly bool $hasSeparateFile,
     ) {
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
@@ -197,6 +199,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $immediate[] = [$job, $payload];
             }
         }
+        $this->defer(fn() => $this->storeMany($immediate, $queue)) || $this->storeMany($immediate, $queue);
+    }
+
+    /** @param list<array{mixed, string}> $immediate the jobs and their payloads */
+    private function storeMany(array $immediate, mixed $queue): void
+    {
         [$ids, $isRepeated] = $this->send(
             fn($producer, bool $isRepeated) => [$producer->pushMany($this->items($immediate, $queue)), $isRepeated],
         );
@@ -236,7 +244,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
         $this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')
             ? $this->container['db.transactions']->addCallback($send)
-            : $send();
+            : $this->defer($send) || $send();
     }
 
     /**
@@ -406,8 +414,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay);
     }
 
-    /** A store in memory cannot join a transaction. Waiting for the commit has the same result. */
-    protected function shouldDispatchAfterCommit($job)
+    /**
+     * A store in memory or in a separate file cannot join its database's transaction, so $write waits for the commit.
+     * Returns false if the caller has to write now.
+     */
+    private function defer(\Closure $write): bool
     {
         if ($this->database !== null && $this->container->runningUnitTests()) {
             // LazilyRefreshDatabase begins with a query.
@@ -415,7 +426,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
         $this->native();
 
-        return $this->emulatesDatabase || parent::shouldDispatchAfterCommit($job);
+        return ($this->emulatesDatabase || $this->hasSeparateFile) &&
+            $this->container->make(SharedDatabase::class)->deferUntilCommit($this->database, $write);
     }
 
     /**
@@ -430,6 +442,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
         if (
             $this->emulatesDatabase ||
+            $this->hasSeparateFile ||
             !($connection = $this->container->make(SharedDatabase::class)->connection($native, $this->database))
         ) {
             return $push($producer, false);
@@ -459,8 +472,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */
-    private function store(array $message): string
+    private function store(array $message): ?string
     {
+        if ($this->defer(fn() => $this->store($message))) {
+            return $message['id'];
+        }
         try {
             return $this->send(fn($producer) => $producer->push(...$message));
         } catch (DuplicateJob) {

@@ -36,6 +36,7 @@ final class ServiceProvider extends Base
         $this->app->singleton(SharedDatabase::class);
         $this->app->booting(function (): void {
             $this->app->make(SharedDatabase::class)->listen();
+            $this->app->make(SchemaCommands::class)->listen();
             $this->app->make(Settings::class)->registerConnection();
         });
         $this->callAfterResolving('queue', static function (QueueManager $manager, $app): void {

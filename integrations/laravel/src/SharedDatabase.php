@@ -7,27 +7,34 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
-use Illuminate\Database\Events\MigrationsEnded;
-use Illuminate\Database\Events\NoPendingMigrations;
+use Illuminate\Database\DatabaseTransactionRecord;
 use Illuminate\Database\Events\TransactionBeginning;
+use Illuminate\Database\Events\TransactionCommitting;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
 use JobQueue\Queue as Native;
 use PHPUnit\Framework\TestCase;
 
 /**
- * Handles a database of the application that also holds a store.
+ * Ties pushes to the transactions of the application's database that the store belongs to.
  *
  * @internal
  */
 final class SharedDatabase
 {
-    public function __construct(private readonly Application $app, private readonly Store $store) {}
+    /** @var \WeakMap<\Closure, int> the position of each deferred write */
+    private \WeakMap $deferred;
+    private int $nextPosition = 0;
+
+    public function __construct(private readonly Application $app, private readonly Store $store)
+    {
+        $this->deferred = new \WeakMap();
+    }
 
     public function listen(): void
     {
-        $this->app['events']->listen([MigrationsEnded::class, NoPendingMigrations::class], $this->migrate(...));
         $this->app['events']->listen(TransactionBeginning::class, $this->beginImmediately(...));
+        $this->app['events']->listen(TransactionCommitting::class, $this->putWritesFirst(...));
     }
 
     /**
@@ -59,6 +66,24 @@ final class SharedDatabase
         }
 
         return null;
+    }
+
+    /** Calls $write after the open transaction of a connection has committed. Returns false if there is none. */
+    public function deferUntilCommit(?string $database, \Closure $write): bool
+    {
+        $db = $this->app['db']->connection($database);
+        $open = $this->app['db.transactions']->callbackApplicableTransactions()->where('connection', $db->getName());
+        if ($db->transactionLevel() === 0 || $open->isEmpty()) {
+            return false;
+        }
+        $once = static function () use (&$write): void {
+            [$pending, $write] = [$write, null];
+            $pending && $pending();
+        };
+        $open->last()->addCallback($once);
+        $this->deferred[$once] = $this->nextPosition++;
+
+        return true;
     }
 
     public static function isInTransaction(Connection $connection): bool
@@ -103,29 +128,39 @@ final class SharedDatabase
     }
 
     /**
-     * The first dispatch may be inside a transaction, and MySQL cannot use tables that are newer than the transaction.
+     * Makes the deferred writes run in order, and before the application's callbacks. Laravel starts with the callbacks
+     * of nested transactions, and skips the rest if one throws.
      */
-    private function migrate(object $event): void
+    private function putWritesFirst(TransactionCommitting $event): void
     {
-        if (empty($event->options['pretend']) && extension_loaded('jobqueue')) {
-            foreach ($this->queueConnectionsOf($this->app['db']->getDefaultConnection()) as $name) {
-                Queue::of($this->app, $name)?->native()->migrate();
-            }
+        if (count($this->deferred) > 0) {
+            $committed = $this->app['db.transactions']->getCommittedTransactions();
+            $committed->prepend($first = new DatabaseTransactionRecord($event->connectionName, 1));
+            $committed
+                ->concat($this->app['db.transactions']->getPendingTransactions())
+                ->where('connection', $event->connectionName)
+                ->flatMap(fn($transaction) => $transaction->getCallbacks())
+                ->filter(fn($callback) => $callback instanceof \Closure && isset($this->deferred[$callback]))
+                ->sortBy(fn($write) => $this->deferred[$write])
+                ->each(fn($write) => $first->addCallback($write));
         }
     }
 
     /**
-     * Takes SQLite's write lock when a transaction begins. A transaction that reads first fails with "database is
-     * locked" if a worker writes in between, as Laravel's update of a batch does. Before PHP 8.4, PDO offers only
-     * deferred transactions.
+     * Takes SQLite's write lock when a transaction begins, in a pool or if the file contains the store. A transaction
+     * that reads first, like Laravel's update of a batch, fails with "database is locked" if another process writes in
+     * between. Before PHP 8.4, PDO offers only deferred transactions.
      */
     private function beginImmediately(TransactionBeginning $event): void
     {
         $connection = $event->connection;
+        $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
         if (
             $connection instanceof SQLiteConnection &&
             $connection->transactionLevel() === 1 &&
-            $this->queueConnectionsOf($connection->getName())
+            collect($this->store->queueConnectionsOf($connection))->contains(
+                fn($config) => $inPool || !empty($config['dsn']),
+            )
         ) {
             $connection->getPdo()->exec('COMMIT');
             try {
@@ -135,18 +170,5 @@ final class SharedDatabase
                 $connection->getPdo()->exec('BEGIN');
             }
         }
-    }
-
-    /** @return list<string> */
-    private function queueConnectionsOf(?string $database): array
-    {
-        return array_keys(
-            array_filter(
-                $this->app['config']['queue.connections'],
-                fn($config) => ($config['driver'] ?? null) === 'jobqueue' &&
-                    $database !== null &&
-                    $this->store->databaseOf($config) === $database,
-            ),
-        );
     }
 }

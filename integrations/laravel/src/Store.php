@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Connection;
 use Illuminate\Support\Arr;
 use Illuminate\Support\ConfigurationUrlParser;
 
@@ -18,6 +19,9 @@ final class Store
 {
     private const ALLOWED =
         'database, database:NAME, redis, redis:NAME or sqlite ' . '(a connection string belongs in "dsn")';
+
+    /** Appended to the name of an SQLite database to name its store. The skeleton's .gitignore covers the result. */
+    private const FILE_SUFFIX = '-jobqueue';
 
     /** The settings of a database connection that select the data it sees. */
     private const LOCATION = [
@@ -85,7 +89,7 @@ final class Store
                 fn() => self::sqlite($this->app->basePath() . '/'),
                 $config['dsn'],
             ),
-            ($name = $this->databaseOf($config)) !== null => $this->database($name),
+            ($name = $this->databaseOf($config)) !== null => self::storeOf($this->database($name)),
             $store === 'sqlite' => self::sqlite($this->app->databasePath('jobqueue.sqlite')),
             is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match) === 1 => $this->redis(
                 $match[1] ?? 'default',
@@ -98,18 +102,47 @@ final class Store
         };
     }
 
-    /**
-     * Seconds that a query on an SQLite connection waits for a lock, within the range that suits a worker. PDO's
-     * default is 60.
-     */
-    public function busyTimeout(string $database): float
+    /** The path of an SQLite store, or null for other stores. */
+    public static function fileOf(#[\SensitiveParameter] string $dsn): ?string
     {
-        $config = self::parse($this->central['connections'][$database]);
-        $seconds = isset($config['busy_timeout'])
-            ? (float) $config['busy_timeout'] / 1000
-            : $config['options'][\PDO::ATTR_TIMEOUT] ?? 60;
+        return preg_match('~^sqlite:(?://(?=/))?([^?]+)~', $dsn, $match) ? rawurldecode($match[1]) : null;
+    }
 
-        return min(max((float) $seconds, 5), 3600);
+    /**
+     * The queue connections whose store belongs to the database that $db is connected to. The name of $db does not
+     * tell, because parallel tests and tenancy packages repoint it to another database, schema or table prefix.
+     *
+     * @return array<array<string, mixed>> their settings, by name
+     */
+    public function queueConnectionsOf(Connection $db): array
+    {
+        $namespace = static fn(array $c) => [$c['search_path'] ?? ($c['schema'] ?? 'public'), $c['prefix'] ?? ''];
+        $belongs = function (array $config) use ($db, $namespace): bool {
+            $name = $this->databaseOf($config);
+            $central = self::parse($this->central['connections'][$name ?? $this->central['default']]);
+            $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->database($name));
+
+            return $namespace($central) === $namespace($db->getConfig()) &&
+                $store->usesDatabase($this->databaseDsn($db->getConfig()));
+        };
+
+        // A missing extension or an invalid store is reported when the queue is used.
+        return array_filter(
+            $this->app['config']['queue.connections'],
+            fn($config) => ($config['driver'] ?? null) === 'jobqueue' &&
+                rescue(fn() => $belongs($config), report: false),
+        );
+    }
+
+    /**
+     * An SQLite database gets a separate store, because a worker's writes would make the application's queries fail.
+     * Links are resolved, because deployment tools link one database into each release.
+     */
+    private static function storeOf(#[\SensitiveParameter] string $database): string
+    {
+        $file = self::fileOf($database);
+
+        return $file === null ? $database : self::sqlite((realpath($file) ?: $file) . self::FILE_SUFFIX);
     }
 
     private function database(string $name): string

@@ -10,8 +10,10 @@ use Illuminate\Database\SQLiteConnection;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * db:wipe, which migrate:fresh also calls. Laravel empties an SQLite database by truncating the file, which corrupts it
- * while a store has it open. If the file holds a store, this command drops the tables instead.
+ * db:wipe, which migrate:fresh also calls. It empties the database's store too.
+ *
+ * Laravel empties an SQLite database by truncating the file. That corrupts an open file in WAL mode, which any file
+ * that has held a store is in. This command drops the tables of such a file instead.
  *
  * @internal
  */
@@ -21,20 +23,15 @@ final class WipeCommand extends Base
     protected function dropAllTables($database)
     {
         $db = $this->laravel['db']->connection($database);
-        $types =
-            $db instanceof SQLiteConnection
-                ? array_column(
-                    $db->select(
-                        "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') " .
-                            "AND name NOT GLOB 'sqlite_*'",
-                    ),
-                    'type',
-                    'name',
-                )
-                : [];
-        if (!isset($types['jobqueue_schema_version'])) {
-            return parent::dropAllTables($database);
-        }
+        $isWal = $db instanceof SQLiteConnection && $db->scalar('PRAGMA journal_mode') === 'wal';
+        $isWal ? self::dropSqliteTables($db) : parent::dropAllTables($database);
+        $this->laravel->make(SchemaCommands::class)->emptyStores($db);
+    }
+
+    private static function dropSqliteTables(SQLiteConnection $db): void
+    {
+        $sql = "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'";
+        $types = array_column($db->select($sql), 'type', 'name');
         $db->getSchemaBuilder()->withoutForeignKeyConstraints(
             fn() => $db->transaction(function () use ($db, $types): void {
                 foreach ($types as $name => $type) {

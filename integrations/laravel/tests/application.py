@@ -207,8 +207,8 @@ class Application:
         target = self.events().count("Looping") + count
         wait_until(lambda: self.events().count("Looping") >= target, "the worker to loop")
 
-    def query(self, sql):
-        with closing(sqlite3.connect(self.storage / "app.db", timeout=DEADLINE_SECONDS)) as db:
+    def query(self, sql, file="app.db"):
+        with closing(sqlite3.connect(self.storage / file, timeout=DEADLINE_SECONDS)) as db:
             return [row[0] for row in db.execute(sql)]
 
     def log(self):

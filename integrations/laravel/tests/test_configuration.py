@@ -18,7 +18,7 @@ LOGIN = "app:p%40ss%2Fword@"
 
 # An entry of config/database.php, and its DSN.
 DATABASES = [
-    ({"driver": "sqlite", "database": "/srv/a?b.sqlite"}, "sqlite:/srv/a%3Fb.sqlite"),
+    ({"driver": "sqlite", "database": "/srv/a?b.sqlite"}, "sqlite:/srv/a%3Fb.sqlite-jobqueue"),
     ({"driver": "sqlite", "database": ":memory:"}, "memory:"),
     (
         {"driver": "pgsql", **SERVER, "sslmode": "verify-full", "sslrootcert": "/ca"},
@@ -118,7 +118,7 @@ def test_the_store_does_not_follow_a_tenant_or_the_working_directory(pool):
         dispatch(job('a'));
         record(app(JobQueue\Laravel\Store::class)->dsn(['dsn' => 'sqlite:queue.db']));"""
     )
-    assert pool.query("SELECT count(*) FROM jobqueue_jobs") == [1]
+    assert pool.query("SELECT count(*) FROM jobqueue_jobs", "app.db-jobqueue") == [1]
     assert pool.notes() == [f"sqlite:{pool.skeleton}/queue.db"]
 
 
@@ -162,7 +162,7 @@ def test_a_dispatch_waits_for_sqlites_write_lock_as_long_as_a_query_does(pool):
     pool.php("dispatch(job('creates the tables'));")
     script = pool.storage / "dispatch.php"
     script.write_text("<?php record('dispatching'); Queue::push(job('a')); echo Queue::size();")
-    with closing(sqlite3.connect(pool.storage / "app.db")) as db:
+    with closing(sqlite3.connect(pool.storage / "app.db-jobqueue")) as db:
         db.execute("BEGIN IMMEDIATE")
         command = pool.start("script", script)
         pool.wait_for("dispatching")
@@ -170,9 +170,37 @@ def test_a_dispatch_waits_for_sqlites_write_lock_as_long_as_a_query_does(pool):
     assert command.output() == "2"
 
 
-def test_a_batch_completes_in_the_applications_sqlite_file(pool):
-    """Laravel reads and then updates the batch in one transaction, while the worker writes to the same file."""
+def test_the_applications_sqlite_file_is_not_changed(pool):
     use_file(pool)
+    before = (pool.storage / "app.db").read_bytes()
+    pool.artisan("migrate")
+    pool.php("dispatch(job('a'));")
+    pool.work()
+    assert pool.notes() == ["a 1"]
+    assert (pool.storage / "app.db").read_bytes() == before
+
+
+def test_the_store_of_a_linked_sqlite_file_is_next_to_its_target(pool):
+    use_file(pool)
+    (pool.storage / "link.db").symlink_to("app.db")
+    pool.configure({"database.connections.sqlite.database": f"{pool.storage}/link.db"})
+    pool.php("dispatch(job('a'));")
+    assert pool.query("SELECT count(*) FROM jobqueue_jobs", "app.db-jobqueue") == [1]
+
+
+@pytest.mark.parametrize("name", ["jobqueue", "database"])
+def test_a_connection_keeps_the_keys_of_other_packages(pool, name):
+    use_file(pool, replaces=["database"])
+    key = f"queue.connections.{name}.central"
+    pool.configure({key: True})
+    pool.php(f"record([config('{key}'), Queue::connection('{name}')->size()]);")
+    assert pool.notes() == [[True, 0]]
+
+
+@pytest.mark.parametrize("shares_file", [False, True])
+def test_a_batch_completes_in_an_sqlite_application(pool, shares_file):
+    """Laravel reads and then updates the batch in one transaction, while other processes write."""
+    use_file(pool, dsn=f"sqlite:{pool.storage}/app.db" if shares_file else None)
     pool.php(
         """Bus::batch(array_map(fn () => job('a'), range(1, 60)))
             ->then(fn () => record('done'))->dispatch();"""
@@ -185,7 +213,7 @@ def test_keep_done_retains_completed_jobs(pool):
     use_file(pool, keep_done=3600)
     pool.php("dispatch(job('a'));")
     pool.work()
-    assert pool.query("SELECT state FROM jobqueue_jobs") == ["done"]
+    assert pool.query("SELECT state FROM jobqueue_jobs", "app.db-jobqueue") == ["done"]
 
 
 def test_the_pools_of_the_environment_run_and_report_a_long_wait(pool):
@@ -239,6 +267,8 @@ def test_the_pools_of_an_application_that_connects_while_booting_run(pool):
         ({"store": "mongo"}, 'store must be database, database:NAME, redis, .*, got "mongo"'),
         ({"store": "redis://:secret@host"}, 'belongs in "dsn"., got "redis://…"'),
         ({"store": "redis:none"}, 'config/database.php: default, cache, got "redis:none"'),
+        ({"afterCommit": True}, 'unknown key "afterCommit"'),
+        ({"tries": 3}, 'unknown key "tries"'),
         ({"keep_done": "long"}, 'keep_done must be a number of at least 0, got "long"'),
         ({"dashboard": {"pth": ""}}, 'dashboard has the unknown key "pth" .allowed: path,'),
         ({"replaces": ["horizon"]}, 'replaces must be a list of other .*, got "horizon"'),

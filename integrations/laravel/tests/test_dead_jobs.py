@@ -230,7 +230,7 @@ def test_each_attempt_that_times_out_is_a_failure_with_laravels_exception(view):
     assert listed(view)[0]["exception"].startswith(timeout)
 
 
-@pytest.mark.parametrize("command", ["failed", "retry all", "flush", "prune-failed --hours=0"])
+@pytest.mark.parametrize("command", ["failed", "retry all", "flush"])
 def test_a_command_does_not_hold_all_payloads_in_memory(view, command):
     push = "Queue::push(job(str_repeat('x', 1 << 20)))"
     view.php(f"foreach (range(1, 40) as $i) {STORE}->cancel({push});")

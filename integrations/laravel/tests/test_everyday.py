@@ -14,6 +14,7 @@ def test_feature_tests(pool, monkeypatch, database, trait):
         pool.use_database(database)
         pool.php(f"DB::statement('CREATE SCHEMA {pool.queue}');")  # the traits drop every table
         pool.configure({"database.connections.server.search_path": pool.queue})
+        pool.configure({"queue.connections.tested.options": {"schema": f"{pool.queue}_store"}})
     pool.configure({"queue.connections.tested.dsn": None, "cache.default": "array"})
     test = pool.storage / "FeatureTest.php"
     test.write_text(

@@ -19,12 +19,15 @@ foreach (['rollBack', 'commit'] as $end) {
     }
     DB::$end();
 }
-DB::getPdo()->beginTransaction();
-dispatch(job('on the PDO object'));
-DB::getPdo()->rollBack();
 DB::connection('stock')->beginTransaction();
 dispatch(job('in another database'));
 DB::connection('stock')->rollBack();
+"""
+
+ON_THE_PDO_OBJECT = """
+DB::getPdo()->beginTransaction();
+dispatch(job('on the PDO object'));
+DB::getPdo()->rollBack();
 """
 
 # What the RefreshDatabase trait does around a test.
@@ -58,16 +61,19 @@ def share(app, database, setting):
     [("sqlite", "store"), ("sqlite", "dsn"), ("postgres", "store"), ("mariadb", "store")],
 )
 def test_a_dispatch_commits_or_rolls_back_as_with_the_database_driver(make_app, database, setting):
+    has_separate_file = (database, setting) == ("sqlite", "store")
+
     def observe(worker):
         with make_app(worker) as app:
             share(app, database, setting)
-            app.php(SCENARIO)
+            app.php(SCENARIO if has_separate_file else SCENARIO + ON_THE_PDO_OBJECT)
             app.work()
             return app.notes(), app.events().count("queued")
 
     (expected, stock_events), (notes, events) = observe(STOCK), observe(POOL)
     assert notes == expected and len(notes) == 9
-    assert events == stock_events + 6  # The database driver raises no events in bulk().
+    # The database driver raises no events in bulk(). With a separate file, they follow the commit.
+    assert events == stock_events + (3 if has_separate_file else 6)
 
 
 @pytest.mark.parametrize("worker", [STOCK, DRIVER])
@@ -77,6 +83,18 @@ def test_a_refresh_database_test_sees_its_jobs_and_leaves_none(make_app, worker)
         app.php(REFRESH_DATABASE)
         assert app.notes() == [2, "run 1", [1, 1]]
         assert app.php("echo Queue::size();") == "0"
+
+
+def test_a_commit_callback_that_throws_does_not_lose_a_job(pool):
+    share(pool, "sqlite", "store")
+    pool.php(
+        """DB::beginTransaction();
+        DB::afterCommit(fn () => throw new DomainException);
+        dispatch(job('a'));
+        rescue(DB::commit(...));
+        record(Queue::size());"""
+    )
+    assert pool.notes() == [1]
 
 
 def test_an_in_memory_database_rolls_back_a_dispatch(pool):

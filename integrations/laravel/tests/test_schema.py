@@ -1,18 +1,21 @@
 # SPDX-License-Identifier: MIT
-"""Laravel's schema commands, when the store is in the application's database."""
+"""Laravel's schema commands, when the store belongs to the application's database."""
 import os
 import re
 
 import pytest
 
+DATABASES = ["sqlite", "postgres", "mariadb"]
+also_in_a_shared_file = pytest.mark.parametrize("app", [*DATABASES, "shared file"], indirect=True)
 
-@pytest.fixture(params=["sqlite", "postgres", "mariadb"])
+
+@pytest.fixture(params=DATABASES)
 def app(request, pool):
     """The commands drop every table, so on a server the test gets a database of its own."""
-    pool.database = request.param
-    pool.configure({"cache.default": "array"})
-    if request.param == "sqlite":
+    pool.configure({"cache.default": "array", "queue.connections.tested.dsn": None})
+    if request.param == "shared file":
         pool.use_database("sqlite")
+    if request.param in ("sqlite", "shared file"):
         yield pool
         return
     url = os.environ.get(f"JOBQUEUE_TEST_{request.param.upper()}") or pytest.skip("needs a server")
@@ -24,8 +27,8 @@ def app(request, pool):
             "database.connections.server": {
                 "url": own.replace("mysql:", "mariadb:"),
                 "password": "",
+                "search_path": "public",
             },
-            "queue.connections.tested.dsn": own,
         }
     )
     pool.php(f"DB::connection('admin')->statement('CREATE DATABASE {pool.queue}');")
@@ -35,12 +38,14 @@ def app(request, pool):
     pool.php(f"DB::connection('admin')->statement('DROP DATABASE {pool.queue} {force}');")
 
 
-def test_migrate_fresh_empties_the_store_except_on_postgresql(app):
+@pytest.mark.parametrize("command", ["migrate:fresh", "migrate:refresh"])
+@also_in_a_shared_file
+def test_a_new_schema_empties_the_store_of_a_running_worker(app, command):
     worker = app.start_worker()
     app.php("Queue::later(3600, job('delayed')); dispatch(job('before'));")
     app.wait_for("before 1")
-    app.artisan("migrate:fresh")
-    assert app.php("echo Queue::size();") == str(int(app.database == "postgres"))
+    app.artisan(command)
+    assert app.php("echo Queue::size();") == "0"
     app.php("dispatch(job('after'));")
     app.wait_for("after 1")
     worker.terminate()
@@ -55,6 +60,7 @@ def test_db_wipe_does_not_truncate_an_sqlite_file_that_holds_the_store(pool):
     assert pool.query("PRAGMA journal_mode") == ["wal"]
 
 
+@also_in_a_shared_file
 def test_the_queue_works_after_db_wipe_and_loading_a_schema_dump(app):
     dump = f"{app.storage}/schema.sql"
     app.php("dispatch(job('before'));")
@@ -63,4 +69,56 @@ def test_the_queue_works_after_db_wipe_and_loading_a_schema_dump(app):
     app.artisan("migrate", f"--schema-path={dump}")
     app.php("dispatch(job('after'));")
     app.work()
-    assert app.notes() == ["before 1"] * (app.database == "postgres") + ["after 1"]
+    assert app.notes() == ["after 1"]
+
+
+def test_the_jobs_of_a_seeder_are_kept(app):
+    app.php("dispatch(job('old'));")
+    app.artisan("migrate:fresh", r"--seeder=Fixtures\JobSeeder")
+    app.work()
+    assert app.notes() == ["seeded 1"]
+
+
+@pytest.mark.parametrize("command", ["migrate:refresh --step=1", "migrate:fresh --database=stock"])
+def test_a_command_that_keeps_the_database_keeps_the_jobs(app, command):
+    app.php("dispatch(job('a'));")
+    app.artisan(*command.split())
+    assert app.php("echo Queue::size();") == "1"
+
+
+@pytest.mark.parametrize("app", ["postgres"], indirect=True)
+def test_wiping_the_schema_of_a_tenant_keeps_the_jobs(app):
+    app.php("dispatch(job('a')); DB::statement('CREATE SCHEMA tenant');")
+    app.on_boot("config(['database.connections.server.search_path' => 'tenant']);")
+    app.artisan("db:wipe")
+    assert app.php("echo Queue::size();") == "1"
+
+
+@pytest.mark.parametrize("app", ["sqlite"], indirect=True)
+def test_wiping_the_database_of_a_parallel_test_keeps_the_jobs(app):
+    app.php("dispatch(job('a'));")
+    app.on_boot("config(['database.connections.sqlite.database' => storage_path('stock.db')]);")
+    app.artisan("migrate:fresh")
+    assert app.php("echo Queue::size();") == "1"
+
+
+@pytest.mark.parametrize("app", ["sqlite"], indirect=True)
+def test_a_new_sqlite_file_does_not_inherit_the_jobs_of_a_deleted_one(app):
+    app.php("dispatch(job('a'));")
+    (app.storage / "app.db").unlink()
+    app.artisan("migrate", "--force")
+    assert app.php("echo Queue::size();") == "0"
+
+
+def test_migrate_fresh_keeps_a_store_that_is_elsewhere(pool):
+    pool.php("dispatch(job('a'));")
+    pool.artisan("migrate:fresh")
+    assert pool.php("echo Queue::size();") == "1"
+
+
+@pytest.mark.parametrize("app", ["mariadb"], indirect=True)
+def test_a_schema_dump_names_a_definer_only_for_the_applications_objects(app):
+    dump = app.storage / "schema.sql"
+    app.php("DB::unprepared('CREATE PROCEDURE own() SELECT 1');")
+    app.artisan("schema:dump", f"--path={dump}")
+    assert re.findall(r"DEFINER=\S+ (.*)", dump.read_text()) == ["PROCEDURE `own`()"]

@@ -56,7 +56,7 @@ def test_a_tenant_that_is_selected_during_boot_does_not_move_the_store(pool):
     pool.configure({"queue.connections.tested.dsn": None})
     pool.on_boot("config(['database.connections.sqlite.database' => storage_path('stock.db')]);")
     pool.php("dispatch(job('a'));")
-    assert pool.query("SELECT count(*) FROM jobqueue_jobs") == [1]
+    assert pool.query("SELECT count(*) FROM jobqueue_jobs", "app.db-jobqueue") == [1]
 
 
 @pytest.mark.smoke
