@@ -32,7 +32,8 @@ static jobq_token token_of(zval *value)
     if (Z_TYPE_P(value) == IS_OBJECT &&
         instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce()) &&
         php_jobq_time_read(value, &seconds, &microseconds)) {
-        return (jobq_token){.kind = JOBQ_TIME, .as.time = {seconds, microseconds * 1000}};
+        return (jobq_token){.kind = JOBQ_TIME,
+                            .as.time = {.seconds = seconds, .nanoseconds = microseconds * 1000}};
     }
     return (jobq_token){.kind = JOBQ_MAP}; /* which no option accepts */
 }

@@ -454,6 +454,8 @@ void php_jobq_result_set_or_report(jobq_job *job, zval *result);
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
+/* Returns the UTC offset of an initialized date, in seconds. */
+int32_t php_jobq_time_offset(zval *object);
 /* These return 0 or a negative library error code, and never throw. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);

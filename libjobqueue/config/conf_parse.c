@@ -310,8 +310,7 @@ static int read_weights(const target *t, const char *p, size_t n)
 /* Parses RFC 3339 ("2026-11-30T10:00:00Z") or a Unix time ("@1780000000.5"). */
 static bool parse_time(const char *p, size_t n, int64_t *ms_out)
 {
-    int64_t seconds;
-    uint32_t nanoseconds = 0;
+    jobq_timestamp time;
     double unix_seconds;
 
     if (n > 1 && p[0] == '@') {
@@ -321,10 +320,10 @@ static bool parse_time(const char *p, size_t n, int64_t *ms_out)
         *ms_out = (int64_t)llround(unix_seconds * 1000);
         return true;
     }
-    if (!jobq__rfc3339_parse(p, n, &seconds, &nanoseconds) || seconds > max_timestamp ||
-        seconds < -max_timestamp)
+    if (!jobq__rfc3339_parse(p, n, &time) || time.seconds > max_timestamp ||
+        time.seconds < -max_timestamp)
         return false;
-    *ms_out = seconds * 1000 + nanoseconds / 1000000;
+    *ms_out = time.seconds * 1000 + time.nanoseconds / 1000000;
     return true;
 }
 

@@ -77,7 +77,7 @@ static void classify_token(json_printer *j, const jobq_token *t)
 static void add_time(jobq__buf *out, const jobq_token *t)
 {
     jobq__buf_adds(out, "{\"$time\":\"");
-    jobq__rfc3339_add(out, t->as.time.seconds, t->as.time.nanoseconds);
+    jobq__rfc3339_add(out, &t->as.time);
     jobq__buf_adds(out, "\"}");
 }
 
@@ -239,7 +239,7 @@ static int write_token(jobq_writer *w, const jobq_token *t)
     case JOBQ_MAP:
         return jobq_writer_map(w, t->as.count);
     default:
-        return jobq_writer_time(w, t->as.time.seconds, t->as.time.nanoseconds);
+        return jobq_writer_time(w, &t->as.time);
     }
 }
 

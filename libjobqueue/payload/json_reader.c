@@ -172,7 +172,7 @@ static int decode_bytes(jobq_reader *r, const json_string *text, jobq_token *t, 
 static int decode_time(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
 {
     t->kind = JOBQ_TIME;
-    if (!jobq__rfc3339_parse(text->p, text->n, &t->as.time.seconds, &t->as.time.nanoseconds))
+    if (!jobq__rfc3339_parse(text->p, text->n, &t->as.time))
         return jobq__json_malformed(
             r, at, "\"$time\" needs an RFC 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
     return 0;

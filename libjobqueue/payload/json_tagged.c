@@ -3,14 +3,15 @@
  * RFC 3339 and base64 encoding for {"$time": ...} and {"$bytes": ...}, which represent timestamps
  * and binary data in JSON.
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "payload/json_text.h"
 #include "util/calendar.h"
 
-/* ---- RFC 3339 (proleptic Gregorian calendar, UTC) -------------------------------------------- */
+/* ---- RFC 3339 (proleptic Gregorian calendar) ------------------------------------------------- */
 
-enum { YEAR_DIGITS = 12 };
+enum { YEAR_DIGITS = 12, MAX_ZONE_BYTES = 64 };
 
 typedef struct {
     const char *p, *end;
@@ -39,6 +40,15 @@ static char scan_char(scanner *s, const char *set)
     return 0;
 }
 
+/* Consumes the next character if it is `c`. */
+static bool skip_char(scanner *s, char c)
+{
+    const bool found = s->p < s->end && *s->p == c;
+
+    s->p += found;
+    return found;
+}
+
 static int64_t scan_year(scanner *s)
 {
     bool sign = s->p < s->end && (*s->p == '+' || *s->p == '-');
@@ -55,27 +65,37 @@ static uint32_t scan_fraction(scanner *s)
     const char *from;
     int64_t value;
 
-    if (s->p == s->end || *s->p != '.')
+    if (!skip_char(s, '.'))
         return 0;
-    from = ++s->p;
+    from = s->p;
     value = scan_number(s, 1, 9);
     for (int64_t i = s->p - from; i < 9; i++)
         value *= 10;
     return s->bad ? 0 : (uint32_t)value;
 }
 
-static int64_t scan_offset(scanner *s)
+static int32_t scan_offset(scanner *s)
 {
     char sign = scan_char(s, "Zz+-");
-    int64_t hours, minutes;
+    int64_t hours, minutes, seconds;
 
     if (s->bad || sign == 'Z' || sign == 'z')
         return 0;
     hours = scan_number(s, 2, 2);
     scan_char(s, ":");
     minutes = scan_number(s, 2, 2);
-    s->bad |= hours > 23 || minutes > 59;
-    return (hours * 60 + minutes) * (sign == '-' ? -60 : 60);
+    seconds = skip_char(s, ':') ? scan_number(s, 2, 2) : 0;
+    s->bad |= hours > 23 || minutes > 59 || seconds > 59;
+    return (int32_t)(hours * 3600 + minutes * 60 + seconds) * (sign == '-' ? -1 : 1);
+}
+
+static void scan_zone(scanner *s, jobq_timestamp *time)
+{
+    if (!skip_char(s, '['))
+        return;
+    for (time->zone = s->p; !s->bad && !skip_char(s, ']'); time->zone_n++)
+        scan_char(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-=");
+    s->bad |= time->zone_n == 0 || time->zone_n > MAX_ZONE_BYTES;
 }
 
 /* Computes days * JOBQ__DAY_SECONDS + rest without intermediate overflow. False if out of range. */
@@ -89,11 +109,11 @@ static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
            !__builtin_add_overflow(*out, rest, out);
 }
 
-bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t *nanoseconds_out)
+bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
 {
     scanner s = {p, p + n, false};
-    int64_t year = scan_year(&s), month, day, clock[3], offset, seconds;
-    uint32_t nanoseconds;
+    int64_t year = scan_year(&s), month, day, clock[3];
+    jobq_timestamp time = {0};
 
     scan_char(&s, "-");
     month = scan_number(&s, 2, 2);
@@ -105,26 +125,43 @@ bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t
             scan_char(&s, ":");
         clock[i] = scan_number(&s, 2, 2);
     }
-    nanoseconds = scan_fraction(&s);
-    offset = scan_offset(&s);
+    time.nanoseconds = scan_fraction(&s);
+    time.offset = scan_offset(&s);
+    scan_zone(&s, &time);
     if (s.bad || s.p != s.end || month < 1 || month > 12 || day < 1 ||
         day > jobq__month_length(year, (int)month) || clock[0] > 23 || clock[1] > 59 ||
         clock[2] > 59)
         return false;
     if (!join_seconds(jobq__date_to_days(year, (int)month, (int)day),
-                      clock[0] * 3600 + clock[1] * 60 + clock[2] - offset, &seconds))
+                      clock[0] * 3600 + clock[1] * 60 + clock[2] - time.offset, &time.seconds))
         return false;
-    *seconds_out = seconds;
-    *nanoseconds_out = nanoseconds;
+    *out = time;
     return true;
 }
 
-void jobq__rfc3339_add(jobq__buf *out, int64_t seconds, uint32_t nanoseconds)
+static void add_zone(jobq__buf *out, const jobq_timestamp *time)
 {
-    int64_t days = seconds / JOBQ__DAY_SECONDS - (seconds % JOBQ__DAY_SECONDS < 0),
-            rest = seconds % JOBQ__DAY_SECONDS +
-                   (seconds % JOBQ__DAY_SECONDS < 0 ? JOBQ__DAY_SECONDS : 0),
-            year;
+    const long long offset = llabs(time->offset);
+
+    if (!offset && !time->zone_n)
+        jobq__buf_addc(out, 'Z');
+    else
+        jobq__buf_addf(out, "%c%02lld:%02lld", time->offset < 0 ? '-' : '+', offset / 3600,
+                       offset / 60 % 60);
+    if (offset % 60)
+        jobq__buf_addf(out, ":%02lld", offset % 60);
+    if (time->zone_n)
+        jobq__buf_addf(out, "[%.*s]", (int)time->zone_n, time->zone);
+}
+
+void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time)
+{
+    /* Adding the offset to all the seconds could overflow. */
+    const int64_t local = time->seconds % JOBQ__DAY_SECONDS + time->offset;
+    const int64_t rest = (local % JOBQ__DAY_SECONDS + JOBQ__DAY_SECONDS) % JOBQ__DAY_SECONDS;
+    const int64_t days = time->seconds / JOBQ__DAY_SECONDS + (local - rest) / JOBQ__DAY_SECONDS;
+    const uint32_t nanoseconds = time->nanoseconds;
+    int64_t year;
     int month, day;
 
     jobq__days_to_date(days, &year, &month, &day);
@@ -136,7 +173,7 @@ void jobq__rfc3339_add(jobq__buf *out, int64_t seconds, uint32_t nanoseconds)
         jobq__buf_addf(out, ".%09u", nanoseconds);
     else if (nanoseconds)
         jobq__buf_addf(out, ".%06u", nanoseconds / 1000);
-    jobq__buf_addc(out, 'Z');
+    add_zone(out, time);
 }
 
 /* ---- base64 ---------------------------------------------------------------------------------- */

@@ -37,9 +37,12 @@ void jobq__json_add_string(jobq__buf *out, const char *p, size_t n);
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n);
 
 /* RFC 3339; years outside 0000 .. 9999 carry a sign and up to 12 digits. At most 9 digits of a
- * second. */
-bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t *nanoseconds_out);
-void jobq__rfc3339_add(jobq__buf *out, int64_t seconds, uint32_t nanoseconds);
+ * second. The offset may have seconds, and a zone may follow in brackets, as in RFC 9557. The
+ * parsed zone points into the input. */
+bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out);
+void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time);
+/* The MessagePack extension type that holds this text, for a timestamp that is not in UTC. */
+enum { JOBQ__EXT_ZONED_TIME = 1 };
 
 /* Strict, padded base64 (RFC 4648 section 4); decoding may overwrite its input. */
 bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out);

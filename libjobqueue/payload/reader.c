@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "payload/json_text.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -264,7 +265,7 @@ static int parse_string(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t 
     return 0;
 }
 
-/* Parses a timestamp, the only supported extension. r->at is the offset of the type byte. */
+/* Parses an extension, which must be a timestamp. r->at is the offset of the type byte. */
 static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
 {
     const char *p = r->p + r->at + 1;
@@ -272,17 +273,21 @@ static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
 
     if (n >= r->n - r->at)
         return truncated(r, at, "an extension extends past the end of the input");
+    r->at += (size_t)n + 1;
+    *t = (jobq_token){.kind = JOBQ_TIME, .as.time = {0}};
+    if (p[-1] == JOBQ__EXT_ZONED_TIME)
+        return jobq__rfc3339_parse(p, (size_t)n, &t->as.time)
+                   ? 0
+                   : malformed(r, at, "a timestamp with a time zone is invalid");
     if ((signed char)p[-1] != -1)
-        return malformed(r, at, "unsupported extension type (only the timestamp, -1, is allowed)");
+        return malformed(r, at, "unsupported extension type (only -1 and 1 are allowed)");
     if (n != 4 && n != 8 && n != 12)
         return malformed(r, at, "a timestamp must have 4, 8 or 12 bytes");
     packed = big_endian(p, n == 12 ? 4 : (size_t)n);
-    t->kind = JOBQ_TIME;
     t->as.time.nanoseconds = n == 4 ? 0 : n == 8 ? (uint32_t)(packed >> 34) : (uint32_t)packed;
     t->as.time.seconds = n == 12 ? (int64_t)big_endian(p + 4, 8) : (int64_t)(packed & 0x3ffffffffu);
     if (t->as.time.nanoseconds > 999999999)
         return malformed(r, at, "a timestamp has more than 999999999 nanoseconds");
-    r->at += (size_t)n + 1;
     return 0;
 }
 

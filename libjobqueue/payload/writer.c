@@ -6,6 +6,7 @@
 
 #include <msgpack.h>
 
+#include "payload/json_text.h"
 #include "payload/writer.h"
 #include "util/alloc.h"
 #include "util/buf.h"
@@ -221,16 +222,33 @@ int jobq_writer_map(jobq_writer *w, size_t n)
     return w->code;
 }
 
-int jobq_writer_time(jobq_writer *w, int64_t seconds, uint32_t nanoseconds)
+static void write_zoned_time(jobq_writer *w, const jobq_timestamp *time)
 {
-    msgpack_timestamp time = {seconds, nanoseconds};
+    jobq__buf text = {0};
+    jobq_timestamp parsed;
+
+    jobq__rfc3339_add(&text, time);
+    if (text.failed)
+        save_error(w, jobq__error_nomem());
+    else if (!jobq__rfc3339_parse(text.p, text.n, &parsed))
+        fail_payload(w, "a timestamp has an invalid UTC offset or time zone name");
+    else if (msgpack_pack_ext(&w->packer, text.n, JOBQ__EXT_ZONED_TIME) == 0)
+        msgpack_pack_ext_body(&w->packer, text.p, text.n);
+    jobq__buf_free(&text);
+}
+
+int jobq_writer_time(jobq_writer *w, const jobq_timestamp *time)
+{
     int rc = begin_value(w, VALUE_ONLY);
 
     if (rc < 0)
         return rc;
-    if (nanoseconds > 999999999)
+    if (time->nanoseconds > 999999999)
         return fail_payload(w, "a timestamp has more than 999999999 nanoseconds");
-    msgpack_pack_timestamp(&w->packer, &time);
+    if (time->offset || time->zone_n)
+        write_zoned_time(w, time);
+    else
+        msgpack_pack_timestamp(&w->packer, &(msgpack_timestamp){time->seconds, time->nanoseconds});
     return w->code;
 }
 

@@ -45,6 +45,49 @@ static void make_time(zval *out, int64_t seconds, uint32_t microseconds)
     php_date_initialize(Z_PHPDATE_P(out), date, n, NULL, NULL, 0);
 }
 
+/* Moves the date to the named zone, unless that is unknown or has another offset at that time. */
+static bool set_zone(zval *date, const char *name, int32_t offset)
+{
+    zval parsed, zone, moved;
+    ZVAL_UNDEF(&zone);
+    ZVAL_UNDEF(&moved);
+    /* Unlike the constructor of DateTimeZone, this does not throw for an unknown name. */
+    php_date_instantiate(php_date_get_immutable_ce(), &parsed);
+    if (php_date_initialize(Z_PHPDATE_P(&parsed), name, strlen(name), "e", NULL, 0)) {
+        zend_call_method_with_0_params(Z_OBJ(parsed), NULL, NULL, "gettimezone", &zone);
+    }
+    if (Z_TYPE(zone) == IS_OBJECT && Z_PHPDATE_P(date)->time) {
+        zend_call_method_with_1_params(Z_OBJ_P(date), NULL, NULL, "settimezone", &moved, &zone);
+    }
+    const bool matches = Z_TYPE(moved) == IS_OBJECT && php_jobq_time_offset(&moved) == offset;
+    if (matches) {
+        zval_ptr_dtor(date);
+        ZVAL_COPY(date, &moved);
+    }
+    zval_ptr_dtor(&moved);
+    zval_ptr_dtor(&zone);
+    zval_ptr_dtor(&parsed);
+    return matches;
+}
+
+static void read_time(const jobq_timestamp *time, zval *out)
+{
+    char name[80] = "";
+    const int offset = abs(time->offset);
+    make_time(out, time->seconds, time->nanoseconds / 1000);
+    if (time->zone_n) {
+        memcpy(name, time->zone, MIN(time->zone_n, sizeof(name) - 1));
+        if (set_zone(out, strncmp(name, "abbr=", 5) == 0 ? name + 5 : name, time->offset)) {
+            return;
+        }
+    }
+    if (offset) {
+        snprintf(name, sizeof(name), "%c%02d:%02d:%02d", time->offset < 0 ? '-' : '+',
+                 offset / 3600, offset / 60 % 60, offset % 60);
+        set_zone(out, name, time->offset);
+    }
+}
+
 void php_jobq_time_from_ms(zval *out, int64_t ms)
 {
     int64_t seconds = ms / 1000 - (ms % 1000 < 0);
@@ -187,7 +230,7 @@ static int read_value(decoder *d, const jobq_token *token, zval *out)
         ZVAL_STRINGL_FAST(out, token->as.text.n ? token->as.text.p : "", token->as.text.n);
         return 0;
     case JOBQ_TIME:
-        make_time(out, token->as.time.seconds, token->as.time.nanoseconds / 1000);
+        read_time(&token->as.time, out);
         return 0;
     case JOBQ_LIST:
         return read_list(d, token->as.count, out);

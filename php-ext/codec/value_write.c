@@ -152,14 +152,34 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
     return true;
 }
 
+int32_t php_jobq_time_offset(zval *object)
+{
+    const timelib_time *t = Z_PHPDATE_P(object)->time;
+    struct tm local = {
+        .tm_year = (int)(t->y - 1900), .tm_mon = (int)t->m - 1, .tm_mday = (int)t->d};
+    if (t->y < INT_MIN / 2 || t->y > INT_MAX) { /* beyond struct tm, as is "@" . PHP_INT_MAX */
+        return 0;
+    }
+    return (int32_t)(timegm(&local) - t->sse + t->h * 3600 + t->i * 60 + t->s);
+}
+
 static zend_result write_time(jobq_writer *w, zval *object, const php_jobq_path *location)
 {
-    int64_t seconds;
-    uint32_t microseconds;
-    if (!php_jobq_time_read(object, &seconds, &microseconds)) {
+    const timelib_time *t = Z_PHPDATE_P(object)->time;
+    char zone[80];
+    if (!t) {
         return php_jobq_reject_value(location, "cannot serialize an uninitialized date");
     }
-    return check(jobq_writer_time(w, seconds, microseconds * 1000), location);
+    jobq_timestamp time = {t->sse, (uint32_t)t->us * 1000, php_jobq_time_offset(object), zone, 0};
+    const bool is_abbreviation = t->zone_type == TIMELIB_ZONETYPE_ABBR;
+    const char *name = t->zone_type == TIMELIB_ZONETYPE_ID ? t->tz_info->name
+                       : is_abbreviation                   ? t->tz_abbr
+                                                           : NULL;
+    if (name && strcmp(name, "UTC") != 0 && strcmp(name, "Z") != 0) {
+        time.zone_n =
+            (size_t)slprintf(zone, sizeof(zone), "%s%s", is_abbreviation ? "abbr=" : "", name);
+    }
+    return check(jobq_writer_time(w, &time), location);
 }
 
 static zend_result write_bigint(jobq_writer *w, zend_object *object, const php_jobq_path *location)

@@ -11,6 +11,7 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum, IntEnum, StrEnum
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -103,7 +104,7 @@ def test_python_types(queue: Queue) -> None:
     }
     assert type(job.payload["int_enum"]) is int and type(job.payload["enum"]) is str
     assert list(job.payload["ordered"]) == ["b", "a"]
-    assert job.payload["time"].tzinfo is timezone.utc and job.payload["time"].microsecond == 250
+    assert job.payload["time"].hour == 12 and job.payload["time"].microsecond == 250
     assert type(job.payload[7]["deep"][1]) is float
     job.done()
 
@@ -202,6 +203,33 @@ def test_depth_64_and_the_size_limit(dsn: str) -> None:
     queue.push("deep", deep(64))
     with pytest.raises(PayloadError, match="1000"):
         queue.push("large", "x" * 1000)
+
+
+@pytest.mark.parametrize(
+    "sent",
+    [
+        datetime(2027, 3, 1, 0, 0, 0, 1, ZoneInfo("Europe/Berlin")),
+        datetime(2027, 10, 31, 2, 30, tzinfo=ZoneInfo("Europe/Berlin")),
+        datetime(2027, 10, 31, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"), fold=1),
+        datetime(2027, 3, 28, 2, 30, tzinfo=ZoneInfo("Europe/Berlin")),  # the clocks skip it
+        datetime(2027, 1, 1, tzinfo=ZoneInfo("Europe/London")),
+        datetime(2027, 1, 1, tzinfo=ZoneInfo("UTC")),
+        datetime(2027, 1, 1, tzinfo=timezone(timedelta(hours=1), "CET")),
+        datetime.min.replace(tzinfo=ZoneInfo("Europe/Berlin")),  # the offset has seconds
+        datetime.max.replace(tzinfo=timezone(timedelta(hours=-3.5))),
+    ],
+    ids=str,
+)
+def test_datetime_keeps_its_time_zone(sent: datetime) -> None:
+    """Rule A3."""
+    assert repr(_core.decode(_core.encode(sent))) == repr(sent)
+
+
+@pytest.mark.parametrize("zone", ["Mars/Olympus", "Asia/Tokyo", "Europe", "/etc/passwd"])
+def test_unusable_time_zone_leaves_the_offset(zone: str) -> None:
+    text = f"2027-03-01T00:00:00+01:00[{zone}]".encode()
+    received = _core.decode(bytes([0xC7, len(text), 1]) + text)
+    assert repr(received) == repr(datetime.fromisoformat("2027-03-01T00:00:00+01:00"))
 
 
 def test_timestamp_outside_the_datetime_range(queue: Queue) -> None:

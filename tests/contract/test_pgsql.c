@@ -98,7 +98,8 @@ static void test_sql_push_stores_its_arguments(void **state)
     execute("SELECT jobqueue_push('mail', 'invoice.send', '{\"n\": 9223372036854775807}', "
             "id => 'from-sql', priority => 3, version => 7), "
             "jobqueue_push('mail', 'n', NULL, id => 'delay', delay => '1 hour'), "
-            "jobqueue_push('mail', 'n', '{\"$time\": \"2030-02-28T00:00:00Z\"}', id => 'at', "
+            "jobqueue_push('mail', 'n', '{\"$time\": \"2030-02-28T00:00:00+01:00[CET]\"}', "
+            "id => 'at', "
             "at => to_timestamp(jobqueue_now_ms() / 1000 + 7200))");
     assert_in_range(find_job("delay")->available_at_ms - store_now(), 3500000, 3600000);
     assert_in_range(find_job("at")->available_at_ms - store_now(), 7100000, 7200000);
@@ -166,6 +167,7 @@ static void test_invalid_arguments_are_rejected(void **state)
         {"'q', 'n', '18446744073709551616'", "payload must be"},
         {"'q', 'n', (repeat('9', 400) || '.5')::jsonb", "payload must be"},
         {"'q', 'n', '{\"$bytes\": 5}'", "payload must be"},
+        {"'q', 'n', '{\"$time\": \"2030-02-28T00:00:00Z[a b]\"}'", "payload must be"},
         {"'q', 'n', '{\"$time\": \"2030-02-30T00:00:00Z\"}'", "payload must be"},
         {"'q', 'n', (repeat('[', 65) || repeat(']', 65))::jsonb", "payload must be"},
     };

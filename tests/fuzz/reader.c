@@ -36,7 +36,7 @@ static int write_token(jobq_writer *w, const jobq_token *t)
     case JOBQ_MAP:
         return jobq_writer_map(w, t->as.count);
     case JOBQ_TIME:
-        return jobq_writer_time(w, t->as.time.seconds, t->as.time.nanoseconds);
+        return jobq_writer_time(w, &t->as.time);
     }
     abort();
 }

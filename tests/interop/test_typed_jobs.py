@@ -8,6 +8,7 @@ from decimal import Decimal
 from enum import Enum
 from pathlib import Path
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 from jobqueue import Queue, Worker, task
 
@@ -32,7 +33,7 @@ class Line:
 SAMPLE = (
     UUID("0192f0c1-7b3a-7c00-8000-00000000002a"),
     Currency.DOLLAR,
-    datetime.fromisoformat("2026-11-30T09:00:00.123456Z"),
+    datetime(2026, 11, 30, 10, 0, 0, 123456, ZoneInfo("Europe/Berlin")),
     [Line(Money(Decimal("1.10"), Currency.EURO), None)],
 )
 

@@ -53,15 +53,15 @@ final class BookInvoice
         return new self(
             '0192f0c1-7b3a-7c00-8000-00000000002a',
             Currency::Dollar,
-            new DateTimeImmutable('2026-11-30T10:00:00.123456+01:00'),
+            new DateTimeImmutable('2026-11-30T10:00:00.123456 Europe/Berlin'),
             [new Line(new Money(new Decimal('1.10'), Currency::Euro), null)],
         );
     }
 
     public function handle(): void
     {
-        // == compares dates by their instant, but would accept "1.1" for "1.10".
-        $equal = $this == self::sample() && serialize($this->lines) === serialize(self::sample()->lines);
+        // == would ignore time zones, and accept "1.1" for "1.10".
+        $equal = serialize($this) === serialize(self::sample());
         echo $equal ? 'equal' : print_r($this, true);
     }
 }

@@ -48,6 +48,8 @@ final class InteractsWithJobsTest extends TestCase
         $this->assertJobPushed(new Remind(2), times: 1);
         $this->assertJobPushed('remind', fn(JobInfo $job) => $job->payload['invoice'] === 1, times: 1);
         $this->assertJobNotPushed(new Remind('2'));
+        $inTokyo = (new \DateTimeImmutable('2026-01-01'))->setTimezone(new \DateTimeZone('Asia/Tokyo'));
+        $this->assertJobPushed(new Remind(2, $inTokyo));
         $this->assertJobNotPushed(new Remind(2, new \DateTimeImmutable('2026-01-02')));
         $this->assertSame(['remind', 'remind', 'other'], array_column($this->pushedJobs(), 'name'));
     }

@@ -13,6 +13,17 @@ JOBQ_BEGIN_DECLS
 
 #define JOBQ_MAX_DEPTH 64 /* maximum nesting of lists and maps */
 
+/* An instant and its time zone. It is in UTC if `offset` and `zone_n` are 0. */
+typedef struct {
+    int64_t seconds; /* since 1970 in UTC */
+    uint32_t nanoseconds;
+    int32_t offset; /* seconds east of UTC, less than a day */
+    /* A name such as "Europe/Berlin", or an abbreviation for the offset such as "abbr=CEST". It is
+     * borrowed, and not NUL-terminated. */
+    const char *zone;
+    size_t zone_n;
+} jobq_timestamp;
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 typedef struct jobq_writer jobq_writer;
@@ -39,7 +50,7 @@ JOBQ_API int jobq_writer_str(jobq_writer *w, const char *p, size_t n);
 JOBQ_API int jobq_writer_bytes(jobq_writer *w, const void *p, size_t n);
 JOBQ_API int jobq_writer_list(jobq_writer *w, size_t n);
 JOBQ_API int jobq_writer_map(jobq_writer *w, size_t n);
-JOBQ_API int jobq_writer_time(jobq_writer *w, int64_t seconds, uint32_t nanoseconds);
+JOBQ_API int jobq_writer_time(jobq_writer *w, const jobq_timestamp *time);
 
 /* Gets the encoded bytes, which are borrowed until the next call on the writer. Returns 0, the
  * first write error, or JOBQ_EPAYLOAD if the writer is empty or a container is incomplete. */
@@ -77,10 +88,7 @@ typedef struct {
             const char *p;
             size_t n;
         } text;
-        struct {
-            int64_t seconds;
-            uint32_t nanoseconds;
-        } time;
+        jobq_timestamp time;
     } as;
 } jobq_token;
 

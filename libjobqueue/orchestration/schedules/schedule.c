@@ -212,7 +212,9 @@ static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, i
         return jobq__slice(NULL, 0);
     if (header.context_count > 0)
         memcpy(context, header.context, header.context_count * sizeof(*context));
-    jobq__rfc3339_add(jobq__txn_encoder(txn), tick_ms / 1000, (uint32_t)(tick_ms % 1000) * 1000000);
+    jobq__rfc3339_add(jobq__txn_encoder(txn),
+                      &(jobq_timestamp){.seconds = tick_ms / 1000,
+                                        .nanoseconds = (uint32_t)(tick_ms % 1000) * 1000000});
     context[header.context_count++] =
         (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULE), schedule->name};
     context[header.context_count++] =

@@ -21,6 +21,8 @@ static const struct {
     [CORE_PAYLOAD_ERROR] = {"jobqueue.errors", "_payload_error"},
     [CORE_AS_DICT] = {"jobqueue._values", "as_dict"},
     [CORE_UNIX_TIME] = {"jobqueue._values", "unix_time"},
+    [CORE_ZONE_OF] = {"jobqueue._values", "zone_of"},
+    [CORE_IN_ZONE] = {"jobqueue._values", "in_zone"},
     [CORE_JOB_STATE_ENUM] = {"jobqueue.records", "State"},
     [CORE_JOB_INFO] = {"jobqueue.records", "JobInfo"},
     [CORE_STATS] = {"jobqueue.records", "Stats"},

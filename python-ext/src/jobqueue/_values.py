@@ -2,8 +2,9 @@
 """Converts the values that the extension module does not read itself. It must not import _core."""
 from __future__ import annotations
 
+import contextlib
 import dataclasses
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta, timezone
 from typing import Any
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -17,6 +18,33 @@ def unix_time(value: datetime) -> tuple[int, int]:
         raise ValueError("the datetime has no time zone")
     elapsed = value - EPOCH
     return elapsed.days * 86400 + elapsed.seconds, elapsed.microseconds * 1000
+
+
+def zone_of(value: datetime) -> tuple[int, str]:
+    """Returns the `offset` and `zone` of a jobq_timestamp."""
+    zone = value.tzinfo
+    offset = int((value.utcoffset() or timedelta()).total_seconds())
+    if isinstance(zone, timezone):
+        name = zone.tzname(None)
+        return offset, f"abbr={name}" if name != "UTC" and name.isascii() and name.isalnum() else ""
+    return offset, getattr(zone, "key", None) or getattr(zone, "zone", None) or ""  # ZoneInfo, pytz
+
+
+def in_zone(seconds: int, nanoseconds: int, offset: int, zone: str) -> datetime:
+    """Converts a jobq_timestamp. Omits a zone that is unknown or has another offset at the time."""
+    local = EPOCH + timedelta(seconds=seconds + offset, microseconds=nanoseconds // 1000)
+    utcoffset = timedelta(seconds=offset)
+    if zone.startswith("abbr="):
+        return local.replace(tzinfo=timezone(utcoffset, zone.removeprefix("abbr=")))
+    if zone:
+        from zoneinfo import ZoneInfo  # slow to import
+
+        with contextlib.suppress(LookupError, OSError, TypeError, ValueError):
+            for fold in (0, 1):
+                value = local.replace(tzinfo=ZoneInfo(zone), fold=fold)
+                if value.utcoffset() == utcoffset:
+                    return value
+    return local.replace(tzinfo=timezone(utcoffset))
 
 
 def as_dict(value: Any) -> dict[Any, Any] | None:

@@ -66,13 +66,12 @@ static int64_t tick_of(const jobq_job *job)
 {
     const char *key, *value;
     size_t key_n, value_n;
-    int64_t seconds = 0;
-    uint32_t nanoseconds = 0;
+    jobq_timestamp time = {0};
 
     for (size_t i = 0; jobq_job_context(job, i, &key, &key_n, &value, &value_n); i++)
         if (key_n == strlen("scheduled_at") && memcmp(key, "scheduled_at", key_n) == 0)
-            assert_true(jobq__rfc3339_parse(value, value_n, &seconds, &nanoseconds));
-    return seconds * 1000 + nanoseconds / 1000000;
+            assert_true(jobq__rfc3339_parse(value, value_n, &time));
+    return time.seconds * 1000 + time.nanoseconds / 1000000;
 }
 
 static int64_t ticks[MAX_TICKS]; /* of the jobs that the last run_jobs() completed */

@@ -65,6 +65,10 @@ static void add_token(jobq__buf *out, const jobq_token *t)
         break;
     case JOBQ_TIME:
         jobq__buf_addf(out, "t%" PRId64 ".%09" PRIu32, t->as.time.seconds, t->as.time.nanoseconds);
+        if (t->as.time.offset)
+            jobq__buf_addf(out, "%+d", t->as.time.offset);
+        if (t->as.time.zone_n)
+            jobq__buf_addf(out, "[%.*s]", (int)t->as.time.zone_n, t->as.time.zone);
         break;
     }
     jobq__buf_addc(out, ' ');
@@ -108,7 +112,7 @@ int body_write(jobq_writer *w, const jobq_token *t)
     case JOBQ_MAP:
         return jobq_writer_map(w, t->as.count);
     case JOBQ_TIME:
-        return jobq_writer_time(w, t->as.time.seconds, t->as.time.nanoseconds);
+        return jobq_writer_time(w, &t->as.time);
     }
     return JOBQ_EBUG;
 }

@@ -85,7 +85,8 @@ static void random_scalar(jobq_writer *w)
         jobq_writer_bytes(w, &bits, random_below(9));
         break;
     case 5:
-        jobq_writer_time(w, random_int(), (uint32_t)random_below(1000000000));
+        jobq_writer_time(w, &(jobq_timestamp){.seconds = random_int(),
+                                              .nanoseconds = (uint32_t)random_below(1000000000)});
         break;
     case 6:
         random_text(w);

@@ -108,7 +108,7 @@ static void check_time(vectors *v, const char *text)
     seconds = timegm(&tm);
     next_body(v, &t, JOBQ_TIME);
     assert_true(t.as.time.seconds == seconds && t.as.time.nanoseconds == micros * 1000);
-    assert_ok(jobq_writer_time(v->writer, seconds, micros * 1000));
+    assert_ok(jobq_writer_time(v->writer, &t.as.time));
 }
 
 static void check_str(vectors *v, const jobq_token *expected)

@@ -189,7 +189,7 @@ static int surrogate(jobq_writer *w)
 
 static int nanoseconds(jobq_writer *w)
 {
-    return jobq_writer_time(w, 0, 1000000000);
+    return jobq_writer_time(w, &(jobq_timestamp){.nanoseconds = 1000000000});
 }
 
 static int too_many_bytes(jobq_writer *w)

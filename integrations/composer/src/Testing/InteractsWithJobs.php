@@ -135,7 +135,7 @@ trait InteractsWithJobs
             array_filter(
                 $this->findCommittedJobs(),
                 fn(JobInfo $info): bool => ($name === null || $info->name === $name) &&
-                    ($payload === null || serialize($info->payload) === $payload) &&
+                    ($payload === null || self::comparable($info->payload) === $payload) &&
                     ($where === null || $where($info)),
             ),
         );
@@ -261,15 +261,25 @@ trait InteractsWithJobs
     }
 
     /**
-     * Returns the payload as it is read back from a queue, in a form that compares dates by value and scalars strictly.
+     * Returns the payload as it is read back from a queue, in comparable form.
      */
     private function serializedPayload(object $job): string
     {
         Queue::replaceAll($queue = new Queue('memory:'));
         try {
-            return serialize($queue->find($queue->push($job))?->payload);
+            return self::comparable($queue->find($queue->push($job))?->payload);
         } finally {
             Queue::replaceAll($this->jobQueue(), $this->runPendingJobs(...));
         }
+    }
+
+    /**
+     * Returns a form that compares scalars strictly, and dates by their instant as PHPUnit does.
+     */
+    private static function comparable(mixed $value): string
+    {
+        return $value instanceof \DateTimeInterface
+            ? $value->format('U.u')
+            : serialize(is_array($value) ? array_map(self::comparable(...), $value) : $value);
     }
 }

@@ -15,7 +15,7 @@ PyObject *core_encode_bytes(core_state *state, PyObject *value, const char *root
 PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bool *invalid_out);
 
 bool core_is_datetime(core_state *state, PyObject *value);
-/* Reads a datetime as a JOBQ_TIME. Raises ValueError if it has no time zone. */
+/* Reads a datetime as a JOBQ_TIME in UTC. Raises ValueError if it has no time zone. */
 bool core_time_read(core_state *state, PyObject *value, jobq_token *out);
 /* Creates a datetime in UTC from Unix time. */
 PyObject *core_time_from_ms(core_state *state, int64_t ms);

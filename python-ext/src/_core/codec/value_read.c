@@ -15,11 +15,11 @@ bool core_is_datetime(core_state *state, PyObject *value)
 bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
 {
     long long seconds = 0;
+    *out = (jobq_token){.kind = JOBQ_TIME, .as.time = {0}};
     PyObject *parts =
         PyObject_CallFunctionObjArgs(core_imported(state, CORE_UNIX_TIME), value, NULL);
     const bool ok = parts && PyArg_ParseTuple(parts, "LI", &seconds, &out->as.time.nanoseconds);
     Py_XDECREF(parts);
-    out->kind = JOBQ_TIME;
     out->as.time.seconds = seconds;
     return ok;
 }
@@ -90,9 +90,13 @@ static PyObject *read_map(decoder *d, size_t count)
 }
 
 /* A payload can hold timestamps outside the range of datetime. */
-static PyObject *read_time(decoder *d, int64_t seconds, uint32_t nanoseconds)
+static PyObject *read_time(decoder *d, const jobq_timestamp *t)
 {
-    PyObject *time = make_time(d->state, seconds, nanoseconds / 1000);
+    PyObject *time = t->offset || t->zone_n
+                         ? PyObject_CallFunction(core_imported(d->state, CORE_IN_ZONE), "LIis#",
+                                                 (long long)t->seconds, t->nanoseconds, t->offset,
+                                                 t->zone_n ? t->zone : "", (Py_ssize_t)t->zone_n)
+                         : make_time(d->state, t->seconds, t->nanoseconds / 1000);
     if (!time && PyErr_ExceptionMatches(PyExc_OverflowError)) {
         PyErr_Clear();
         core_raise(PyObject_CallFunction(
@@ -123,7 +127,7 @@ static PyObject *read_value(decoder *d, const jobq_token *token)
         return PyBytes_FromStringAndSize(token->as.text.n ? token->as.text.p : "",
                                          (Py_ssize_t)token->as.text.n);
     case JOBQ_TIME:
-        return read_time(d, token->as.time.seconds, token->as.time.nanoseconds);
+        return read_time(d, &token->as.time);
     case JOBQ_LIST:
         return read_list(d, token->as.count);
     case JOBQ_MAP:

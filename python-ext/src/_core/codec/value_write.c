@@ -130,8 +130,16 @@ static bool write_time(encoder *enc, PyObject *value, const value_path *path)
         PyErr_Clear();
         return reject_value(enc, path, "cannot serialize a naive datetime; add a time zone");
     }
-    return check(enc, jobq_writer_time(enc->writer, time.as.time.seconds, time.as.time.nanoseconds),
-                 path);
+    jobq_timestamp *t = &time.as.time;
+    PyObject *zone =
+        PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_ZONE_OF), value, NULL);
+    bool ok = zone && PyArg_ParseTuple(zone, "is", &t->offset, &t->zone);
+    if (ok) {
+        t->zone_n = strlen(t->zone);
+        ok = check(enc, jobq_writer_time(enc->writer, t), path);
+    }
+    Py_XDECREF(zone);
+    return ok;
 }
 
 static bool write_enum(encoder *enc, PyObject *value, const value_path *path)

@@ -19,11 +19,12 @@ BEGIN
     END IF;
 END $$;
 
--- Returns whether the string is an RFC 3339 time.
+-- Returns whether the string is an RFC 3339 time, with an optional zone in brackets.
 CREATE OR REPLACE FUNCTION @.is_time(string text) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
+    string := regexp_replace(string, '\[[A-Za-z0-9/_+=-]{1,64}\]$', '');
     RETURN string::timestamptz IS NOT NULL
-        AND string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d:\d\d)$';
+        AND string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d(:\d\d){1,2})$';
 EXCEPTION WHEN data_exception THEN
     RETURN false;
 END $$;
