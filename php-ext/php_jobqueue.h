@@ -571,6 +571,8 @@ zend_result php_jobq_handler_run(php_jobq_attempt *a);
 zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result);
 /* The closure given to a middleware as its $next. */
 void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval *payload);
+/* Returns what that $next last returned, or null. The value is borrowed. */
+zval *php_jobq_next_result(zval *closure);
 
 /* Runs one attempt of a job and settles it. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);

@@ -15,6 +15,7 @@ typedef struct {
     php_jobq_attempt *attempt;
     uint32_t position;
     zval payload, job; /* `job` detects calls after the attempt has ended */
+    zval result;       /* of the last call */
     zend_object std;
 } next_object;
 
@@ -28,6 +29,7 @@ static void free_next(zend_object *object)
     next_object *next = PHP_JOBQ_FROM(next_object, object);
     zval_ptr_dtor(&next->payload);
     zval_ptr_dtor(&next->job);
+    zval_ptr_dtor(&next->result);
     zend_object_std_dtor(object);
 }
 
@@ -37,6 +39,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
     zend_get_gc_buffer_add_zval(buffer, &next->payload);
     zend_get_gc_buffer_add_zval(buffer, &next->job);
+    zend_get_gc_buffer_add_zval(buffer, &next->result);
     zend_get_gc_buffer_use(buffer, table, n);
     return NULL;
 }
@@ -48,11 +51,17 @@ void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval 
     next_object *next = PHP_JOBQ_FROM(next_object, Z_OBJ(self));
     next->attempt = a;
     next->position = position;
+    ZVAL_NULL(&next->result);
     ZVAL_COPY(&next->payload, payload);
     ZVAL_COPY(&next->job, &a->object);
     zend_function *invoke = zend_hash_str_find_ptr(&next_ce->function_table, ZEND_STRL("__invoke"));
     zend_create_fake_closure(out, invoke, next_ce, next_ce, &self);
     zval_ptr_dtor(&self);
+}
+
+zval *php_jobq_next_result(zval *closure)
+{
+    return &PHP_JOBQ_FROM(next_object, Z_OBJ_P(zend_get_closure_this_ptr(closure)))->result;
 }
 
 ZEND_METHOD(JobQueue_Next, __construct)
@@ -75,6 +84,11 @@ ZEND_METHOD(JobQueue_Next, __invoke)
     }
     php_jobq_chain_run(next->attempt, next->position, payload ? payload : &next->payload,
                        return_value);
+    if (!EG(exception)) {
+        zval previous = next->result;
+        ZVAL_COPY(&next->result, return_value);
+        zval_ptr_dtor(&previous);
+    }
 }
 
 void php_jobq_register_next(void)

@@ -252,6 +252,9 @@ zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *pay
     }
     php_jobq_next_make(&arguments[2], a, position + 1, payload);
     zend_result rc = php_jobq_call(middleware, 3, arguments, result);
+    if (rc == SUCCESS && Z_TYPE_P(result) == IS_NULL) {
+        ZVAL_COPY(result, php_jobq_next_result(&arguments[2]));
+    }
     zval_ptr_dtor(&arguments[2]);
     return rc;
 }

@@ -569,6 +569,26 @@ def test_middleware_wraps_outermost_first(queue: Queue) -> None:
         worker.middleware(outer)
 
 
+@pytest.mark.parametrize("async_handler", [False, True])
+@pytest.mark.parametrize("async_middleware", [False, True])
+def test_middleware_that_returns_nothing_keeps_the_result(
+    queue: Queue, async_middleware: bool, async_handler: bool
+) -> None:
+    """Rule D8."""
+
+    def void(job: Job, payload: Any, call_next: Callable[..., Any]) -> None:
+        call_next()
+
+    async def async_void(job: Job, payload: Any, call_next: Callable[..., Any]) -> None:
+        await call_next()
+
+    worker = Worker(queue, processes=0).middleware(void, lambda job, payload, then: then() - 42)
+    worker.middleware(*[async_void if async_middleware else void] * 2)
+    worker.handle("a", lambda job, payload: asyncio.sleep(0, 42) if async_handler else 42)
+    id = queue.push("a", track=True)
+    assert worker.run_next() and queue.wait(id, 0) == 0
+
+
 def test_middleware_can_skip_the_handler(queue: Queue) -> None:
     """Rule D8: the job is done, and call_next() cannot be used afterwards."""
     kept: list[Callable[..., Any]] = []

@@ -68,6 +68,15 @@ async def _as_awaitable(value: Any) -> Any:
     return value
 
 
+def _then(result: Any, function: Callback) -> Any:
+    """Returns function(result), or a coroutine for it if the result must be awaited first."""
+
+    async def when_done() -> Any:
+        return function(await await_result(result))
+
+    return when_done() if is_awaitable(result) else function(result)
+
+
 def log_killed_attempt(event: Event) -> None:
     """Listens to job.crashed and job.timed_out, for attempts that could not log an exception."""
     already_logged = event.name == "job.timed_out" and event.data.get("class")
@@ -412,13 +421,21 @@ class Attempt:
         if position == len(self.worker._middleware):
             assert self.handler is not None
             return self.handler(self.job, payload)
+        inner_result = None
+
+        def remember(result: Any) -> Any:
+            nonlocal inner_result
+            inner_result = result
+            return result
 
         def call_next(job: Job | None = None, new_payload: Any = payload) -> Any:
             if self.finished:
                 raise RuntimeError("call_next() cannot be called after the job has ended")
-            return self._adapt_result(self._call_middleware(position + 1, new_payload))
+            result = self._call_middleware(position + 1, new_payload)
+            return self._adapt_result(_then(result, remember))
 
-        return self.worker._middleware[position](self.job, payload, call_next)
+        result = self.worker._middleware[position](self.job, payload, call_next)
+        return _then(result, lambda value: inner_result if value is None else value)
 
     def _adapt_result(self, result: Any) -> Any:
         """Returns what call_next() gives the middleware that called it.

@@ -158,7 +158,8 @@ class Worker:
         """Adds middleware, fn(job, payload, call_next), around every handler, outermost first.
 
         call_next() runs the rest of the chain, and call_next(job, payload) replaces the payload.
-        An async middleware must await it, and only async middleware may follow.
+        An async middleware must await it, and only async middleware may follow. A middleware that
+        returns None passes on the result of call_next().
         """
         for function in middleware:
             if not callable(function):
