@@ -9,8 +9,13 @@
 
 #include <zend_smart_str.h>
 
+typedef struct {
+    bool mismatch;     /* the failure is the payload's, not an exception of the application */
+    HashTable ignored; /* the unknown keys, so that a list of objects reports each only once */
+} builder;
+
 static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_jobq_path *location,
-                                zval *out, bool *mismatch_out);
+                                zval *out, builder *b);
 
 /* ---- type conversion ------------------------------------------------------------------------- */
 
@@ -49,7 +54,7 @@ static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
 /* As under strict_types, an int may widen to a float. Other scalar conversions are rejected,
  * because they would change the value (1.5 to 1, 5 to true). */
 static zend_result build_value(const php_jobq_declared *declared, zval *value,
-                               const php_jobq_path *location, zval *out, bool *mismatch_out)
+                               const php_jobq_path *location, zval *out, builder *b)
 {
     zend_class_entry *ce = php_jobq_class_for_value(declared, value);
     if (EG(exception)) { /* from an autoloader */
@@ -59,14 +64,14 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
         bool widens =
             Z_TYPE_P(value) == IS_LONG && ZEND_TYPE_CONTAINS_CODE(declared->type, IS_DOUBLE);
         ZVAL_COPY(out, value);
-        *mismatch_out = !widens && !php_jobq_accepts_unchanged(declared, value);
-        return *mismatch_out ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
+        b->mismatch = !widens && !php_jobq_accepts_unchanged(declared, value);
+        return b->mismatch ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
     }
     switch (php_jobq_class_kind_of(ce)) {
     case PHP_JOBQ_CLASS_VALUE_OBJECT:
-        return build_object(ce, Z_ARRVAL_P(value), location, out, mismatch_out);
+        return build_object(ce, Z_ARRVAL_P(value), location, out, b);
     case PHP_JOBQ_CLASS_ENUM:
-        *mismatch_out = to_enum(ce, declared, value, location, out) == FAILURE;
+        b->mismatch = to_enum(ce, declared, value, location, out) == FAILURE;
         break;
     case PHP_JOBQ_CLASS_CUSTOM:
         zend_call_method_with_1_params(NULL, ce, NULL, "frompayload", out, value);
@@ -78,7 +83,7 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
 }
 
 static zend_result build_elements(const php_jobq_declared *declared, HashTable *array,
-                                  const php_jobq_path *location, zval *out, bool *mismatch_out)
+                                  const php_jobq_path *location, zval *out, builder *b)
 {
     zend_string *key;
     zend_ulong index;
@@ -86,8 +91,8 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
     array_init_size(out, zend_hash_num_elements(array));
     ZEND_HASH_FOREACH_KEY_VAL (array, index, key, element) {
         php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
-        if (build_value(declared, element, &inner, php_jobq_add_null(out, key, index),
-                        mismatch_out) == FAILURE) {
+        if (build_value(declared, element, &inner, php_jobq_add_null(out, key, index), b) ==
+            FAILURE) {
             return FAILURE;
         }
     }
@@ -97,8 +102,9 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
 
 /* ---- constructor call ------------------------------------------------------------------------ */
 
+/* An unknown name is ignored, because a newer release may have pushed the job. */
 static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
-                              const php_jobq_path *parent)
+                              const php_jobq_path *parent, builder *b)
 {
     const uint32_t required =
         php_jobq_parameter_count(ce) ? ce->constructor->common.required_num_args : 0;
@@ -113,9 +119,16 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
     zend_ulong index;
     ZEND_HASH_FOREACH_KEY (map, index, key) {
         php_jobq_path location = {parent, key, (zend_long)index, 0};
-        if (!key || !php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key))) {
+        if (!key) {
             return php_jobq_reject_value(&location, "the constructor of %s has no such parameter",
                                          ZSTR_VAL(ce->name));
+        }
+        if (!php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key)) &&
+            zend_hash_add_empty_element(&b->ignored, key)) {
+            php_jobq_report(
+                "jobqueue: ignoring the payload key \"%.200s\": the constructor of %s has "
+                "no such parameter",
+                ZSTR_VAL(key), ZSTR_VAL(ce->name));
         }
     }
     ZEND_HASH_FOREACH_END();
@@ -124,7 +137,7 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
 
 /* Adds the argument for the i-th parameter to `arguments`, unless the map omits it. */
 static zend_result build_argument(const zend_class_entry *ce, uint32_t i, HashTable *map,
-                                  const php_jobq_path *parent, zval *arguments, bool *mismatch_out)
+                                  const php_jobq_path *parent, zval *arguments, builder *b)
 {
     php_jobq_declared declared = php_jobq_parameter(ce, i), element;
     php_jobq_path location = {parent, declared.parameter, 0, parent->depth + 1};
@@ -137,8 +150,8 @@ static zend_result build_argument(const zend_class_entry *ce, uint32_t i, HashTa
     }
     zval *out = php_jobq_add_null(arguments, declared.parameter, 0);
     return ZEND_TYPE_IS_SET(element.type) && Z_TYPE_P(value) == IS_ARRAY
-               ? build_elements(&element, Z_ARRVAL_P(value), &location, out, mismatch_out)
-               : build_value(&declared, value, &location, out, mismatch_out);
+               ? build_elements(&element, Z_ARRVAL_P(value), &location, out, b)
+               : build_value(&declared, value, &location, out, b);
 }
 
 zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out)
@@ -157,17 +170,17 @@ zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval 
 }
 
 static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_jobq_path *location,
-                                zval *out, bool *mismatch_out)
+                                zval *out, builder *b)
 {
-    if (check_keys(ce, map, location) == FAILURE) {
-        *mismatch_out = true;
+    if (check_keys(ce, map, location, b) == FAILURE) {
+        b->mismatch = true;
         return FAILURE;
     }
     zval arguments;
     zend_result result = SUCCESS;
     array_init(&arguments);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce) && result == SUCCESS; i++) {
-        result = build_argument(ce, i, map, location, &arguments, mismatch_out);
+        result = build_argument(ce, i, map, location, &arguments, b);
     }
     if (result == SUCCESS) {
         result = php_jobq_construct(ce, Z_ARRVAL(arguments), out);
@@ -189,10 +202,14 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
     /* A null payload means no arguments. */
     HashTable *map =
         Z_TYPE_P(payload) == IS_ARRAY ? Z_ARRVAL_P(payload) : (HashTable *)&zend_empty_array;
-    if (build_object(ce, map, &top, out, mismatch_out) == FAILURE) {
+    builder b = {0};
+    zend_hash_init(&b.ignored, 0, NULL, NULL, false);
+    const zend_result result = build_object(ce, map, &top, out, &b);
+    zend_hash_destroy(&b.ignored);
+    *mismatch_out = b.mismatch;
+    if (result == FAILURE) {
         zval_ptr_dtor(out);
         ZVAL_UNDEF(out);
-        return FAILURE;
     }
-    return SUCCESS;
+    return result;
 }

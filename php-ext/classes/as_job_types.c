@@ -216,22 +216,23 @@ static bool has_stored_type(const zend_class_entry *ce, const zval *value)
     }
 }
 
-/* Returns whether the value names a case of the enum, or has the keys of the value object. */
-static bool has_stored_content(zend_class_entry *ce, const zval *value)
+/* Returns how many keys of the value the class would ignore, or UINT32_MAX if the value lacks a
+ * required key or names no case of the enum. */
+static uint32_t count_ignored_keys(zend_class_entry *ce, const zval *value)
 {
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     if (kind != PHP_JOBQ_CLASS_VALUE_OBJECT) {
-        return kind != PHP_JOBQ_CLASS_ENUM || php_jobq_enum_case(ce, value);
+        return kind != PHP_JOBQ_CLASS_ENUM || php_jobq_enum_case(ce, value) ? 0 : UINT32_MAX;
     }
     uint32_t found = 0;
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
         if (zend_hash_exists(Z_ARRVAL_P(value), php_jobq_parameter(ce, i).parameter)) {
             found++;
         } else if (i < ce->constructor->common.required_num_args) {
-            return false;
+            return UINT32_MAX;
         }
     }
-    return found == zend_hash_num_elements(Z_ARRVAL_P(value));
+    return zend_hash_num_elements(Z_ARRVAL_P(value)) - found;
 }
 
 bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *value)
@@ -243,18 +244,20 @@ bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *v
 zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value)
 {
     zend_class_entry *closest = NULL;
+    uint32_t fewest = UINT32_MAX;
     if (php_jobq_accepts_unchanged(declared, value)) {
         return NULL;
     }
-    for (uint32_t i = 0; i < member_count(declared); i++) {
+    for (uint32_t i = 0; i < member_count(declared) && fewest > 0; i++) {
         zend_class_entry *ce = member_class(declared, i);
         if (!ce || !has_stored_type(ce, value)) {
             continue;
         }
-        if (has_stored_content(ce, value)) {
-            return ce;
+        const uint32_t ignored = count_ignored_keys(ce, value);
+        if (!closest || ignored < fewest) {
+            closest = ce;
+            fewest = ignored;
         }
-        closest = closest ? closest : ce;
     }
     return closest;
 }

@@ -48,7 +48,7 @@ foreach ([new Plain, new Both(4)] as $job) {
     $queue->push($job);
 }
 $ids = [
-    'wrong type' => $queue->push('strict', ['n' => 'abc']), 'missing' => $queue->push('strict', []), 'unknown' => $queue->push('strict', ['n' => 1, 'x' => 2]),
+    'wrong type' => $queue->push('strict', ['n' => 'abc']), 'missing' => $queue->push('strict', []),
     'no map' => $queue->push('strict', 5), 'no case' => $queue->push('strict', ['n' => 1, 'k' => 'nope']), 'throws' => $queue->push('strict', ['n' => 13]),
     'valid' => $queue->push('strict', ['n' => 1, 'k' => 'inv']),
 ];
@@ -78,7 +78,6 @@ plain 0
 both 4 4
 wrong type: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.n: parameter $n of Strict expects int, got string
 missing: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.n: missing, but required by the constructor of Strict
-unknown: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.x: the constructor of Strict has no such parameter
 no map: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload: expected a map of the constructor parameters of Strict
 no case: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.k: parameter $k of Strict expects ?Kind, got string 'nope', which is not one of the cases
 throws: strict delayed - failed failures=1 crashes=0 releases=0 | unlucky

@@ -60,7 +60,7 @@ foreach ([
 echo "-- received from another producer\n";
 foreach ([
     ['line' => ['price' => ['cents' => '5']]], ['line' => ['price' => 5]], ['line' => ['price' => null]], ['line' => []],
-    ['line' => ['price' => ['cents' => 5, 'currency' => 'XXX']]], ['line' => ['price' => ['cents' => 5], 'class' => 'Card']],
+    ['line' => ['price' => ['cents' => 5, 'currency' => 'XXX']]], ['line' => ['price' => ['cents' => 5], 'Card']],
     ['channel' => 'Usual'], ['channel' => 0], ['fees' => [['cents' => 1], 2]], ['source' => 'Card'],
     ['fees' => [['cents' => -1]]], ['party' => 'x1'],
 ] as $payload) {
@@ -119,7 +119,7 @@ undecodable: payload.line.price: parameter $price of Line expects Money, got int
 undecodable: payload.line.price: parameter $price of Line expects Money, got null
 undecodable: payload.line.price: missing, but required by the constructor of Line
 undecodable: payload.line.price.currency: parameter $currency of Money expects Currency, got string 'XXX', which is not one of the cases
-undecodable: payload.line.class: the constructor of Line has no such parameter
+undecodable: payload.line.0: the constructor of Line has no such parameter
 undecodable: payload.channel: parameter $channel of Bill expects ?Channel, got string 'Usual', which is not one of the cases
 undecodable: payload.channel: parameter $channel of Bill expects ?Channel, got int
 undecodable: payload.fees.1: parameter $fees of Bill expects Money, got int

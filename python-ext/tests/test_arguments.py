@@ -284,7 +284,6 @@ def test_push_rejects_a_mismatch(
         (Decimal, 1.1, "expects Decimal, got float"),
         (timedelta, 1e300, "expects timedelta, got float"),
         (Line, {"price": "-1"}, "negative price"),
-        (Line, {"price": "1", "__class__": "os.system"}, "unknown field '__class__'"),
         (list[Line] | None, [{"price": None}], "payload.value.0.price: "),
     ],
 )
@@ -297,6 +296,57 @@ def test_mismatch_in_a_stored_job_is_not_retried(
     (dead,) = queue.dead()
     assert not received and dead.reason == "undecodable"
     assert dead.last_error is not None and message in str(dead.last_error["message"])
+
+
+@dataclass
+class TaxedLine:
+    price: Decimal
+    tax: int
+
+
+@pytest.mark.parametrize(
+    ("annotation", "stored", "expected", "ignored"),
+    [
+        (Line, {"price": "1", "__class__": "os.system"}, Line(Decimal(1)), "Line.__class__"),
+        (Filter | None, {"day": "2020-01-02", "new": 1}, {"day": DAY}, "Filter.new"),
+        (
+            list[Line] | list[TaxedLine],
+            [{"price": "1", "tax": 7, "new": 1}] * 2,
+            [TaxedLine(Decimal(1), 7)] * 2,
+            "TaxedLine.new",
+        ),
+    ],
+)
+def test_unknown_field_is_ignored_and_logged(
+    queue: Queue,
+    caplog: pytest.LogCaptureFixture,
+    annotation: Any,
+    stored: Any,
+    expected: Any,
+    ignored: str,
+) -> None:
+    """Rule A7."""
+    handler, received = declaring(annotation)
+    queue.push("t", {"value": stored})
+    run(queue, handler)
+    assert received == [expected]
+    assert caplog.messages == [f'task "t": ignoring unknown fields: {ignored}']
+
+
+def test_unknown_argument_is_ignored_and_logged(
+    queue: Queue, caplog: pytest.LogCaptureFixture
+) -> None:
+    handler, received = declaring(int)
+    queue.push("t", {"value": 1, "new": 2})
+    run(queue, handler)
+    assert received == [1] and caplog.messages == ['task "t": ignoring unknown arguments: new']
+
+
+def test_union_prefers_the_member_that_has_every_field(queue: Queue) -> None:
+    handler, received = declaring(Line | TaxedLine)
+    handler.push(queue, TaxedLine(Decimal(1), 7))
+    run(queue, handler)
+    assert received == [TaxedLine(Decimal(1), 7)]
 
 
 def test_rejected_push_inside_a_handler_is_an_ordinary_failure(queue: Queue) -> None:

@@ -470,7 +470,6 @@ def test_a_task_runs_with_its_payload(queue: Queue) -> None:
     [
         ([1], "payload"),
         ({}, "payload.invoice"),
-        ({"invoice": 1, "unknown": 2}, "payload.unknown"),
         ("x", "payload"),
     ],
 )

@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 from . import _converters as converters
 from ._annotations import Scope, class_annotations, function_scope, signature
 from ._converters import ANY, STANDARD, Converter, Lazy, Mismatch
+from ._reporting import log
 from .errors import PayloadError, _payload_error
 
 T = TypeVar("T")
@@ -293,7 +294,7 @@ class Arguments:
         is_result = converter is self._result
         subject = f'task "{self._task}"'
         try:
-            return converter.decode(value) if decoding else converter.encode(value)
+            return _decode(converter, subject, value) if decoding else converter.encode(value)
         except (Mismatch, RecursionError) as error:
             failure = _mismatch_error(error, subject, "result" if is_result else "payload", name)
         except TypeError as error:
@@ -301,6 +302,13 @@ class Arguments:
             raise TypeError(f"{subject}, {part}: {error}") from error.__cause__
         failure._argument_mismatch = decoding and not is_result
         raise failure
+
+
+def _decode(converter: Converter, subject: str, stored: Any) -> Any:
+    value, ignored = converters.decode_with_ignored(converter, stored)
+    if ignored:
+        log.warning("%s: ignoring unknown fields: %.500s", subject, ", ".join(sorted(set(ignored))))
+    return value
 
 
 def _mismatch_error(error: Exception, subject: str, *keys: Any) -> PayloadError:
@@ -328,7 +336,7 @@ class Conversion:
         return self._apply(self._converter.encode, value)
 
     def decode(self, stored: Any) -> Any:
-        return self._apply(self._converter.decode, stored)
+        return self._apply(functools.partial(_decode, self._converter, self._subject), stored)
 
     def _apply(self, function: Callable[[Any], Any], value: Any) -> Any:
         try:

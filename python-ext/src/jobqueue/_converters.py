@@ -81,6 +81,20 @@ class Converter:
         return Mismatch(self.name, type_name(value) + (f" ({reason})" if reason else ""))
 
 
+_ignored: contextvars.ContextVar[list[str]] = contextvars.ContextVar("ignored")
+
+
+def decode_with_ignored(converter: Converter, stored: Any) -> tuple[Any, list[str]]:
+    """Decodes a value. Also returns the stored fields that their classes do not declare."""
+    if not isinstance(stored, (dict, list)):
+        return converter.decode(stored), []
+    token = _ignored.set([])
+    try:
+        return converter.decode(stored), _ignored.get()
+    finally:
+        _ignored.reset(token)
+
+
 class Lazy(Converter):
     """Builds its converter on first use, which allows recursive types and forward references."""
 
@@ -508,6 +522,9 @@ class Record(Converter):
                 value = dict(zip(self._fields, value, strict=False))
         if not isinstance(value, dict):
             raise self.mismatch(value)
+        if unknown := value.keys() - self._fields.keys():  # a newer release may have added them
+            _ignored.get([]).extend(f"{self.name}.{name}" for name in unknown)
+            value = {name: item for name, item in value.items() if name not in unknown}
         self._check_names(value)
         fields = {name: _at(name, self._fields[name].decode, item) for name, item in value.items()}
         later = {name: fields.pop(name) for name in self._set_after_init if name in fields}
@@ -681,17 +698,29 @@ class Union(Converter):
                 return self._unambiguous(member, value, stored)
         raise failures[0] if len(failures) == 1 else self.mismatch(value)
 
-    @_once
     def decode(self, value: Any) -> Any:
         if member := self._tagged_member(value):
             return member.decode(*value.values())
-        failures = []
+        result, ignored = self._decode_closest(value)
+        _ignored.get([]).extend(ignored)
+        return result
+
+    @_once
+    def _decode_closest(self, value: Any) -> Any:
+        """Returns decode_with_ignored() of the first member that ignores the fewest fields."""
+        failures, candidates = [], []
         for member in self._decoding_order(value):
             try:
-                return member.decode(value)
+                result, ignored = decode_with_ignored(member, value)
             except Mismatch as mismatch:
                 if isinstance(value, member.stored):
                     failures.append(mismatch)
+            else:
+                if not ignored:
+                    return result, ignored
+                candidates.append((result, ignored))
+        if candidates:
+            return min(candidates, key=lambda candidate: len(candidate[1]))
         raise failures[0] if len(failures) == 1 else self.mismatch(value)
 
     def _decoding_order(self, stored: Any) -> list[Converter]:
@@ -720,8 +749,9 @@ class Union(Converter):
             if member is chosen:
                 break
             try:
-                rebuilt = member.decode(stored)
+                rebuilt, ignored = decode_with_ignored(member, stored)
             except Mismatch:
                 continue
-            return None if type(rebuilt) is type(value) and rebuilt == value else member
+            if not ignored:
+                return None if type(rebuilt) is type(value) and rebuilt == value else member
         return None

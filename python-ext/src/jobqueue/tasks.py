@@ -23,6 +23,7 @@ from ._annotations import function_scope, signature
 from ._arguments import Arguments
 from ._core import Job
 from ._callbacks import is_async, reject_generator
+from ._reporting import log
 from ._task_options import DeclaredPush
 from .errors import PayloadError, _payload_error
 from .handles import JobHandle
@@ -306,11 +307,13 @@ class Task(Generic[P, R]):
         names = payload.keys()
         for name in self._required - names:
             raise _mismatch(f'the task "{self.name}" requires this argument', name)
-        if not self._accepts_any_name and not names <= self._names:
-            unknown = min(str(name) for name in names - self._names)
-            raise _mismatch(f'the task "{self.name}" has no such parameter', unknown)
-        if self._accepts_any_name and not all(isinstance(name, str) for name in names):
-            raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
+        if not names <= self._names:
+            if not all(isinstance(name, str) for name in names):
+                raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
+            if not self._accepts_any_name:  # a newer release may have pushed the job
+                unknown = ", ".join(sorted(names - self._names))
+                log.warning('task "%s": ignoring unknown arguments: %.500s', self.name, unknown)
+                payload = {name: value for name, value in payload.items() if name in self._names}
         payload = self._arguments.decode(payload)
         return self.function(job, **payload) if self.wants_job else self.function(**payload)
 
